@@ -1,5 +1,6 @@
 """A query that does not end is cancelled, and the check is not judged; Ctrl-C ends a verdict promptly."""
 
+import io
 import json
 import os
 import pty
@@ -15,6 +16,7 @@ import psutil
 import pytest
 from pyspark.sql import SparkSession
 
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput
 from onceproof.verifiers.evidence.time_limit import VARIABLE, limit_s
 from onceproof.verifiers.verify import verify
@@ -106,7 +108,7 @@ class Command:
     """`onceproof verify` of an endless run, in a terminal of its own, after Spark has begun with the query."""
 
     def __init__(self, folder: Path) -> None:
-        self._terminal, other = pty.openpty()
+        terminal, other = pty.openpty()
         self.process = subprocess.Popen(
             [sys.executable, "-m", "onceproof.cli.main", "verify", str(folder)],
             stdin=other,
@@ -115,13 +117,24 @@ class Command:
             start_new_session=True,
         )
         os.close(other)
+        os.set_blocking(terminal, False)
+        self._terminal = io.FileIO(terminal)
         self._me = psutil.Process(self.process.pid)
         deadline = time.monotonic() + _STARTED_S
         while self._java_s() < _QUERYING_CPU_S:
-            if time.monotonic() > deadline or self.process.poll() is not None:
+            if time.monotonic() > deadline or self._has_ended():
                 self.close()
                 pytest.fail("the query did not begin")
             time.sleep(0.2)
+
+    def _has_ended(self) -> bool:
+        """Read what the command has printed, as a terminal does, and return whether it has ended.
+
+        The status line fills the buffer of a terminal that is not read, and then every write of the command blocks.
+        """
+        with suppress(OSError, ValueError):  # one of the two sides is closed
+            self._terminal.readall()
+        return self.process.poll() is not None
 
     def _java_s(self) -> float:
         """The CPU time that Spark's JVM has taken, in seconds."""
@@ -132,20 +145,19 @@ class Command:
         return spent
 
     def hang_up(self) -> None:
-        os.close(self._terminal)
+        self._terminal.close()
 
     def ended(self) -> tuple[int, list[psutil.Process]]:
         """The exit status, and the child processes that are still there."""
         children = self._me.children(recursive=True)
-        status = self.process.wait(_ENDED_S)
-        return status, psutil.wait_procs(children, timeout=5)[1]
+        until("the command to end", self._has_ended, deadline_s=_ENDED_S)
+        return self.process.returncode, psutil.wait_procs(children, timeout=5)[1]
 
     def close(self) -> None:
         """End what is left."""
         end(self._me)
         self.process.wait()
-        with suppress(OSError):
-            os.close(self._terminal)
+        self._terminal.close()
 
 
 @pytest.fixture
