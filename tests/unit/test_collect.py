@@ -1,6 +1,7 @@
 """What is pinned before the topics are read, and which of the logs' records become rows of the tables."""
 
 import json
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -263,6 +264,26 @@ def test_an_offset_that_moved_while_the_topics_were_read(
     monkeypatch.setattr(module, "write", moving)
     moved = collected(still, tmp_path / "run", mode="ledger")["moved"]
     assert [each.partition(": ")[2].partition(" ")[0] for each in moved] == names
+
+
+def test_an_interruption_does_not_wait_for_the_topics(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Spark is killed before the threads that wait for its queries are joined."""
+    begun, killed = threading.Event(), threading.Event()
+    in_time: list[bool] = []
+
+    def interrupted(frame: object, target: Path) -> int:
+        if target.name != "inputs.parquet":  # the result of the outputs is awaited first
+            begun.wait(30)
+            raise KeyboardInterrupt
+        begun.set()
+        in_time.append(killed.wait(30))
+        return 0
+
+    monkeypatch.setattr(module, "write", interrupted)
+    monkeypatch.setattr("onceproof.verifiers.evidence.spark.kill", killed.set)
+    with pytest.raises(KeyboardInterrupt):
+        collected(StillContext(capabilities=[]), tmp_path / "run")
+    assert in_time == [True]
 
 
 # Columns

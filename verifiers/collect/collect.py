@@ -119,7 +119,7 @@ def _fill(
         with killed_when_interrupted():
             counts, work = _steps(context, folder, facts, bootstrap, spark)
             # One table is planned or finished while another one is read.
-            with ThreadPoolExecutor(len(work)) as threads:
+            with ThreadPoolExecutor(len(work)) as threads, killed_when_interrupted():  # before threads are joined
                 for (name, _), count in zip(work, threads.map(lambda each: each[1](), work), strict=True):
                     counts[name] += count
         return counts
