@@ -182,21 +182,33 @@ def test_offsets_without_a_record(tmp_path: Path) -> None:
     assert internal.compacted(tmp_path / "none") == 0
 
 
-def test_whose_states_are_of_the_run() -> None:
+def test_whose_states_are_of_the_run(tmp_path: Path) -> None:
     """An instance may be killed before it has an output: its transactions have offsets, or topics of its own."""
-
-    def row(name: str, producer: int | None, *partitions: str) -> dict[str, Any]:
-        about = {} if producer is None else {"producer_id": producer}
-        return {"transactional_id": name, "partitions": list(partitions), **about}
-
     everything = [
-        row("writes", 1),
-        row("writes", 1, "run-output/0", "__consumer_offsets/3"),
-        row("writes", None),  # a tombstone
-        row("commits-offsets", 2, "__consumer_offsets/3"),
-        row("of-another-run", 3, "another-output/0", "__consumer_offsets/3"),
+        ("writes", transaction_state(1, producer=1, topic="__consumer_offsets", partitions=(0,))),
+        ("writes", transaction_state(1, producer=1, topic="run-output", partitions=(0,))),
+        ("writes", transaction_state(2, producer=1, topic="run-output", partitions=(0,))),
+        ("writes", None),
+        ("commits-offsets", transaction_state(1, producer=4, topic="__consumer_offsets", partitions=(0,))),
+        ("commits-offsets", transaction_state(1, producer=2, topic="__consumer_offsets", partitions=(0,))),
+        ("of-another-run", transaction_state(1, producer=3, topic="another-output", partitions=(0,))),
     ]
-    found = states.of_run(lambda: iter(everything), lambda topic: topic.startswith("run-"), {1, 2})
-    assert list(found) == everything[:4]
-    found = states.of_run(lambda: iter(everything), lambda topic: topic.startswith("run-"), {3})
-    assert [each["transactional_id"] for each in found] == ["writes"] * 3 + ["of-another-run"]
+    for offset, (name, value) in enumerate(everything):
+        (tmp_path / f"{offset:020d}.log").write_bytes(plain_batch(offset, [(transactional_id(name), value)]))
+
+    def offsets(*producers: int) -> list[int]:
+        return [row["offset"] for row in states.of_run({0: tmp_path}, lambda topic: topic == "run-output", producers)]
+
+    assert offsets(1, 2) == [0, 1, 2, 3, 4, 5]
+    assert offsets(3) == [0, 1, 2, 3, 6]
+    assert not list(states.of_run({0: tmp_path}, lambda _: False, ()))
+    assert [each["offset"] for each in internal.records(tmp_path, "firsts")] == [0, 1, 3, 4, 5, 6]
+
+
+def test_commits_and_markers_of_other_groups_are_not_parsed(tmp_path: Path) -> None:
+    def commit(offset: int, group: str, producer: int) -> bytes:
+        return batch(offset, [(group_partition(group, "in", 4), committed_offset(77))], "none", producer)
+
+    written = commit(0, "group", 7) + commit(1, "another", 8) + marker(2, True, 8) + marker(3, True, 7)
+    (tmp_path / "00000000000000000000.log").write_bytes(written)
+    assert [each["offset"] for each in internal.records(tmp_path, "offsets", ["group"])] == [0, 3]

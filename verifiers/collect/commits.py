@@ -24,7 +24,7 @@ def read(replica: Path, log: int, groups: Mapping[str, str] | None = None) -> It
     """
     waiting: deque[Row] = deque()
     undecided: dict[int, list[Row]] = defaultdict(list)
-    for record in internal.records(replica, "offsets"):
+    for record in internal.records(replica, "offsets", groups):
         if "commit" in record:
             fate = "visible" if record["commit"] else "aborted"
             for row in undecided.pop(record["producerId"], ()):

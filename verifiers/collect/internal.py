@@ -1,6 +1,7 @@
 """Read the records of Kafka's internal topics with Kafka's own record classes, from copies of their segments.
 
     records(folder, "transactions")      the records of a replica of one partition of __transaction_state
+    records(folder, "firsts")            those of them in which a transactional id first has a producer id or a topic
     records(folder, "offsets")           the committed offsets in a replica of one partition of __consumer_offsets
 
 A record is {"offset": …, "key": {…}, "value": {…} or None}: key and value have the names of Kafka's message schemas
@@ -13,7 +14,7 @@ Any compression is read, and the CRC of each batch is checked.
 
 import json
 import threading
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
@@ -43,13 +44,18 @@ def _reader() -> Any:
     return jpype.JClass("onceproof.InternalLog")
 
 
-def records(folder: Path, kind: Literal["offsets", "transactions"]) -> Iterator[dict[str, Any]]:
+def records(
+    folder: Path, kind: Literal["offsets", "transactions", "firsts"], names: Collection[str] | None = None
+) -> Iterator[dict[str, Any]]:
     """Yield the records of a replica, over all of its segments, of which a part is in memory at a time.
 
-    Raises ValueError, with the segment and the reason, when a batch is damaged or a record has an unknown layout.
+    With `names`, only the records of these groups or transactional ids are yielded. Raises ValueError, with the segment
+    and the reason, when a batch is damaged or a record has an unknown layout.
     """
+    with _read(folder) as reader:
+        decoder = getattr(reader, kind)(None if names is None else list(names))
     for segment in sorted(folder.glob("*.log")):
-        with _read(segment) as reader, closing(getattr(reader, kind)(str(segment))) as lines:
+        with _read(segment) as reader, closing(reader.lines(str(segment), decoder)) as lines:
             while some := str(lines.next()):
                 yield from map(json.loads, some.rstrip("\n").split("\n"))
 

@@ -1,10 +1,12 @@
 """The tables that are read from the brokers' logs: batches, committed offsets, and states of transactional ids."""
 
-from collections.abc import Callable, Iterable, Iterator
-from functools import partial
+import threading
+from collections.abc import Callable
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
+import pyarrow.parquet as pq
 from pyspark.sql import SparkSession
 
 from onceproof.harness.cluster.described import Partition
@@ -61,21 +63,17 @@ def steps(
         read[place] = logs[each["leader"] or each["replicas"][0]] / f"{place[0]}-{place[1]}"
         each["compacted"] = internal.compacted(read[place])
 
-    def positions() -> Iterator[dict[str, Any]]:
-        return (row for place in offsets for row in commits.read(read[place], place[1], groups=dict(names.read)))
-
+    @_once
     def commits_of() -> int:
-        rows: Iterable[dict[str, Any]] = positions()
-        if narrator := context.workers.narrator:
-            rows = owners.of_commits(narrator, rows)
-        return write_rows(rows, COMMITS, tables / "commits.parquet")
+        rows = (row for place in offsets for row in commits.read(read[place], place[1], groups=dict(names.read)))
+        narrator = context.workers.narrator
+        return write_rows(owners.of_commits(narrator, rows) if narrator else rows, COMMITS, tables / "commits.parquet")
 
     def states_of() -> int:
-        def everything() -> Iterator[dict[str, Any]]:
-            return (row for place in coordinators for row in states.read(read[place], place[1]))
-
-        committed = {row["producer_id"] for row in positions()}
-        mine = states.of_run(everything, lambda topic: topic.startswith(f"{names.prefix}-"), committed)
+        commits_of()
+        committed = pq.read_table(tables / "commits.parquet", columns=["producer_id"])["producer_id"].unique()
+        folders = {place[1]: read[place] for place in coordinators}
+        mine = states.of_run(folders, lambda topic: topic.startswith(f"{names.prefix}-"), set(committed.to_pylist()))
         return write_rows(mine, STATES, tables / "states.parquet")
 
     return [
@@ -83,3 +81,14 @@ def steps(
         ("commits", commits_of),
         ("states", states_of),
     ]
+
+
+def _once(step: Callable[[], int]) -> Callable[[], int]:
+    """Return a step that is executed once, although a step in another thread calls it to wait for its table."""
+    lock, remembered = threading.Lock(), cache(step)
+
+    def locked() -> int:
+        with lock:
+            return remembered()
+
+    return locked

@@ -5,7 +5,7 @@ PrepareCommit or PrepareAbort is the decision about a transaction: markers with 
 partitions (KIP-98; with transaction version 2 that epoch is one above the epoch of the data, KIP-890).
 """
 
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Collection, Container, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -25,12 +25,13 @@ _STATES = (
 )
 
 
-def read(replica: Path, log: int) -> Iterator[dict[str, Any]]:
+def read(replica: Path, log: int, ids: Collection[str] | None = None) -> Iterator[dict[str, Any]]:
     """Yield the rows of the table `states` for one replica of the partition `log` of __transaction_state.
 
-    Raises ValueError when a segment is damaged, or a record has a state that is not known.
+    With `ids`, only the rows of these transactional ids are yielded. Raises ValueError when a segment is damaged, or a
+    record has a state that is not known.
     """
-    for record in internal.records(replica, "transactions"):
+    for record in internal.records(replica, "transactions", ids):
         value = record["value"]
         row = {"log": log, "offset": record["offset"], "transactional_id": record["key"]["transactionalId"]}
         if value is None:
@@ -53,16 +54,20 @@ def read(replica: Path, log: int) -> Iterator[dict[str, Any]]:
 
 
 def of_run(
-    read: Callable[[], Iterator[dict[str, Any]]], mine: Callable[[str], bool], producers: Container[int]
+    replicas: Mapping[int, Path], mine: Callable[[str], bool], producers: Container[int]
 ) -> Iterator[dict[str, Any]]:
     """Yield the rows of those transactional ids that ever had a partition of a topic for which `mine` is true.
 
     Those whose producer id is in `producers`, which committed offsets of the run's groups, belong to it as well: a
-    transaction need not have outputs. `read` reads all rows; it is called twice, so that they need not be in memory.
+    transaction need not have outputs. `replicas` maps each partition of __transaction_state to the folder of a replica.
+    Raises ValueError as `read` does.
     """
-    ids = {
-        row["transactional_id"]
-        for row in read()
-        if row.get("producer_id") in producers or any(mine(place.rpartition("/")[0]) for place in row["partitions"])
-    }
-    yield from (row for row in read() if row["transactional_id"] in ids)
+
+    def belongs(value: Mapping[str, Any]) -> bool:
+        topics = (each["topic"] for each in value["transactionPartitions"] or ())
+        return value["producerId"] in producers or any(map(mine, topics))
+
+    firsts = (record for replica in replicas.values() for record in internal.records(replica, "firsts"))
+    ids = {each["key"]["transactionalId"] for each in firsts if each["value"] is not None and belongs(each["value"])}
+    for log, replica in replicas.items():
+        yield from read(replica, log, ids)

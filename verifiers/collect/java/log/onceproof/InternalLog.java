@@ -4,7 +4,14 @@ import java.io.Closeable;
 import java.io.File;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Iterator;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.BiPredicate;
+import java.util.function.Predicate;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
@@ -30,6 +37,9 @@ import org.apache.kafka.coordinator.transaction.generated.TransactionLogValueJso
  * The result has one line of JSON for each record: {"offset": …, "key": …, "value": …}, where key and value have the
  * names of Kafka's message schemas, and the value is null for a tombstone; and "producerId", "producerEpoch" and
  * "transactional" of its batch.
+ *
+ * These logs have the records of all earlier runs on a cluster. Records are selected here, because making and parsing a
+ * line takes much longer than reading its record.
  */
 public final class InternalLog {
     private static final short OFFSET_COMMIT_LEGACY = 0;
@@ -39,44 +49,56 @@ public final class InternalLog {
     private InternalLog() { }
 
     /**
-     * The committed offsets. Records of __consumer_offsets that describe groups are left out. A marker has the line
+     * The offsets that these groups committed; those of all groups if `groups` is null. Records of __consumer_offsets
+     * that describe groups are left out. The marker that ends a transaction with one of these offsets has the line
      * {"offset": …, "producerId": …, "commit": …}.
      */
-    public static Lines offsets(String path) throws IOException {
+    public static Decoder offsets(String[] groups) {
         GroupCoordinatorRecordSerde serde = new GroupCoordinatorRecordSerde();
-        return new Lines(path, InternalLog::marker, record -> {
+        Predicate<String> wanted = among(groups);
+        Set<Long> undecided = new HashSet<>();
+        return (batch, record) -> {
+            if (batch.isControlBatch()) {
+                return undecided.remove(batch.producerId()) ? marker(record) : null;
+            }
             short type = record.key().getShort(0);
             if (type != OFFSET_COMMIT_LEGACY && type != OFFSET_COMMIT) {
                 return null;
             }
             CoordinatorRecord both = serde.deserialize(record.key(), record.value());
+            JsonNode key = key(both);
+            if (!wanted.test(key.get("group").asText())) {
+                return null;
+            }
+            undecided.add(batch.producerId());
             ObjectNode line = JsonNodeFactory.instance.objectNode();
-            line.set("key", key(both));
-            line.set("value", value(both));
-            return line;
+            line.set("key", key);
+            return line.set("value", value(both));
+        };
+    }
+
+    /** The states of these transactional ids; those of all if `ids` is null. */
+    public static Decoder transactions(String[] ids) {
+        return states(among(ids), (id, value) -> true);
+    }
+
+    /** Those states of `transactions` in which a transactional id first has a producer id, or a partition of a topic. */
+    public static Decoder firsts(String[] ids) {
+        Map<String, Set<Object>> seen = new HashMap<>();
+        return states(among(ids), (id, value) -> {
+            Set<Object> known = seen.computeIfAbsent(id, any -> new HashSet<>());
+            int before = known.size();
+            known.add(value.producerId());
+            if (value.transactionPartitions() != null) {
+                value.transactionPartitions().forEach(each -> known.add(each.topic()));
+            }
+            return known.size() > before;
         });
     }
 
-    /** The states of transactional ids. */
-    public static Lines transactions(String path) throws IOException {
-        return new Lines(path, marker -> null, record -> {
-            ByteBuffer key = record.key();
-            short type = key.getShort();
-            if (type != TRANSACTION) {
-                return null;
-            }
-            ObjectNode line = JsonNodeFactory.instance.objectNode();
-            line.set("key", TransactionLogKeyJsonConverter.write(
-                new TransactionLogKey(new ByteBufferAccessor(key), type), type));
-            ByteBuffer value = record.value();
-            if (value == null) {
-                return line.putNull("value");
-            }
-            short version = value.getShort();
-            line.set("value", TransactionLogValueJsonConverter.write(
-                new TransactionLogValue(new ByteBufferAccessor(value), version), version));
-            return line;
-        });
+    /** The lines of a segment. A decoder has state: it is given the segments of one replica, in their order. */
+    public static Lines lines(String path, Decoder decoder) throws IOException {
+        return new Lines(path, decoder);
     }
 
     /** The offset behind the last batch of a segment, 0 if there is none, and the number of its records. */
@@ -89,6 +111,33 @@ public final class InternalLog {
             }
         }
         return new long[] {end, records};
+    }
+
+    private static Predicate<String> among(String[] names) {
+        return names == null ? any -> true : Set.copyOf(List.of(names))::contains;
+    }
+
+    private static Decoder states(Predicate<String> ofId, BiPredicate<String, TransactionLogValue> ofState) {
+        return (batch, record) -> {
+            ByteBuffer keyBytes = record.key(), valueBytes = record.value();
+            if (batch.isControlBatch() || keyBytes.getShort() != TRANSACTION) {
+                return null;
+            }
+            TransactionLogKey key = new TransactionLogKey(new ByteBufferAccessor(keyBytes), TRANSACTION);
+            if (!ofId.test(key.transactionalId())) {
+                return null;
+            }
+            ObjectNode line = JsonNodeFactory.instance.objectNode().putNull("value");
+            if (valueBytes != null) {
+                short version = valueBytes.getShort();
+                TransactionLogValue value = new TransactionLogValue(new ByteBufferAccessor(valueBytes), version);
+                if (!ofState.test(key.transactionalId(), value)) {
+                    return null;
+                }
+                line.set("value", TransactionLogValueJsonConverter.write(value, version));
+            }
+            return line.set("key", TransactionLogKeyJsonConverter.write(key, TRANSACTION));
+        };
     }
 
     private static ObjectNode marker(Record record) {
@@ -107,8 +156,9 @@ public final class InternalLog {
                 record.value().message(), record.value().version());
     }
 
-    private interface Decoder {
-        ObjectNode decode(Record record);
+    /** Makes the line of a record; null if the record is left out. */
+    public interface Decoder {
+        ObjectNode decode(RecordBatch batch, Record record);
     }
 
     /** The lines of a segment, some batches at a time. */
@@ -118,12 +168,11 @@ public final class InternalLog {
         private final String path;
         private final FileRecords records;
         private final Iterator<FileChannelRecordBatch> batches;
-        private final Decoder ofMarkers, ofRecords;
+        private final Decoder decoder;
 
-        private Lines(String path, Decoder ofMarkers, Decoder ofRecords) throws IOException {
+        private Lines(String path, Decoder decoder) throws IOException {
             this.path = path;
-            this.ofMarkers = ofMarkers;
-            this.ofRecords = ofRecords;
+            this.decoder = decoder;
             records = FileRecords.open(new File(path), false);
             batches = records.batches().iterator();
         }
@@ -144,8 +193,7 @@ public final class InternalLog {
             }
             batch.ensureValid();
             for (Record record : batch) {
-                ObjectNode line = batch.isControlBatch() ? ofMarkers.decode(record)
-                    : record.hasKey() ? ofRecords.decode(record) : null;
+                ObjectNode line = record.hasKey() ? decoder.decode(batch, record) : null;
                 if (line == null) {
                     continue;
                 }
