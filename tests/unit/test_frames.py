@@ -4,7 +4,7 @@ import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-from onceproof.verifiers.evidence.frames import columns, rows
+from onceproof.verifiers.evidence.frames import columns, rows, small
 
 
 def test_columns_have_the_values_of_the_rows(spark: SparkSession) -> None:
@@ -22,3 +22,11 @@ def test_an_error_of_the_job_is_raised(spark: SparkSession) -> None:
     frame = spark.range(3).selectExpr("IF(id = 2, raise_error('no such marker'), id) AS id")
     with pytest.raises(PySparkException, match="no such marker"):
         columns(frame)
+
+
+@pytest.mark.parametrize(("count", "in_the_plan"), [(100, True), (45_000, False)])
+def test_only_few_rows_become_part_of_a_plan(spark: SparkSession, count: int, in_the_plan: bool) -> None:
+    given = [(number, None if number % 3 else str(number)) for number in range(count)]
+    frame = small(spark, given, "number bigint, name string")
+    assert frame.isLocal() == in_the_plan
+    assert sorted(zip(*columns(frame), strict=True)) == given

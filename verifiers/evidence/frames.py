@@ -66,7 +66,8 @@ def unless_empty(kept: DataFrame) -> DataFrame | None:
 def small(spark: SparkSession, rows: Iterable[Sequence[Any]], columns: str) -> DataFrame:
     """Return a small frame from rows in Python, with `columns` as in "topic string, partition int, start bigint".
 
-    The rows go to Spark as Arrow data, which becomes part of the query plan; a list would cost a job of its own.
+    The rows go to Spark as Arrow data, which becomes part of the query plan up to 256 KiB and is sent to tasks beyond
+    that; a list would cost a job of its own.
     """
     schema = pa.schema([(name, _ARROW[kind]) for name, kind in (column.split() for column in columns.split(", "))])
     left, parts = iter(rows), list[pa.RecordBatch]()

@@ -79,6 +79,9 @@ def _everywhere(few: bool) -> dict[str, str]:
         "spark.sql.codegen.cache.maxEntries": "1000",  # a verdict compiles 200 to 300 classes; the next one reuses them
         "spark.sql.session.timeZone": "UTC",
         "spark.python.sql.dataFrameDebugging.enabled": "false",  # else each call makes three more calls to the JVM
+        # Rows from Python up to this size become part of a query's plan, which Spark hashes, compares and copies many
+        # times. The default is 48 MB.
+        "spark.sql.execution.arrow.localRelationThreshold": "256k",
         "spark.sql.adaptive.enabled": "false",
         # Our tables have no partitioned columns, and too few bytes for a filter at run time. Looking for places where
         # these two would help took a seventh of the time of a small verdict.
