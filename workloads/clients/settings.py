@@ -8,6 +8,7 @@ from typing import Any
 
 Settings = dict[str, Any]
 _PATIENCE_S = 60.0
+_HEARTBEAT_MS = 500  # a member learns of a rebalance from its next heartbeat, and the whole group waits for it
 
 
 def patience_s(config: Mapping[str, Any]) -> float:
@@ -37,7 +38,7 @@ def membership(config: Mapping[str, Any], assignor: str) -> Settings:
         session_timeout_ms = config["session_timeout_ms"]
         sessions = {
             "session.timeout.ms": session_timeout_ms,
-            "heartbeat.interval.ms": session_timeout_ms // 4,
+            "heartbeat.interval.ms": min(session_timeout_ms // 4, _HEARTBEAT_MS),
             "partition.assignment.strategy": assignor,
         }
     if config["static_member"]:

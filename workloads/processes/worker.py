@@ -21,6 +21,7 @@ import secrets
 import sys
 import traceback
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 
 from onceproof.harness.context.process import EXIT_FATAL, EXIT_WORKLOAD
@@ -34,6 +35,8 @@ from onceproof.workloads.clients.database import Database, DatabaseWriter
 from onceproof.workloads.clients.drivers import driver
 from onceproof.workloads.clients.sqlite import Sqlite
 from onceproof.workloads.processes.child import Child
+
+_LEAVE_DEADLINE_S = 1.0
 
 
 class WorkloadError(ClientError):
@@ -80,6 +83,14 @@ class Worker:
                 if part.records and not self._run_transaction(part):
                     break  # the reader is back at the committed offsets and returns the rest again
         self._reader.close()
+
+    def leave(self) -> None:
+        """Leave the group after a fatal error, so that it does not wait until this member's session expires.
+
+        The process ends with status 17 if that takes more than a second, as it does without a coordinator.
+        """
+        with self._child.deadline(_LEAVE_DEADLINE_S, partial(os._exit, EXIT_FATAL)), suppress(ClientError):
+            self._reader.close()
 
     def _take_over(self, partitions: list[int]) -> None:
         if self._wiring.assignment == "group" and not self._child.config["stage"]:
@@ -307,8 +318,10 @@ def main() -> None:
     gc.freeze()
     child = Child.begin()
     workload: Workload = registry.get("workload", child.config["workload"])  # the run examined it
+    worker = None
     try:
-        Worker(child, workload).run()
+        worker = Worker(child, workload)
+        worker.run()
     except WorkloadError as error:
         child.emit("died", **error.fields())
         sys.stdout.flush()
@@ -317,6 +330,8 @@ def main() -> None:
         os._exit(EXIT_WORKLOAD)  # a client may wait for the end of its transaction
     except ClientError as error:
         child.emit("died", **error.fields())
+        if worker is not None and error.call != "close":
+            worker.leave()
         sys.exit(EXIT_FATAL)
 
 

@@ -148,6 +148,7 @@ class Reader:
                 {
                     "group.id": f"{self._config['name']}-restores",
                     "enable.partition.eof": True,
+                    "fetch.wait.max.ms": 10,  # the end is reported, and `close` returns, after a fetch that is empty
                     "isolation.level": "read_committed",
                     "enable.auto.commit": False,
                 },
