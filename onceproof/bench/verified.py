@@ -29,7 +29,7 @@ class Turn:
 class Measured:
     """The measurements of one filling: `records` records of `record_bytes` bytes, and the turns of each reader.
 
-    `cold` is a full proof with a new JVM. `further_mb` are the peaks of more full proofs, whose time does not count.
+    `cold` is a full proof with a new JVM.
     """
 
     records: int
@@ -37,7 +37,6 @@ class Measured:
     compressed: bool = False
     turns: dict[str, list[Turn]] = field(default_factory=dict)
     cold: Turn | None = None
-    further_mb: list[float] = field(default_factory=list)
 
     def median(self, name: str, part: str | None = None) -> float:
         """Return the median seconds of a reader, or of one part of it."""
@@ -45,8 +44,7 @@ class Measured:
 
     def peak(self, name: str) -> float:
         """Return the highest peak memory of a reader, in MB."""
-        further = self.further_mb if name == FULL else []
-        return max([*(turn.peak_mb for turn in self.turns[name]), *further])
+        return max(turn.peak_mb for turn in self.turns[name])
 
 
 @dataclass(frozen=True, kw_only=True)

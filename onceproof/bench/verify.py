@@ -7,7 +7,7 @@ Then it measures in turns: Kafka's ConsumerPerformance, a plain Python consumer 
 as full proof and in ledger mode. Results are medians over the rounds, and ratios of these. A cold full proof includes
 the start of Spark's JVM. The time in which our source reads both topics and discards the records is measured as well,
 since it is a lower bound for collect. The topics have one replica each, so that ten million records of a kilobyte fit
-on a disk twice.
+on a disk twice, and so do the topics of the coordinators.
 
     <folder>/verify.json    every measured number, and the targets
 """
@@ -31,7 +31,7 @@ from onceproof.harness.cluster import pool, topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import judged
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.spec import WorkloadSpec
+from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
 from onceproof.harness.record.events import Event, Filled, Finished
 from onceproof.harness.record.results import Mode
 from onceproof.run import ready
@@ -44,7 +44,18 @@ from onceproof.verifiers.verify import verify as judge
 from onceproof.workloads import processes
 
 SCHEMA_VERSION = 1
-SPEC = Scenario(name="bench-verify", about="Filled as fast as possible.", workload=WorkloadSpec(name="copy"))
+# Replicating the records of the coordinators would take most of the brokers' time while topics are filled.
+_ONE_REPLICA = (
+    "offsets.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+    "transaction.state.log.min.isr",
+)
+SPEC = Scenario(
+    name="bench-verify",
+    about="Filled as fast as possible.",
+    cluster=ClusterSpec(settings=dict.fromkeys(_ONE_REPLICA, 1)),
+    workload=WorkloadSpec(name="copy"),
+)
 _FILL_STARTS_S = 120.0
 _SLOWEST_FILL = 10_000  # records in a second; two cores fill some 30,000
 _OF_A_FILLER = {"records", "record_bytes", "keys", "partitions", "transaction_records", "compression"}
@@ -176,10 +187,13 @@ def _measure(filled: FillRun, rounds: int, names: Sequence[str], progress: Progr
 
 
 def _repeat(measured: Measured, filled: FillRun, times: int, progress: Progress, master: str) -> None:
-    """Measure the memory of more full proofs, so that Spark's process has judged as many records as for all of them."""
+    """Measure more full proofs of the smaller filling, until as many records are judged as of the larger one.
+
+    Their time counts as well. The JVM still compiles during the first proofs, which would understate the growth.
+    """
     for _ in range(times):
         turn = _ours(filled, "full", master)
-        measured.further_mb.append(turn.peak_mb)
+        measured.turns[FULL].append(turn)
         progress.say(f"{FULL} again: {turn.whole:.1f} s, {turn.peak_mb:.0f} MB")
 
 

@@ -12,9 +12,9 @@ import gc
 import itertools
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
@@ -26,6 +26,8 @@ from onceproof.workloads.processes.generator import Ledger
 _CALL_DEADLINE_S = 60.0
 _FLUSH_DEADLINE_S = 120.0
 _PROGRESS_S = 1.0
+_QUEUED_BYTES = 64 << 20
+_KEYS_DRAWN = 10_007  # the keys repeat after so many inputs; a prime, so that each partition has all of them
 _BATCH_RECORDS = 500  # a batch is sent when it is full or its transaction ends, so that its size is that of any machine
 
 
@@ -39,14 +41,16 @@ class Filler:
         self._partitions: int = config["partitions"]
         self._input, self._output = config["topics"]["input"], config["topics"]["output"]
         self._ledger = Ledger(Path(config["ledger"]), prefix=f"sent-{self._worker}")
-        self._keys = payload.Keys(config["seed"], config["keys"], 0.0)
+        keys = map(payload.Keys(config["seed"], config["keys"], 0.0).key, range(_KEYS_DRAWN))
+        self._keys = [(key, payload.key_hash(key)) for key in keys]
         common = {
             "bootstrap.servers": config["bootstrap"],
             "enable.idempotence": True,
             "linger.ms": 1_000,
             "batch.num.messages": _BATCH_RECORDS,
             "compression.type": config["compression"],
-            "queue.buffering.max.kbytes": 65_536,
+            "queue.buffering.max.messages": 0,  # `_make_room` and the size of a transaction bound the queues
+            "queue.buffering.max.kbytes": 2**31 - 1,
             "error_cb": self._failed,
             "log_level": 3,
         }
@@ -74,8 +78,7 @@ class Filler:
             if time.monotonic() - told >= _PROGRESS_S:
                 self._child.emit("filled", records=sent)
                 told = time.monotonic()
-        if self._inputs.flush(_FLUSH_DEADLINE_S):
-            sys.exit("some inputs were not acknowledged in time")
+        self._flush()
         self._ledger.write()
         self._group.close()
         self._child.emit("finished", records=sent)
@@ -90,22 +93,21 @@ class Filler:
     def _transact(self, transaction: int, numbers: list[int]) -> None:
         started = dict(self._read)
         identity = f"{self._worker},1,{transaction}"
-        counts: dict[int, int] = {}
+        of_partitions: dict[int, list[int]] = defaultdict(list)
+        for number in numbers:
+            of_partitions[number % self._partitions].append(number)
         self._outputs.begin_transaction()
         self._child.emit("begin", transaction=transaction)
-        for number in numbers:
-            partition = number % self._partitions
-            header = provenance(partition, number // self._partitions, self._worker, 1, transaction)
-            self._send(number, partition, header)
-            counts[partition] = counts.get(partition, 0) + 1
         sources, outputs = {}, {}
-        for partition, count in counts.items():
+        for partition, mine in of_partitions.items():
+            self._send(transaction, partition, mine)
+            count = len(mine)
             first, place = started.get(partition, 0), self._written.get(partition, 0)
             sources[str(partition)] = [first, first + count]
             outputs[f"{self._output}/{partition}"] = [count, place, place + count - 1]
             self._read[partition] = first + count
             self._written[partition] = place + count + 1  # the marker takes one offset
-        positions = [TopicPartition(self._input, partition, self._read[partition], identity) for partition in counts]
+        positions = [TopicPartition(self._input, each, self._read[each], identity) for each in of_partitions]
         metadata = self._group.consumer_group_metadata()
         self._outputs.send_offsets_to_transaction(positions, metadata, _CALL_DEADLINE_S)
         manifest = {"transaction": transaction, "sources": sources, "records": len(numbers)}
@@ -113,33 +115,31 @@ class Filler:
         self._outputs.commit_transaction(_CALL_DEADLINE_S)
         self._child.emit("outcome", type="ok", **manifest)
 
-    def _send(self, number: int, partition: int, header: bytes) -> None:
-        key = self._keys.key(number)
-        value = payload.value(self._config["seed"], number, self._config["record_bytes"])
-        _produce(self._inputs, self._input, value, key, partition)
-        _produce(self._outputs, self._output, value, key, partition, headers=[(HEADER, header)])
-        self._ledger.add(
-            number,
-            partition,
-            number // self._partitions,
-            payload.digest(key, value),
-            payload.key_hash(key),
-            acknowledged=True,
-        )
+    def _send(self, transaction: int, partition: int, numbers: list[int]) -> None:
+        """Send the inputs with these numbers and their copies. This loop is most of a filler's time."""
+        seed, record_bytes = self._config["seed"], self._config["record_bytes"]
+        self._make_room()
+        for number in numbers:
+            offset, (key, grouping) = number // self._partitions, self._keys[number % len(self._keys)]
+            value = payload.value(seed, number, record_bytes)
+            headers = [(HEADER, provenance(partition, offset, self._worker, 1, transaction))]
+            self._inputs.produce(self._input, value, key, partition)
+            self._outputs.produce(self._output, value, key, partition, headers=headers)
+            self._ledger.add(number, partition, offset, payload.digest(key, value), grouping, acknowledged=True)
+
+    def _make_room(self) -> None:
+        """Wait for the inputs if many are not acknowledged. The outputs are flushed by each commit."""
+        self._inputs.poll(0)
+        if len(self._inputs) * self._config["record_bytes"] > _QUEUED_BYTES:
+            self._flush()
+
+    def _flush(self) -> None:
+        if self._inputs.flush(_FLUSH_DEADLINE_S):
+            sys.exit("some inputs were not acknowledged in time")
 
     def _failed(self, error: KafkaError) -> None:
         if error.fatal():
             sys.exit(f"{error.name()}: {error.str()}")
-
-
-def _produce(producer: Producer, *record: Any, **more: Any) -> None:
-    for _ in range(600):
-        try:
-            producer.produce(*record, **more)
-            return
-        except BufferError:
-            producer.poll(0.1)
-    sys.exit("the producer's queue was full for a minute")
 
 
 def main() -> None:
