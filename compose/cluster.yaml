@@ -44,6 +44,9 @@ services:
     image: ${ONCEPROOF_TOXIPROXY_IMAGE:-onceproof/toxiproxy:2.12.0}
     <<: *confined
     command: [-host, 0.0.0.0, -port, "8474", -config, /links.json]
+    # While a proxy connects to its node, it accepts no other client and cannot be changed. If the node dies at that moment,
+    # the kernel by default tries for two minutes, at growing intervals. With one retry it gives up after three seconds.
+    sysctls: {net.ipv4.tcp_syn_retries: 1}
     volumes: ["./links.json:/links.json:ro,z"]
     ports:
       - "127.0.0.1:${ONCEPROOF_PORTS:-190}00:8474"

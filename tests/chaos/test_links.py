@@ -1,6 +1,9 @@
 """Several faults at the same links of a real Toxiproxy: healing one of them leaves the others as they are."""
 
+import socket
+import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 
 import pytest
 
@@ -51,3 +54,17 @@ def test_a_restart_of_toxiproxy_heals_a_fault_and_leaves_the_others(
         patch.setattr(cluster.proxies, "_renew", hangs)
         assert not cluster.heal_links(LINKS, fault="1-degrade", close=True)
     assert cluster.proxies.broken(LINKS) == LINKS[:1]
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+def test_a_node_that_does_not_accept_connections_does_not_block_its_proxy(cluster: Cluster) -> None:
+    """A frozen broker whose listen backlog (50) is full drops each SYN, as the address of a killed broker does."""
+    host, _, port = cluster.bootstrap(3).split(",")[0].partition(":")
+    cluster.pause("broker1")
+    with ExitStack() as clients:
+        for _ in range(60):
+            clients.enter_context(socket.create_connection((host, int(port)), timeout=5))
+        time.sleep(1)  # nothing shows when the proxy has reached the first client that does not fit
+        cluster.proxies.close_connections(LINKS[:1])
+    assert cluster.proxies.broken(LINKS) == []
