@@ -7,7 +7,7 @@ Then it measures in turns: Kafka's ConsumerPerformance, a plain Python consumer 
 as full proof and in ledger mode. Results are medians over the rounds, and ratios of these. A cold full proof includes
 the start of Spark's JVM. The time in which our source reads both topics and discards the records is measured as well,
 since it is a lower bound for collect. The topics have one replica each, so that ten million records of a kilobyte fit
-on a disk twice, and so do the topics of the coordinators.
+on a disk twice. The topics of the coordinators have one replica as well.
 
     <folder>/verify.json    every measured number, and the targets
 """
@@ -44,7 +44,7 @@ from onceproof.verifiers.verify import verify as judge
 from onceproof.workloads import processes
 
 SCHEMA_VERSION = 1
-# Replicating the records of the coordinators would take most of the brokers' time while topics are filled.
+# Replicating the records of the coordinators would slow down each transaction of the fillers.
 _ONE_REPLICA = (
     "offsets.topic.replication.factor",
     "transaction.state.log.replication.factor",

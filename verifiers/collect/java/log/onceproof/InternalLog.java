@@ -193,7 +193,7 @@ public final class InternalLog {
             }
             batch.ensureValid();
             for (Record record : batch) {
-                ObjectNode line = record.hasKey() ? decoder.decode(batch, record) : null;
+                ObjectNode line = batch.isControlBatch() || record.hasKey() ? decoder.decode(batch, record) : null;
                 if (line == null) {
                     continue;
                 }
