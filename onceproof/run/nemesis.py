@@ -7,6 +7,7 @@ a worker that stopped for it continue, waits until the fault is over, and undoes
 
 import threading
 import time
+from contextlib import suppress
 from functools import partial
 
 from onceproof.harness.base.deadlines import until
@@ -106,8 +107,27 @@ class Nemesis:
             )
             if not isinstance(ended, FaultHealed):
                 raise DeadlineError(f"fault {before}, which must come first, did not happen")
-        elif spec.at_s is not None and context.aborted.wait(max(0.0, self._started + spec.at_s - time.monotonic())):
-            raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")
+        elif spec.at_s is not None:
+            self._wait_for_first_commit(spec)
+            if context.aborted.wait(max(0.0, self._started + spec.at_s - time.monotonic())):
+                raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")
+
+    def _wait_for_first_commit(self, spec: FaultSpec) -> None:
+        """Wait until the instance of an application that a fault is aimed at has committed a transaction.
+
+        A fault that comes earlier makes the run vacuous, and how long an instance needs depends on the machine. After
+        twenty seconds the fault is no longer held back, and the vacuity check reports it.
+        """
+        target = str(getattr(spec, "target", ""))
+        if self._context.plan.scenario.app is None or not target.startswith("worker-"):
+            return
+        with suppress(DeadlineError):
+            self._context.wait(
+                f"the first commit of {target}",
+                Outcome,
+                lambda event: event.source == target and event.type == "ok",
+                deadline_s=_COMMIT_DEADLINE_S,
+            )
 
     def _inject_and_undo(self, planned: PlannedFault[FaultSpec]) -> None:
         context, fault = self._context, fault_named(planned.name)

@@ -57,7 +57,7 @@ REFUSED = {"name": "refuse-writes", "at_s": 3.0, "topic": "output", "lasts_s": 2
 
 
 def test_a_right_application_is_valid_when_an_instance_is_killed(chaos: Chaos) -> None:
-    run = chaos.start(application(KILLED))
+    run = chaos.start(application(KILLED | {"at_s": 0.0}))  # the fault has to wait for the instance's first commit
     results = run.all()
     assert (found(results), results.reasons) == (("valid", set(), []), [])
     told = history.read(run.folder / "history.jsonl").of(Outcome)
