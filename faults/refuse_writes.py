@@ -19,7 +19,6 @@ from typing import Annotated, Any, ClassVar
 
 from pydantic import Field as Key
 
-from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
@@ -34,7 +33,6 @@ _KEY = "max.message.bytes"
 _REFUSED = "78"
 _ALLOWED = "1048588"  # bytes: Kafka's default
 _LEADER = "controller-leader"
-_HEAL_DEADLINE_S = 30.0
 _REPORTED_S = 10.0  # after which a worker has ended a transaction with a record that was refused
 
 
@@ -57,20 +55,12 @@ class RefuseWrites:
     def inject(self, context: FaultContext, fault: PlannedFault[RefuseWritesSpec]) -> Undo:
         """Lower max.message.bytes of the topic; the returned function sets it back.
 
-        That function retries for 30 s, and then raises DeadlineError.
+        Both retry for 30 s, and then raise DeadlineError.
         """
         admin, topic = context.cluster.admin, context.names.topic(fault.spec.topic)
         context.note(FaultTarget(fault=fault.id, role=fault.spec.topic, node=topic))
         admin.set_topic_config(topic, _KEY, _REFUSED)
-
-        def undo() -> None:
-            def allowed() -> bool:
-                admin.set_topic_config(topic, _KEY, _ALLOWED)
-                return True
-
-            until(f"{_KEY} of {topic} to be set back", allowed, deadline_s=_HEAL_DEADLINE_S)
-
-        return undo
+        return lambda: admin.set_topic_config(topic, _KEY, _ALLOWED)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that refuse the records for an output topic for 1.5 to 2.9 seconds.

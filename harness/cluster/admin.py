@@ -3,7 +3,7 @@
 confluent-kafka's AdminClient cannot describe transactions or producers. Kafka's command-line tools can, but they start
 a JVM for each call; a call of this client takes milliseconds. One JVM serves all clusters of the process.
 
-All methods raise AdminError (a HarnessError) when the cluster does not answer within five seconds.
+Unless it says otherwise, a method raises AdminError when the cluster does not answer within five seconds.
 """
 
 import faulthandler
@@ -16,6 +16,7 @@ import jpype
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import coordinators
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster.described import (
     Isolation,
@@ -27,6 +28,7 @@ from onceproof.harness.cluster.described import (
 )
 
 _CALL_TIMEOUT_MS = 5000
+_CONFIG_DEADLINE_S = 30.0
 _jvm_lock = threading.Lock()
 
 
@@ -129,13 +131,20 @@ class Admin:
         _get(self._client.deleteTopics(topics).all())
 
     def set_topic_config(self, topic: str, key: str, value: str) -> None:
-        """Set one configuration key of a topic; its other keys keep their values (KIP-339)."""
+        """Set one configuration key of a topic; its other keys keep their values (KIP-339).
+
+        The call is idempotent and needs an active controller, so it is retried. Raises DeadlineError after 30 s.
+        """
         resource = self._common.config.ConfigResource(self._common.config.ConfigResource.Type.TOPIC, topic)
         entry = self._admin_package.ConfigEntry(key, value)
         change = self._admin_package.AlterConfigOp(entry, self._admin_package.AlterConfigOp.OpType.SET)
         changes = jpype.java.util.HashMap()
         changes.put(resource, jpype.java.util.List.of(change))
-        _get(self._client.incrementalAlterConfigs(changes).all())
+        until(
+            f"{key} of {topic} to be set to {value}",
+            lambda: _get(self._client.incrementalAlterConfigs(changes).all()) is None,
+            deadline_s=_CONFIG_DEADLINE_S,
+        )
 
     def topics(self) -> set[str]:
         """Return the names of all topics, internal topics included."""

@@ -17,9 +17,9 @@ import docker
 import psutil
 import pytest
 
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.deadlines import overdue, until
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import pool
+from onceproof.harness.cluster import pool, topology
 from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.containers import LABEL
 from onceproof.harness.model.spec import ClusterSpec
@@ -151,3 +151,19 @@ def test_a_cluster_that_does_not_start_says_why() -> None:
     assert any("log.segment.bytes" in path.read_text() for path in logs.glob("*.log"))
     assert of_cluster(logs.name) == (0, 0)
     shutil.rmtree(logs)
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+def test_a_topic_is_configured_although_the_controllers_answer_late(chaos_cluster: Cluster) -> None:
+    """The quorum is frozen for longer than the five seconds of one call."""
+    admin, topic = chaos_cluster.admin, "configured-late"
+    admin.create_topics([topic], partitions=1, replicas=3, config={})
+    try:
+        for number in topology.CONTROLLERS:
+            chaos_cluster.pause(f"controller{number}")
+        with overdue(7, chaos_cluster.heal):
+            admin.set_topic_config(topic, "segment.ms", "500")
+    finally:
+        chaos_cluster.heal()
+    admin.delete_topics([topic])

@@ -15,7 +15,6 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field
 
-from onceproof.harness.base.deadlines import until
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Fault, Undo
 from onceproof.harness.model.plan import PlannedFault
@@ -25,7 +24,6 @@ from onceproof.harness.record.history import Events
 
 _KEY = "segment.ms"
 _RESTORED_MS = 87_600 * 3_600_000  # log.roll.hours of onceproof's brokers
-_RESTORE_DEADLINE_S = 30.0
 
 
 class RollSegmentsSpec(FaultSpec):
@@ -53,11 +51,7 @@ class RollSegments:
         admin.set_topic_config(topic, _KEY, str(fault.spec.every_ms))
 
         def undo() -> None:
-            def restored() -> bool:
-                admin.set_topic_config(topic, _KEY, str(_RESTORED_MS))
-                return True
-
-            until(f"{_KEY} of {topic} to be restored", restored, deadline_s=_RESTORE_DEADLINE_S)
+            admin.set_topic_config(topic, _KEY, str(_RESTORED_MS))
             rolled = _segments(context, topic) - before
             context.note(Noted(fault=fault.id, what="segments", data={"before": before, "rolled": rolled}))
 
