@@ -167,6 +167,9 @@ def producer_config(config: Mapping[str, Any]) -> dict[str, Any]:
         "client.id": "generator",
         "enable.idempotence": True,
         "linger.ms": 100,
+        # While a partition waits for an acknowledgement, librdkafka's thread for its broker spins, unless a request is
+        # queued behind those in flight. With the default of five, slow brokers make the generator take whole cores.
+        "max.in.flight.requests.per.connection": 1,
         "compression.type": config["compression"],
         "queue.buffering.max.messages": 1_000_000,
         "retry.backoff.ms": 50,
