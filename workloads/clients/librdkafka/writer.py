@@ -18,6 +18,11 @@ from onceproof.workloads.clients.librdkafka.calls import (
 )
 from onceproof.workloads.clients.settings import patience_s, production
 
+# `send_offsets_to_transaction` never returns if the client has cached a broker as the group's coordinator and has since
+# dropped that broker (librdkafka #5456, #5511). The entry expires when it was not used for `metadata.max.age.ms`, so
+# with this value it does not outlast an outage of a few seconds.
+_METADATA = {"metadata.max.age.ms": 2000, "topic.metadata.refresh.interval.ms": 1000}
+
 
 class Writer:
     """A producer, as `onceproof.workloads.clients.Writer` describes it."""
@@ -32,6 +37,7 @@ class Writer:
                 config,
                 {
                     **production(config, transactional_id),
+                    **_METADATA,
                     "message.timeout.ms": config["message_timeout_ms"],
                     "socket.timeout.ms": min(config["request_timeout_ms"], config["transaction_timeout_ms"]),
                 },
