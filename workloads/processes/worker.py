@@ -74,7 +74,9 @@ class Worker:
             if batch.assigned:
                 self._take_over(batch.assigned)
             for reset in batch.resets:
-                self._child.emit("position-reset", **reset)
+                # A later stage reads transactions, whose markers and aborted records leave gaps that are not resets.
+                if not self._child.config["stage"] or reset["found"] < reset["expected"]:
+                    self._child.emit("position-reset", **reset)
             if batch.assigned and self._wiring.transactional_id_scope == "partition":
                 # Before it was fenced, the previous owner may have committed beyond the offsets that were fetched.
                 self._reader.rewind()
