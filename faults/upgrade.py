@@ -14,7 +14,7 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field as Key
 
-from onceproof.harness.artifacts import images
+from onceproof.harness.artifacts import images, versions
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
@@ -34,10 +34,10 @@ _ORDER = sorted(topology.NODES, key=lambda node: not topology.is_controller(node
 class UpgradeSpec(FaultSpec):
     """The key of `upgrade`.
 
-    - `to`: the Kafka release with which every node is started, 3.x or 4.x, such as `4.3.1`.
+    - `to`: the Kafka release with which every node is started, 3.x or later, such as `4.3.1`.
     """
 
-    to: Annotated[str, Key(pattern=r"^[34]\.[0-9]{1,3}\.[0-9]{1,3}$")]
+    to: Annotated[str, Key(pattern=f"^{versions.RELEASE}$")]
 
 
 class Upgrade:

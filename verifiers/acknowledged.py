@@ -20,7 +20,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.record.results import Finding
 from onceproof.verifiers import atomicity
 from onceproof.verifiers.evidence import membership, suspects
-from onceproof.verifiers.evidence.check import COORDINATOR_LOG, LOG, TRANSACTIONAL, Check, Judged
+from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 
@@ -76,4 +76,6 @@ def _sample(tables: Tables, row: Any) -> Sample:
     }
 
 
-CHECK = Check(name="acknowledged", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG))
+CHECK = Check(
+    name="acknowledged", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS)
+)

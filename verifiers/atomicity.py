@@ -34,7 +34,7 @@ from onceproof.harness.record.results import Finding
 from onceproof.verifiers import completeness
 from onceproof.verifiers.evidence import bare, fingerprints
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import LOG, Check, Judged
+from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, told
 from onceproof.verifiers.evidence.fingerprints import SPAN
 from onceproof.verifiers.evidence.frames import small
@@ -301,4 +301,4 @@ def _part(tables: Tables, row: Any) -> Sample:
     }
 
 
-CHECK = Check(name="atomicity", claim=CLAIM, run=_judge, needs=(LOG,))
+CHECK = Check(name="atomicity", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))

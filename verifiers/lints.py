@@ -25,7 +25,7 @@ from typing import Any
 import pyarrow.parquet as pq
 
 from onceproof.harness.model.workload import Declaration
-from onceproof.harness.record import collected
+from onceproof.harness.record import collected, undecodable
 from onceproof.harness.record.results import Lint
 from onceproof.harness.record.tables import BATCHES, REQUESTS
 
@@ -100,15 +100,20 @@ def lints(folder: Path, workload: Declaration, *, faults: bool = False) -> list[
         return None
     REQUESTS.check([path])
     found: dict[str, list[Row]] = {}
-    seen = _Seen()
+    seen, partial = _Seen(), False
     transactional, foreign = _transactional(folder, workload), _foreign(folder)
     for row in pq.read_table(path).to_pylist():
         body = json.loads(row["request"])
+        if undecodable.KEY in body:
+            partial |= row["api"] in (_PRODUCE, _END_TXN, *_OF_TRANSACTION)
+            continue
         names = list(_rules(row, body, seen, workload, transactional))
         if any(foreign(batch.get("topic", "")) for batch in body.get("batches", ())):
             names.append("unnamed-topic")
         for name in names:
             found.setdefault(name, []).append(row)
+    for name in ("empty-commit", "short-timeout") if partial else ():  # they need every request of a transaction
+        found.pop(name, None)
     return [
         Lint(
             name=name,
@@ -176,7 +181,9 @@ def _unfenced(body: Row, worker: int, seen: _Seen, workload: Declaration) -> boo
     A transactional id that is bound to a partition is fenced when the partition's next owner initialises it.
     """
     bound = workload.wiring.transactional_id_scope == "partition"
-    without = body.get("generationId", -1) < 0 or not body.get("memberId")
+    # Kafka 4.4 has renamed the field. Versions without it have no member id either.
+    generation = body.get("generationIdOrMemberEpoch", body.get("generationId", 0))
+    without = generation < 0 or not body.get("memberId")
     return without and worker in seen.members and not bound
 
 

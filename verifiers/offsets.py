@@ -30,7 +30,7 @@ from onceproof.harness.record.results import Finding, Reason
 from onceproof.verifiers import atomicity, inputs, protection, zombies
 from onceproof.verifiers.evidence import causes, fingerprints, intermediate, membership, suspects
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import COMMITTED, COORDINATOR_LOG, LOG, Check, Judged
+from onceproof.verifiers.evidence.check import COMMITTED, COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position
 from onceproof.verifiers.evidence.frames import rows
 from onceproof.verifiers.evidence.membership import BUCKET
@@ -247,4 +247,4 @@ def _beyond_end(tables: Tables) -> list[Sample]:
     ]
 
 
-CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG, COMMITTED))
+CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG, COMMITTED, KNOWN_TRANSACTIONS))

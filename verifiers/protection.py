@@ -21,7 +21,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.record.results import Finding
 from onceproof.verifiers.evidence import bare, membership
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import COORDINATOR_LOG, LOG, TRANSACTIONAL, Check, Judged
+from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, position, told
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
 
@@ -116,4 +116,6 @@ def _offset(tables: Tables, row: Any) -> Sample:
     return {**position(tables, row), "topic": row["topic"], "producer_id": row["producer_id"]}
 
 
-CHECK = Check(name="protection", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG))
+CHECK = Check(
+    name="protection", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS)
+)

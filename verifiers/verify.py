@@ -94,6 +94,7 @@ def verify(
     judged: list[CheckResult] = []
     kept = None if damage else Kept(folder)
     counts: dict[str, int] = {}
+    undecodable: list[Reason] = []
     mode: Mode = "full"
     if kept is not None:  # damaged tables prove nothing
         records = sum(collected.read(folder)["rows"].values())
@@ -102,7 +103,7 @@ def verify(
         )
         if masters.elsewhere(master):
             executors.check_run(tables.spark, tables.at("manifest.json"), folder / "manifest.json")
-        limit = limit_s(records)
+        undecodable, limit = tables.undecodable, limit_s(records)
         try:
             model_sql.check(tables.spark, tables.workload, folder)
             with Watch(tables.spark, limit_s=limit) as watch, reading.told(tables.spark, say):
@@ -122,7 +123,7 @@ def verify(
         finally:
             with suppress(Exception):  # the session may have died, and then the checks have reported it
                 let_go(tables.spark)
-    reasons = [*damage, *(reason for check in judged for reason in check.reasons)]
+    reasons = [*damage, *undecodable, *(reason for check in judged for reason in check.reasons)]
     run = events.first(RunDescribed)
     versions = {**(run.versions if run else {}), **_libraries(events)}
     reasons += vacuity.vacuous(planned, events) + _troubles(events) + _other_client(versions)

@@ -23,7 +23,7 @@ from onceproof.harness.record.events import Began, Invoked, Outcome, Started
 from onceproof.harness.record.narrator import Narrator
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.tables import REQUESTS as TABLE
-from onceproof.verifiers.evidence.check import REQUESTS, TRANSACTIONAL, Check, Judged
+from onceproof.verifiers.evidence.check import DECODED_REQUESTS, REQUESTS, TRANSACTIONAL, Check, Judged
 from onceproof.verifiers.evidence.tables import Tables
 
 CLAIM = "what the workers say of their transactions is what their clients sent and were told"
@@ -144,4 +144,4 @@ def _differences(key: Key, theirs: dict[str, Any], seen: dict[str, dict[str, Any
         yield f"{name} has other offsets in the requests of its client than in the worker's report"
 
 
-CHECK = Check(name="witnesses", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, REQUESTS))
+CHECK = Check(name="witnesses", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, REQUESTS, DECODED_REQUESTS))

@@ -27,7 +27,7 @@ import pyarrow.parquet as pq
 from onceproof.harness.record.results import Finding
 from onceproof.harness.record.tables import REQUESTS
 from onceproof.verifiers import completeness
-from onceproof.verifiers.evidence.check import LOG, Check, Judged
+from onceproof.verifiers.evidence.check import DECODED_REQUESTS, LOG, Check, Judged
 from onceproof.verifiers.evidence.check import REQUESTS as RECORDED
 from onceproof.verifiers.evidence.findings import Sample, explained
 from onceproof.verifiers.evidence.tables import Tables
@@ -142,4 +142,4 @@ def _sample(sent: Sent, there: int | None) -> Sample:
     }
 
 
-CHECK = Check(name="written", claim=CLAIM, run=_judge, needs=(LOG, RECORDED))
+CHECK = Check(name="written", claim=CLAIM, run=_judge, needs=(LOG, RECORDED, DECODED_REQUESTS))

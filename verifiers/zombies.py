@@ -27,7 +27,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.record.events import Assigned, Began, Invoked
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import LOG, Check, Judged
+from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, position
 from onceproof.verifiers.evidence.frames import rows, small
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
@@ -230,4 +230,4 @@ def _batch(tables: Tables, row: Any) -> Sample:
     }
 
 
-CHECK = Check(name="zombies", claim=CLAIM, run=_judge, needs=(LOG,))
+CHECK = Check(name="zombies", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))

@@ -17,7 +17,7 @@ from pathlib import Path
 import docker
 import docker.errors
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import decoders, jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import HarnessError
@@ -39,7 +39,7 @@ def kafka(version: str) -> str:
     version = jars.release(version)  # first, so that bad input is reported even without Docker
     folder = compose_dir() / "kafka"
     parts = ("Dockerfile", "start.sh", "java.sh", "archive.sh", "log4j2.yaml", "log4j.properties")
-    tag = f"onceproof/kafka:{version}-{_digest(folder, parts)}"
+    tag = f"{_tag('kafka', version)}-{_digest(folder, parts)}"
     if present(tag):
         return tag
     libs = jars.kafka(version)
@@ -52,25 +52,24 @@ def kafka(version: str) -> str:
     return tag
 
 
-def wire_tag() -> str:
-    """Return the tag of the request proxy's image, which may not exist yet."""
-    return f"onceproof/wire:{DEFAULT_KAFKA}-{_digest(_WIRE, (*_WIRE_PARTS, *_wire_sources()))}"
+def wire_tag(release: str = DEFAULT_KAFKA) -> str:
+    """Return the tag of the request proxy's image with the classes of a Kafka release, which may not exist yet."""
+    return f"{_tag('wire', release)}-{_digest(_WIRE, (*_WIRE_PARTS, *_wire_sources()))}"
 
 
-def wire() -> str:
-    """Return the tag of the request proxy's image; build the image if it is missing.
+def wire(release: str = DEFAULT_KAFKA) -> str:
+    """Return the tag of the request proxy's image for brokers up to a release; build the image if it is missing.
 
-    It is based on the image of the default Kafka release, with whose classes the proxy reads requests of all releases.
-    Raises HarnessError when the proxy does not compile, or the image cannot be built.
+    It is based on the image of the Kafka release with whose classes the proxy reads requests (`decoders`). Raises
+    HarnessError when the proxy does not compile, or the image cannot be built.
     """
-    tag = wire_tag()
+    decoder = decoders.compile_for(release, "wire", [_WIRE / name for name in _wire_sources()])
+    tag = wire_tag(decoder.release)
     if not present(tag):
-        base = kafka(DEFAULT_KAFKA)
-        libs = sorted(jars.kafka(DEFAULT_KAFKA).glob("*.jar"))
-        sources = [_WIRE / name for name in _wire_sources()]
+        base = kafka(decoder.release)
         with work.folder(jars_dir()) as built:
             context = Path(built)
-            shutil.copy(jars.compiled("wire", sources, libs), context / "wire.jar")
+            shutil.copy(decoder.jar, context / "wire.jar")
             for part in _WIRE_PARTS:
                 shutil.copy(_WIRE / part, context / part)
             _build(tag, base, context)
@@ -89,6 +88,10 @@ def postgresql() -> str:
         if done.returncode != 0:
             raise HarnessError(f"image {DATABASE_IMAGE} was not made: see above")
     return DATABASE_IMAGE
+
+
+def _tag(name: str, version: str) -> str:
+    return f"onceproof/{name}:{version.replace('+', '_')}"  # Docker allows no + in a tag
 
 
 def _wire_sources() -> list[str]:
@@ -116,7 +119,8 @@ def _build(tag: str, base: str, context: Path) -> None:
 
 def tag_for_hand(version: str) -> str:
     """Tag the image of a release as `onceproof/kafka:<version>`, as compose/cluster.yaml names it; return the tag."""
-    plain = f"onceproof/kafka:{version}"
+    version = jars.release(version)
+    plain = _tag("kafka", version)
     client = docker.from_env(timeout=20)
     try:
         client.images.get(kafka(version)).tag(plain)

@@ -22,7 +22,7 @@ from xml.sax.saxutils import quoteattr
 
 from filelock import FileLock
 
-from onceproof.harness.artifacts import pins
+from onceproof.harness.artifacts import jar_cache, local_builds, pins, versions
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.paths import jars_dir, made
@@ -45,15 +45,23 @@ COMPILER = f"ecj-{_ECJ}"
 _log = logging.getLogger(__name__)
 
 
+class CompileError(HarnessError):
+    """Java sources do not compile with the jars on their class path."""
+
+
 def kafka(version: str) -> Path:
     """Return the folder with the jars of a Kafka release: server, tools, clients and a logging backend.
 
     Missing jars are downloaded. Raises BadInput for a version that Maven Central does not have, and HarnessError when
     the download fails or a jar has a wrong hash.
     """
-    release(version)
+    version = release(version)
+    if versions.is_local(version):
+        if not fetched(f"kafka-{version}"):
+            raise BadInput(f"kafka build {version}: not in the cache; give --kafka its tarball or folder again")
+        return jars_dir() / f"kafka-{version}"
     coordinates = [f"org.apache.kafka:kafka_2.13:{version}", f"org.apache.kafka:kafka-tools:{version}"]
-    if version.startswith("4."):
+    if versions.numbers(version) >= (4,):
         log4j = "org.apache.logging.log4j"
         coordinates += [f"{log4j}:{name}:2.24.3" for name in ("log4j-slf4j-impl", "log4j-core", "log4j-1.2-api")]
         coordinates += ["com.fasterxml.jackson.dataformat:jackson-dataformat-yaml:2.16.2"]
@@ -89,11 +97,11 @@ def compiled(name: str, sources: Sequence[Path], classpath: Sequence[Path]) -> P
     for jar in sorted(jar.name for jar in classpath):
         digest.update(jar.encode())
     target = jars_dir() / f"{name}-{digest.hexdigest()[:8]}.jar"
-    if target.exists():
+    if zipfile.is_zipfile(target):
         return target
     ecj = compiler()
     with FileLock(jars_dir() / f".{name}.lock", timeout=_FETCH_DEADLINE_S):
-        if not target.exists():
+        if not zipfile.is_zipfile(target):
             _compile(ecj, sources, classpath, target)
     return target
 
@@ -113,7 +121,7 @@ def _compile(ecj: Path, sources: Sequence[Path], classpath: Sequence[Path], targ
             *sources,
         )
         if done.returncode != 0:
-            raise HarnessError(f"{sources[0].name} and the others do not compile: {done.stderr[-1000:]}")
+            raise CompileError(f"{sources[0].name} and the others do not compile: {done.stderr[-1000:]}")
         made = Path(folder) / target.name
         with zipfile.ZipFile(made, "w") as jar:
             for path in sorted(classes.rglob("*.class")):
@@ -130,41 +138,43 @@ def jdbc() -> list[Path]:
 
 def fetched(name: str) -> bool:
     """Return whether a set of jars, such as `kafka-4.3.1`, is in the cache."""
-    return (jars_dir() / name).is_dir()
+    return jar_cache.intact(jars_dir() / name)
 
 
 def _fetch(name: str, coordinates: Sequence[str]) -> Path:
     target = jars_dir() / name
-    if target.is_dir():
+    if fetched(name):
         return target
     with FileLock(made(jars_dir()) / f".{name}.lock", timeout=_FETCH_DEADLINE_S):
-        if not target.is_dir():
+        if not fetched(name):
             _log.info("downloading the jars %s from Maven Central", name)
             _retrieve(name, coordinates, target)
     return target
 
 
 def release(text: str) -> str:
-    """Return the number of a Kafka release that is given by its number or as the newest one of a kind.
+    """Return the version of Kafka that is given by its number, as the newest one of a kind, or by its path.
 
     `latest` is the newest release in Maven Central, `latest-1` the newest one of the previous minor line, and `4.1.x`
-    the newest one of the line 4.1. Raises BadInput for anything else.
+    the newest one of the line 4.1. A tarball or a folder of jars is taken into the cache (`local_builds`). Raises
+    BadInput for anything else.
     """
-    line = re.fullmatch(r"([34]\.[0-9]{1,3})\.x", text)
+    line = re.fullmatch(r"([3-9]\.[0-9]{1,3})\.x", text)
     back = re.fullmatch(r"latest(?:-([0-9]))?", text)
     if line:
         return _newest(f"{line[1]}.+")
     if not back:
-        if not re.fullmatch(r"[34]\.[0-9]{1,3}\.[0-9]{1,3}", text):
-            raise BadInput(f"kafka version {text!r}: allowed: a release such as 4.3.1, 4.1.x, latest, latest-1")
-        return text
+        if re.fullmatch(versions.VERSION, text):
+            return text
+        if os.path.exists(path := os.path.expanduser(text)):  # noqa: PTH110, PTH111 (pathlib raises for some texts)
+            return local_builds.install(Path(path))
+        allowed = "a release such as 4.3.1, 4.1.x, latest, latest-1, or an existing tarball or folder of jars"
+        raise BadInput(f"kafka version {text!r:.200}: allowed: {allowed}")
     newest = _newest("latest.release")
-    if not back[1]:
-        return newest
-    major, minor = (int(part) for part in newest.split(".")[:2])
-    if int(back[1]) > minor:
-        raise BadInput(f"kafka version {text!r}: {newest} has only {minor} earlier minor lines")
-    return _newest(f"{major}.{minor - int(back[1])}.+")
+    for _ in range(int(back[1] or 0)):
+        major, minor, _patch = versions.numbers(newest)
+        newest = _newest(f"{major}.{minor - 1}.+" if minor else f"{major - 1}.+")
+    return newest
 
 
 def _newest(revision: str) -> str:
@@ -188,7 +198,7 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path) -> None:
         except HarnessError:
             shutil.rmtree(jars_dir() / ".ivy", ignore_errors=True)  # it has a copy of what is refused
             raise
-        shutil.move(libs, target)
+        jar_cache.store(libs, target)
 
 
 def _resolve(name: str, coordinates: Sequence[str], work: Path, *, whole: bool = True) -> None:

@@ -55,3 +55,7 @@ class WorkloadError(HarnessError):
 
 class DeadlineError(HarnessError):
     """A wait reached its deadline; the message names the awaited condition."""
+
+
+class UndecodableRecord(HarnessError, ValueError):
+    """A record of an internal topic has an unknown type or version; the verdict is `unknown: indeterminate`."""

@@ -150,15 +150,20 @@ class Cluster(Nodes):
     # The request proxy
 
     def put_wire(
-        self, links: Iterable[str], on_event: Callable[[dict[str, Any]], None], *, report: Iterable[str] = ()
+        self,
+        links: Iterable[str],
+        on_event: Callable[[dict[str, Any]], None],
+        *,
+        report: Iterable[str] = (),
+        release: str = "",
     ) -> None:
         """Start the request proxy and route these links through it, which closes their open connections.
 
         `on_event` is called with each line that the proxy reports: what happens to the requests that a rule takes, and
-        all requests on the links in `report`. Raises HarnessError or DeadlineError when the proxy
-        does not start.
+        all requests on the links in `report`. `release` is the newest Kafka release that the brokers will run (default:
+        the cluster's). Raises HarnessError or DeadlineError when the proxy does not start.
         """
-        images.wire()
+        composed.set_image(self.folder, "wire", images.wire(release or self.spec.release))
         composed.start(self.system, self.folder, "wire", profile="wire")
         self._planned.end("wire")
         self.wire = Wire(self.address.ports * 100 + _WIRE_PORT, on_event)

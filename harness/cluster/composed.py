@@ -24,7 +24,6 @@ def environment(spec: ClusterSpec, system: System, address: Address, data: Path,
         "ONCEPROOF_HOME_LABEL": str(paths.home()),
         "ONCEPROOF_KAFKA_IMAGE": system.image(spec.version),
         "ONCEPROOF_TOXIPROXY_IMAGE": images.TOXIPROXY_IMAGE,
-        "ONCEPROOF_WIRE_IMAGE": images.wire_tag(),
         "ONCEPROOF_DATABASE_IMAGE": images.DATABASE_IMAGE,
         "ONCEPROOF_USER": user,
         "ONCEPROOF_DATA": str(data),
@@ -61,6 +60,12 @@ def up(file: Path, environment_file: Path, *arguments: str, profile: str | None 
         raise DeadlineError(f"waited {_DEADLINE_S} s for docker compose up to end") from None
     except subprocess.CalledProcessError as error:
         raise HarnessError(f"docker compose up: {error.stderr.decode(errors='replace')[-400:]}") from None
+
+
+def set_image(folder: Path, service: str, image: str) -> None:
+    """Set the image with which a service of the cluster whose folder this is starts from now on."""
+    with (folder / ENVIRONMENT).open("a") as variables:
+        variables.write(f"ONCEPROOF_{service.upper()}_IMAGE={image}\n")
 
 
 def write_environment(folder: Path, variables: Mapping[str, str]) -> Path:

@@ -121,8 +121,7 @@ class Nodes:
         self.used_up = True
         self.stop(node)
         self._replaced[node] = self._replaced.get(node, b"") + self._container(node).logs(timestamps=False)
-        with (self.folder / composed.ENVIRONMENT).open("a") as environment:
-            environment.write(f"ONCEPROOF_{node.upper()}_IMAGE={self.system.image(version)}\n")
+        composed.set_image(self.folder, node, self.system.image(version))
         composed.start(self.system, self.folder, node)
         self._planned.end(node)
 

@@ -23,6 +23,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, ValidationError, model_validator
 
+from onceproof.harness.artifacts import versions
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import agreement, problems, registry
@@ -160,6 +161,12 @@ class Scenario(Strict):
         if self.outputs and self.app is not None:
             return described.workload(self.load, self.outputs, self.model, self.app)
         return registry.workload(self.workload.name)
+
+    @property
+    def newest_release(self) -> str:
+        """The newest Kafka release that the brokers run, at the start or after an upgrade."""
+        upgrades: list[str] = [fault.to for fault in self.faults if fault.name == "upgrade"]
+        return max([self.cluster.release, *upgrades], key=versions.order)
 
     @property
     def own_sql(self) -> bool:

@@ -53,6 +53,11 @@ class ClusterSpec(Strict):
         return {**self.model_dump(mode="json"), "settings": redaction.shown(self.settings)}
 
     @property
+    def release(self) -> str:
+        """The Kafka release whose formats the nodes use: their own, or the default one for another system."""
+        return self.version if self.system == "kafka" else DEFAULT_KAFKA
+
+    @property
     def has_secrets(self) -> bool:
         """Whether a setting may be a secret."""
         return redaction.HIDDEN in redaction.shown(self.settings).values()

@@ -27,3 +27,11 @@ KEYS: Mapping[Api, int] = {
     "WriteTxnMarkers": 27,
     "TxnOffsetCommit": 28,
 }
+# The name of each API that the request proxy reports or acts on, by its key.
+NAMES: Mapping[int, str] = {
+    **{key: name for name, key in KEYS.items()},
+    9: "OffsetFetch",
+    11: "JoinGroup",
+    14: "SyncGroup",
+    68: "ConsumerGroupHeartbeat",
+}

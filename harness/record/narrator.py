@@ -27,6 +27,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from onceproof.harness.record import undecodable
 from onceproof.harness.record.assignments import assigned
 from onceproof.harness.record.refusals import refusals
 
@@ -179,6 +180,8 @@ class Narrator:
         transaction: "_Transaction | None",
     ) -> None:
         """Take the response to a request, with the transaction that `asked` returned for it."""
+        if undecodable.KEY in body or undecodable.KEY in response:
+            return
         process = self._of_connection[row["link"], row["connection"]]
         for refusal in refusals(row["api"], response):
             number = None if transaction is None else transaction.number

@@ -17,12 +17,11 @@ from rich.markup import escape
 from rich.table import Table
 
 from onceproof.cli import machine, terminal, values
-from onceproof.harness.base.errors import BadInput, HarnessError, in_a_line
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
 if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
     from onceproof.verifiers.audit.audit import Audit
 
 _SHOWN = 10
@@ -38,6 +37,9 @@ def add(subcommands: Any) -> None:
     audit.add_argument(
         "--stopped", action="store_true", help="no broker of the cluster ran while any of the directories was copied"
     )
+    audit.add_argument(
+        "--kafka", metavar="VERSION", help=f"what wrote the directories, if newer than {DEFAULT_KAFKA}: {values.KAFKA}"
+    )
     machine.add_json(audit, "findings, reasons and transactional ids")
     values.add_spark_master(audit, "whose executors read the logs, at the same paths")
     audit.add_argument("--quiet", action="store_true", help="print the verdict only")
@@ -47,52 +49,26 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Audit log directories or a run, print the result, and return the exit status."""
     from onceproof.report.documents import AuditDocument
-    from onceproof.suite import preflight
+    from onceproof.suite import auditing, preflight
 
     if bool(options.paths) == bool(options.run):
         raise BadInput("audit: expected either log directories or --run RUN")
     machine.check(options)
     preflight.machine(options.spark_master)
     with Progress(quiet=options.quiet or machine.alone(options)) as progress:
-        done = _audit(options, progress)
+        done = auditing.execute(
+            options.paths,
+            run=options.run,
+            stopped=options.stopped,
+            kafka=options.kafka,
+            master=options.spark_master,
+            say=progress.far,
+        )
     told = AuditDocument(verdict=done.verdict, **{each.name: getattr(done, each.name) for each in fields(done)})
     machine.write_json(options, asdict(told))
     if not machine.alone(options):
         _print(done, quiet=options.quiet)
     return 0 if done.verdict == "valid" else 1
-
-
-def _audit(options: argparse.Namespace, progress: Progress) -> Audit:
-    from py4j.protocol import Py4JError
-    from pyspark.errors import PySparkException
-
-    from onceproof.verifiers.audit import audit, copies
-    from onceproof.verifiers.evidence import executors, reading
-    from onceproof.verifiers.evidence import master as masters
-    from onceproof.verifiers.evidence.spark import killed_when_interrupted, session
-    from onceproof.verifiers.evidence.time_limit import Watch, limit_s
-
-    def start(*, records: int) -> SparkSession:
-        spark = session(options.spark_master, records=records)
-        if masters.elsewhere(options.spark_master):
-            for path in options.paths or [options.run]:
-                executors.check_reads(spark, path)
-        return spark
-
-    if options.run:
-        read = copies.of_run(options.run, start)
-    else:
-        read = copies.of_directories(options.paths, start, stopped=options.stopped)
-    spark, limit = read.batches.sparkSession, limit_s(0, read_bytes=read.size)
-    try:
-        with (
-            Watch(spark, limit_s=limit, again=False) as watch,
-            reading.told(spark, progress.far),
-            killed_when_interrupted(),
-        ):
-            return watch.run("the audit", lambda: audit.audit(read))
-    except (PySparkException, Py4JError) as error:
-        raise HarnessError(f"audit: Spark could not read the logs: {in_a_line(error)}") from error
 
 
 def _print(done: Audit, *, quiet: bool) -> None:

@@ -43,10 +43,11 @@ def report(options: argparse.Namespace) -> int:
 
 def images(options: argparse.Namespace) -> int:
     """Build the images for a Kafka version, and print their names."""
-    from onceproof.harness.artifacts import images
+    from onceproof.harness.artifacts import images, jars
 
     paths.made(paths.home())
-    say(f"{images.tag_for_hand(options.version)}\n{images.TOXIPROXY_IMAGE}\n{images.wire()}")
+    version = jars.release(options.version)
+    say(f"{images.tag_for_hand(version)}\n{images.TOXIPROXY_IMAGE}\n{images.wire(version)}")
     return AS_EXPECTED
 
 

@@ -31,7 +31,7 @@ def add(subcommands: Any) -> None:
         type=values.listed(str),
         default=[],
         metavar="V,V",
-        help="releases such as 4.1.2, 4.1.x, latest or latest-1",
+        help=f"each {values.KAFKA}",
     )
     matrix.add_argument(
         "--client", type=values.listed(values.client), default=[], metavar="C,C", help="librdkafka, java==3.9.2, …"

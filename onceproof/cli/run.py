@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, scenarios, values
+from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import plan, scenario
@@ -35,7 +36,7 @@ def add(subcommands: Any) -> None:
     run.add_argument(
         "--kafka",
         metavar="VERSION",
-        help=f"a release such as 4.1.2, 4.1.x, latest or latest-1 (default: the scenario's, or {DEFAULT_KAFKA})",
+        help=f"{values.KAFKA} (default: the scenario's, or {DEFAULT_KAFKA})",
     )
     run.add_argument(
         "--client", type=values.client, metavar="CLIENT", help="librdkafka, java, or one version of these: java==3.9.2"
@@ -76,6 +77,7 @@ def command(options: argparse.Namespace) -> int:
     from onceproof.suite import batch, preflight
 
     files = scenarios.find(options.scenario)
+    options.kafka = options.kafka and jars.release(options.kafka)  # once, for all scenarios
     loaded = {path: scenarios.with_options(scenario.load(path), options) for path in files}
     preflight.writable(options.runs)
     machine.check(options)

@@ -9,6 +9,7 @@ from typing import Any
 from onceproof.harness.artifacts.clients import CLIENT
 from onceproof.harness.model.spec import FEATURE
 
+KAFKA = "a release such as 4.1.2, 4.1.x, latest or latest-1, a distribution's tarball, or a folder of jars"
 _DIGITS_MAX = 30
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 
-from onceproof.harness.base.errors import WorkloadError
+from onceproof.harness.base.errors import UndecodableRecord, WorkloadError
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.events import HarnessFailed, Interrupted, WorkloadFailed
 from onceproof.harness.record.results import Mode, Reason, Results
@@ -11,7 +11,7 @@ Failed = Interrupted | WorkloadFailed | HarnessFailed
 
 
 def reason(error: BaseException, crashes: Sequence[str], redact: Callable[[str], str]) -> Reason:
-    """Return why a run has no verdict: `interrupted`, `workload-error` or `harness-error`.
+    """Return why a run has no verdict: `interrupted`, `workload-error`, `indeterminate` or `harness-error`.
 
     `crashes` are those of its processes, and `redact` hides secrets.
     """
@@ -19,6 +19,8 @@ def reason(error: BaseException, crashes: Sequence[str], redact: Callable[[str],
         return Reason(kind="interrupted", says="the run was interrupted before its verdict")
     if isinstance(error, WorkloadError):
         return Reason(kind="workload-error", says=redact(str(error)))
+    if isinstance(error, UndecodableRecord):
+        return Reason(kind="indeterminate", says=str(error))
     return Reason(kind="harness-error", says=redact("; ".join([f"{type(error).__name__}: {error}", *crashes])))
 
 

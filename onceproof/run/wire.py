@@ -8,6 +8,7 @@ from onceproof.harness.context.fault import Wired
 from onceproof.harness.context.fault import fault as fault_named
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.journal import OF_CLIENTS
+from onceproof.harness.record import undecodable
 from onceproof.harness.record.events import parse
 
 
@@ -21,6 +22,8 @@ def start(context: FaultContext) -> None:
     workers = context.workers
 
     def note(event: dict[str, Any]) -> None:
+        if "body" in event:
+            event["body"] = undecodable.checked(event["api"], event["event"], event["body"])
         if context.requests.takes(event) or event["event"] in OF_CLIENTS:
             if isinstance(workers, Instances):
                 workers.hears(event)
@@ -35,7 +38,7 @@ def start(context: FaultContext) -> None:
 
     reported = _reported_links(context)
     if links := _links_of_faults(context) | reported:
-        context.cluster.put_wire(links, note, report=reported)
+        context.cluster.put_wire(links, note, report=reported, release=context.plan.scenario.newest_release)
 
 
 def _reported_links(context: FaultContext) -> set[str]:

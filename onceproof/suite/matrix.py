@@ -16,7 +16,7 @@ from pathlib import Path
 
 from pydantic import ConfigDict, TypeAdapter
 
-from onceproof.harness.artifacts import clients
+from onceproof.harness.artifacts import clients, versions
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenario import Scenario
@@ -279,16 +279,16 @@ def why_impossible(cell: Cell) -> str:
     """Return why the brokers or the client do not support this cell; empty if they do."""
     for name, level in cell.features.items():
         since, highest = _FEATURES.get(name, ("0.0.0", level))
-        if level and _numbers(cell.kafka) < _numbers(since):
+        if level and versions.numbers(cell.kafka) < versions.numbers(since):
             return f"no {name} before Kafka {since}"
         if level > highest:
             return f"the highest level of {name} is {highest}"
     if cell.group_protocol != "consumer":
         return ""
-    if _numbers(cell.kafka) < (4, 0, 0):
+    if versions.numbers(cell.kafka) < (4, 0, 0):
         return "group.protocol=consumer is a preview before Kafka 4.0.0"
     since = _CONSUMER_PROTOCOL[clients.family(cell.client)]
-    if _numbers(clients.in_use(cell.client)) < _numbers(since):
+    if versions.numbers(clients.in_use(cell.client)) < versions.numbers(since):
         return f"group.protocol=consumer is a preview in {clients.family(cell.client)} before {since}"
     return ""
 
@@ -301,16 +301,14 @@ def _why_bug_out_of_reach(cell: Cell, scenario: Scenario) -> str:
     if scenario.bug is None or not scenario.bug.transaction_version:
         return ""
     since, highest = _FEATURES["transaction.version"]
-    brokers = {"transaction.version": 0 if _numbers(cell.kafka) < _numbers(since) else highest, **cell.features}
+    brokers = {
+        "transaction.version": 0 if versions.numbers(cell.kafka) < versions.numbers(since) else highest,
+        **cell.features,
+    }
     in_force = clients.transaction_version(cell.client, brokers)
     if in_force in scenario.bug.transaction_version:
         return ""
     return f"nothing to hold with transaction.version {in_force}"
-
-
-def _numbers(version: str) -> tuple[int, ...]:
-    """Return a release as numbers: (4, 3, 1) for 4.3.1."""
-    return tuple(int(part) for part in version.split("."))
 
 
 _PAGE = """<!doctype html><html lang=en><meta charset=utf-8><title>onceproof: matrix</title>

@@ -18,7 +18,7 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.artifacts import clients, features, images, jars, java
+from onceproof.harness.artifacts import clients, features, images, jars, java, versions
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster import app_container, disks, standalone
@@ -108,7 +108,8 @@ def _releases(scenario: Scenario) -> str:
             try:
                 jars.kafka(version)
             except BadInput as error:
-                return f"{key}: {version}: {error}; allowed: releases that Maven Central has"
+                allowed = "" if versions.is_local(version) else "; allowed: releases that Maven Central has"
+                return f"{key}: {version}: {error}{allowed}"
     try:
         clients.prepare(scenario.workload.client)
     except BadInput as error:

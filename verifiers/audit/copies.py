@@ -16,6 +16,7 @@ from typing import Any, Protocol
 
 from pyspark.sql import DataFrame, SparkSession
 
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import coordinators, files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
@@ -43,7 +44,7 @@ class Copies:
     reads. `stopped` says that no broker ran while any of them was copied, so that nothing is missing at the end of a
     log. `damaged` are lines about what could not be read. `partial` says that states of transactional ids may be
     missing. `own` says that only the states of one run's transactional ids were read, so that other producers'
-    transactions in the internal topics are not judged.
+    transactions in the internal topics are not judged. `release` is the newest Kafka release that wrote the logs.
     """
 
     batches: DataFrame
@@ -55,6 +56,7 @@ class Copies:
     stopped: bool = False
     partial: bool = False
     own: bool = False
+    release: str = DEFAULT_KAFKA
     damaged: list[str] = field(default_factory=list)
 
 
@@ -90,7 +92,7 @@ def _check_rows(folder: Path, found: int) -> None:
         raise BadInput(f"{folder / 'tables' / 'batches.parquet'}: {found} rows; expected {told}, as collect.json says")
 
 
-def of_directories(paths: Sequence[Path], start: Start, *, stopped: bool) -> Copies:
+def of_directories(paths: Sequence[Path], start: Start, *, stopped: bool, release: str = DEFAULT_KAFKA) -> Copies:
     """Read copied log directories of one cluster.
 
     `stopped` says that no broker ran while any of them was copied. A clean shutdown that a broker has noted does not
@@ -115,6 +117,7 @@ def of_directories(paths: Sequence[Path], start: Start, *, stopped: bool) -> Cop
         noted=noted,
         coordinators=folders,
         stopped=stopped,
+        release=release,
     )
 
 
@@ -185,7 +188,7 @@ def read_states(found: Copies, preferred: Callable[[Place], Sequence[str]]) -> N
     for place in places:
         for broker in preferred(place):
             try:
-                found.states += list(states.read(found.coordinators[place][broker], place[1]))
+                found.states += list(states.read(found.coordinators[place][broker], place[1], release=found.release))
             except ValueError as error:
                 found.damaged.append(str(error))
                 found.partial = True

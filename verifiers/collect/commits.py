@@ -9,13 +9,16 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.verifiers.collect import internal
 
 Row = dict[str, Any]
 _OPEN = "open"
 
 
-def read(replica: Path, log: int, groups: Mapping[str, str] | None = None) -> Iterator[Row]:
+def read(
+    replica: Path, log: int, groups: Mapping[str, str] | None = None, *, release: str = DEFAULT_KAFKA
+) -> Iterator[Row]:
     """Yield the rows of the table `commits` for one replica of the partition `log` of __consumer_offsets.
 
     `groups` maps a group to the topic that it reads; all other commits are left out. Without it, there are the rows of
@@ -24,7 +27,7 @@ def read(replica: Path, log: int, groups: Mapping[str, str] | None = None) -> It
     """
     waiting: deque[Row] = deque()
     undecided: dict[int, list[Row]] = defaultdict(list)
-    for record in internal.records(replica, "offsets", groups):
+    for record in internal.records(replica, "offsets", groups, release=release):
         if "commit" in record:
             fate = "visible" if record["commit"] else "aborted"
             for row in undecided.pop(record["producerId"], ()):

@@ -22,8 +22,9 @@ from typing import Any, Literal
 
 import jpype
 
-from onceproof.harness.artifacts import jars
-from onceproof.harness.artifacts.clients import DEFAULT_JAVA
+from onceproof.harness.artifacts import decoders
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.harness.base.errors import UndecodableRecord
 from onceproof.harness.cluster.admin import start_jvm
 
 _SOURCES = Path(__file__).with_name("java") / "log" / "onceproof"
@@ -31,54 +32,66 @@ _lock = threading.Lock()
 
 
 def jar() -> Path:
-    """Return the jar of the reader. Raises HarnessError when it does not compile."""
-    return jars.compiled(
-        "internal-log", sorted(_SOURCES.glob("*.java")), sorted(jars.kafka(DEFAULT_JAVA).glob("*.jar"))
-    )
+    """Return the jar of the reader for the default release. Raises HarnessError when it does not compile."""
+    return _decoder(DEFAULT_KAFKA).jar
+
+
+def _decoder(release: str) -> decoders.Decoder:
+    return decoders.compile_for(release, "internal-log", sorted(_SOURCES.glob("*.java")))
 
 
 @cache
-def _reader() -> Any:
+def _reader(release: str) -> Any:
+    """Return the reader's class, from a class loader of its own: the JVM's has the jars of the default release."""
     start_jvm()
-    jpype.addClassPath(str(jar()))
-    return jpype.JClass("onceproof.InternalLog")
+    decoder = _decoder(release)
+    urls = [jpype.java.io.File(str(path)).toURI().toURL() for path in (decoder.jar, *decoder.libs)]
+    loader = jpype.java.net.URLClassLoader(urls, jpype.java.lang.ClassLoader.getPlatformClassLoader())
+    return jpype.JClass("onceproof.InternalLog", loader=loader)
 
 
 def records(
-    folder: Path, kind: Literal["offsets", "transactions", "firsts"], names: Collection[str] | None = None
+    folder: Path,
+    kind: Literal["offsets", "transactions", "firsts"],
+    names: Collection[str] | None = None,
+    *,
+    release: str = DEFAULT_KAFKA,
 ) -> Iterator[dict[str, Any]]:
     """Yield the records of a replica, over all of its segments, of which a part is in memory at a time.
 
-    With `names`, only the records of these groups or transactional ids are yielded. Raises ValueError, with the segment
-    and the reason, when a batch is damaged or a record has an unknown layout.
+    With `names`, only the records of these groups or transactional ids are yielded. `release` is the newest Kafka
+    release that wrote the replica. Raises ValueError, with the segment and the reason, when a batch is damaged, and
+    UndecodableRecord, which is one, when a record has an unknown type or version.
     """
-    with _read(folder) as reader:
+    with _read(folder, release) as reader:
         decoder = getattr(reader, kind)(None if names is None else list(names))
     for segment in sorted(folder.glob("*.log")):
-        with _read(segment) as reader, closing(reader.lines(str(segment), decoder)) as lines:
+        with _read(segment, release) as reader, closing(reader.lines(str(segment), decoder)) as lines:
             while some := str(lines.next()):
                 yield from map(json.loads, some.rstrip("\n").split("\n"))
 
 
-def compacted(folder: Path) -> int:
+def compacted(folder: Path, *, release: str = DEFAULT_KAFKA) -> int:
     """Return the number of offsets below the end of a replica that no longer have a record.
 
     Raises ValueError, with the segment and the reason, when a batch is damaged.
     """
     end = held = 0
     for segment in sorted(folder.glob("*.log")):
-        with _read(segment) as reader:
+        with _read(segment, release) as reader:
             following, records = reader.held(str(segment))
         end, held = max(end, int(following)), held + int(records)
     return end - held
 
 
 @contextmanager
-def _read(segment: Path) -> Iterator[Any]:
+def _read(segment: Path, release: str) -> Iterator[Any]:
     """Yield the reader. Raises ValueError, with the segment and the reason, when it throws an exception."""
     with _lock:
-        reader = _reader()
+        reader = _reader(release)
     try:
         yield reader
+    except jpype.java.lang.UnsupportedOperationException as error:
+        raise UndecodableRecord(f"{segment}: {error.message()}") from None
     except jpype.JException as error:
         raise ValueError(f"{segment}: {error.message()}") from None

@@ -57,15 +57,17 @@ def steps(
         for broker, folder in sorted(logs.items())
         for topic, number in (*partitions, *offsets)
     ]
-    read = {}
+    read, release = {}, context.plan.scenario.newest_release
     for each in facts["internal"]:
         place = each["topic"], each["partition"]
         read[place] = logs[each["leader"] or each["replicas"][0]] / f"{place[0]}-{place[1]}"
-        each["compacted"] = internal.compacted(read[place])
+        each["compacted"] = internal.compacted(read[place], release=release)
 
     @_once
     def commits_of() -> int:
-        rows = (row for place in offsets for row in commits.read(read[place], place[1], groups=dict(names.read)))
+        rows = (
+            row for place in offsets for row in commits.read(read[place], place[1], dict(names.read), release=release)
+        )
         narrator = context.workers.narrator
         return write_rows(owners.of_commits(narrator, rows) if narrator else rows, COMMITS, tables / "commits.parquet")
 
@@ -73,7 +75,9 @@ def steps(
         commits_of()
         committed = pq.read_table(tables / "commits.parquet", columns=["producer_id"])["producer_id"].unique()
         folders = {place[1]: read[place] for place in coordinators}
-        mine = states.of_run(folders, lambda topic: topic.startswith(f"{names.prefix}-"), set(committed.to_pylist()))
+        mine = states.of_run(
+            folders, lambda topic: topic.startswith(f"{names.prefix}-"), set(committed.to_pylist()), release=release
+        )
         return write_rows(mine, STATES, tables / "states.parquet")
 
     return [

@@ -9,6 +9,8 @@ from collections.abc import Callable, Collection, Container, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.harness.base.errors import UndecodableRecord
 from onceproof.verifiers.collect import internal
 
 TOMBSTONE = "Tombstone"
@@ -25,20 +27,22 @@ _STATES = (
 )
 
 
-def read(replica: Path, log: int, ids: Collection[str] | None = None) -> Iterator[dict[str, Any]]:
+def read(
+    replica: Path, log: int, ids: Collection[str] | None = None, *, release: str = DEFAULT_KAFKA
+) -> Iterator[dict[str, Any]]:
     """Yield the rows of the table `states` for one replica of the partition `log` of __transaction_state.
 
     With `ids`, only the rows of these transactional ids are yielded. Raises ValueError when a segment is damaged, or a
     record has a state that is not known.
     """
-    for record in internal.records(replica, "transactions", ids):
+    for record in internal.records(replica, "transactions", ids, release=release):
         value = record["value"]
         row = {"log": log, "offset": record["offset"], "transactional_id": record["key"]["transactionalId"]}
         if value is None:
             yield {**row, "state": TOMBSTONE, "partitions": []}
             continue
         if not 0 <= value["transactionStatus"] < len(_STATES):
-            raise ValueError(f"{replica} offset {record['offset']}: unknown state {value['transactionStatus']}")
+            raise UndecodableRecord(f"{replica} offset {record['offset']}: unknown state {value['transactionStatus']}")
         yield {
             **row,
             "producer_id": value["producerId"],
@@ -54,7 +58,11 @@ def read(replica: Path, log: int, ids: Collection[str] | None = None) -> Iterato
 
 
 def of_run(
-    replicas: Mapping[int, Path], mine: Callable[[str], bool], producers: Container[int]
+    replicas: Mapping[int, Path],
+    mine: Callable[[str], bool],
+    producers: Container[int],
+    *,
+    release: str = DEFAULT_KAFKA,
 ) -> Iterator[dict[str, Any]]:
     """Yield the rows of those transactional ids that ever had a partition of a topic for which `mine` is true.
 
@@ -67,7 +75,9 @@ def of_run(
         topics = (each["topic"] for each in value["transactionPartitions"] or ())
         return value["producerId"] in producers or any(map(mine, topics))
 
-    firsts = (record for replica in replicas.values() for record in internal.records(replica, "firsts"))
+    firsts = (
+        record for replica in replicas.values() for record in internal.records(replica, "firsts", release=release)
+    )
     ids = {each["key"]["transactionalId"] for each in firsts if each["value"] is not None and belongs(each["value"])}
     for log, replica in replicas.items():
-        yield from read(replica, log, ids)
+        yield from read(replica, log, ids, release=release)

@@ -118,6 +118,12 @@ REQUESTS = Need(
     says="the scenario did not ask for the requests of the workers' clients",
     met=lambda tables: (tables.folder / "tables" / "requests.parquet").exists(),
 )
+DECODED_REQUESTS = Need(says="requests could not be decoded", met=lambda tables: not tables.undecodable, essential=True)
+KNOWN_TRANSACTIONS = Need(
+    says="the application's transactions are not known, because requests could not be decoded",
+    met=lambda tables: tables.transactions_known,
+    essential=True,
+)
 OBSERVER = Need(
     says="no live observer read the outputs during the run",
     met=lambda tables: (

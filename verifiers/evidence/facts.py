@@ -11,9 +11,10 @@ import pyarrow.parquet as pq
 from onceproof.harness.model import declaration
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.model.workload import Declaration
-from onceproof.harness.record import collected
+from onceproof.harness.record import collected, undecodable
 from onceproof.harness.record.events import DeletedTo, Event, Outcome, ProcessEvent, RecordsDeleted
 from onceproof.harness.record.history import Events
+from onceproof.harness.record.results import Reason
 from onceproof.harness.record.tables import BATCHES, COMMITS, LEDGER, OBSERVED, STATES, Table
 from onceproof.verifiers.evidence.cached import cached
 
@@ -35,6 +36,12 @@ class Facts:
         self.results: dict[Any, Any] = {}
         self.locks: dict[Any, RLock] = {}
         self.workload: Declaration = declaration.read(folder)
+        self.undecodable: list[Reason] = undecodable.reasons(folder / "tables" / "requests.parquet")
+
+    @property
+    def transactions_known(self) -> bool:
+        """Return whether the history has the workers' transactions. Those of an application come from its requests."""
+        return self.plan.scenario.app is None or not self.undecodable
 
     @property
     def full(self) -> bool:
@@ -108,7 +115,7 @@ class Facts:
         return frozenset(
             (int(source.removeprefix("worker-")), incarnation)
             for (source, incarnation), told in self.numbered.items()
-            if incarnation is not None and len(set(told)) < max(told)
+            if incarnation is not None and (len(set(told)) < max(told) or not self.transactions_known)
         )
 
     def gone_from(self, topic: str) -> int:

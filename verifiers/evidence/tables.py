@@ -184,6 +184,8 @@ class Tables(Facts):
         """
         told = self.spark.read.schema(TRANSACTIONS.spark).json(self.at("history.jsonl"))
         mine = told.where("event IN ('begin', 'invoke', 'outcome')")  # speed: other events do not say how one ended
+        if not self.transactions_known:  # a commit that was not decoded would look like one that was never called
+            mine = mine.limit(0)
         return self.gathered(mine.withColumn("worker", F.substring("source", 8, 9).cast("int")).drop("source"))
 
     @property

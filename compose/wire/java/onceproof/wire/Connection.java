@@ -227,6 +227,7 @@ final class Connection {
     /** Tell a response, and the stops that begin with it: the client's next request may have to wait at one. */
     private void answered(Frame request, byte[] body) {
         Map<String, Object> event = about("response", request.correlation);
+        event.put("api", request.api);
         if (lane == null || !Lane.follows(request.api)) {
             control.tellTimed(event, () -> Decoder.response(request, body));
             return;

@@ -9,6 +9,7 @@ import com.fasterxml.jackson.databind.node.ArrayNode;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
+import org.apache.kafka.common.errors.UnsupportedVersionException;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.ProduceRequestDataJsonConverter;
 import org.apache.kafka.common.protocol.ApiKeys;
@@ -43,7 +44,7 @@ final class Decoder {
     static JsonNode request(Frame frame) {
         try {
             ByteBuffer payload = frame.payload();
-            RequestHeader header = RequestHeader.parse(payload);
+            RequestHeader header = header(payload);
             if (frame.api == ApiKeys.PRODUCE.id) {
                 return produce(new ProduceRequestData(new ByteBufferAccessor(payload), header.apiVersion()), header);
             }
@@ -57,7 +58,7 @@ final class Decoder {
     /** Return the body of a response; {@code body} is what follows its correlation id. */
     static JsonNode response(Frame frame, byte[] body) {
         try {
-            RequestHeader header = RequestHeader.parse(frame.payload());
+            RequestHeader header = header(frame.payload());
             ByteBuffer whole = ByteBuffer.allocate(Integer.BYTES + body.length);
             whole.putInt(frame.correlation).put(body).flip();
             return RequestConvertToJson.response(AbstractResponse.parseResponse(whole, header), header.apiVersion());
@@ -70,6 +71,17 @@ final class Decoder {
     static List<Integer> errors(Frame frame, byte[] body) {
         return response(frame, body).findValues("errorCode").stream().map(JsonNode::asInt).filter(code -> code != 0)
             .distinct().toList();
+    }
+
+    /** Read the header of a request. Kafka's classes would read the body of a version that they lack as another one. */
+    private static RequestHeader header(ByteBuffer payload) {
+        RequestHeader header = RequestHeader.parse(payload);
+        ApiKeys api = header.apiKey();
+        if (!api.isVersionSupported(header.apiVersion())) {
+            throw new UnsupportedVersionException(
+                "the request proxy reads versions " + api.oldestVersion() + " to " + api.latestVersion());
+        }
+        return header;
     }
 
     private static JsonNode produce(ProduceRequestData data, RequestHeader header) {
@@ -92,6 +104,7 @@ final class Decoder {
     }
 
     private static JsonNode unreadable(RuntimeException error) {
-        return JsonNodeFactory.instance.objectNode().put("unreadable", String.valueOf(error));
+        String why = error instanceof UnsupportedVersionException ? error.getMessage() : String.valueOf(error);
+        return JsonNodeFactory.instance.objectNode().put("unreadable", why);
     }
 }

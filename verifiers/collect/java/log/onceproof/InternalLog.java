@@ -18,6 +18,7 @@ import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
+import org.apache.kafka.common.protocol.Message;
 import org.apache.kafka.common.record.internal.ControlRecordType;
 import org.apache.kafka.common.record.internal.FileLogInputStream.FileChannelRecordBatch;
 import org.apache.kafka.common.record.internal.FileRecords;
@@ -25,6 +26,7 @@ import org.apache.kafka.common.record.internal.Record;
 import org.apache.kafka.common.record.internal.RecordBatch;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorRecord;
 import org.apache.kafka.coordinator.group.GroupCoordinatorRecordSerde;
+import org.apache.kafka.coordinator.group.generated.OffsetCommitValue;
 import org.apache.kafka.coordinator.transaction.generated.TransactionLogKey;
 import org.apache.kafka.coordinator.transaction.generated.TransactionLogKeyJsonConverter;
 import org.apache.kafka.coordinator.transaction.generated.TransactionLogValue;
@@ -63,8 +65,12 @@ public final class InternalLog {
             }
             short type = record.key().getShort(0);
             if (type != OFFSET_COMMIT_LEGACY && type != OFFSET_COMMIT) {
+                if (batch.isTransactional()) { // only offsets are written in transactions
+                    throw undecodable(record, "its key has the unknown type " + type);
+                }
                 return null;
             }
+            checkVersion(record, "OffsetCommitValue", new OffsetCommitValue());
             CoordinatorRecord both = serde.deserialize(record.key(), record.value());
             JsonNode key = key(both);
             if (!wanted.test(key.get("group").asText())) {
@@ -120,8 +126,12 @@ public final class InternalLog {
     private static Decoder states(Predicate<String> ofId, BiPredicate<String, TransactionLogValue> ofState) {
         return (batch, record) -> {
             ByteBuffer keyBytes = record.key(), valueBytes = record.value();
-            if (batch.isControlBatch() || keyBytes.getShort() != TRANSACTION) {
+            if (batch.isControlBatch()) {
                 return null;
+            }
+            short type = keyBytes.getShort();
+            if (type != TRANSACTION) {
+                throw undecodable(record, "its key has the unknown type " + type);
             }
             TransactionLogKey key = new TransactionLogKey(new ByteBufferAccessor(keyBytes), TRANSACTION);
             if (!ofId.test(key.transactionalId())) {
@@ -129,6 +139,7 @@ public final class InternalLog {
             }
             ObjectNode line = JsonNodeFactory.instance.objectNode().putNull("value");
             if (valueBytes != null) {
+                checkVersion(record, "TransactionLogValue", new TransactionLogValue());
                 short version = valueBytes.getShort();
                 TransactionLogValue value = new TransactionLogValue(new ByteBufferAccessor(valueBytes), version);
                 if (!ofState.test(key.transactionalId(), value)) {
@@ -138,6 +149,19 @@ public final class InternalLog {
             }
             return line.set("key", TransactionLogKeyJsonConverter.write(key, TRANSACTION));
         };
+    }
+
+    /** Refuse a value of a version that `schema` lacks: Kafka's classes would read it as their newest one. */
+    private static void checkVersion(Record record, String name, Message schema) {
+        short version = record.hasValue() ? record.value().getShort() : 0;
+        if (version > schema.highestSupportedVersion()) {
+            throw undecodable(record, "it is " + name + " v" + version + ", and the reader knows versions up to "
+                + schema.highestSupportedVersion());
+        }
+    }
+
+    private static UnsupportedOperationException undecodable(Record record, String why) {
+        return new UnsupportedOperationException("the record at offset " + record.offset() + " could not be decoded: " + why);
     }
 
     private static ObjectNode marker(Record record) {

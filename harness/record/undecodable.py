@@ -1,0 +1,83 @@
+"""Requests and responses that could not be decoded. Their body is {"unreadable": why}, in the table `requests` too.
+
+The request proxy reports such a body when Kafka's classes refuse the bytes, as for a version that they do not know.
+`checked` makes one of a body that lacks a field on which a verdict relies, as after a release has renamed it.
+"""
+
+import json
+from collections import Counter
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import pyarrow.compute as pc
+import pyarrow.dataset as ds
+
+from onceproof.harness.record.apis import NAMES
+from onceproof.harness.record.results import Reason
+from onceproof.harness.record.tables import REQUESTS
+
+KEY = "unreadable"
+_OFFSETS = ("topics.name|topicId", "topics.partitions.partitionIndex", "topics.partitions.committedOffset")
+_ERRORS = ("topics.name|topicId", "topics.partitions.partitionIndex", "topics.partitions.errorCode")
+# The fields that are read, by API. A dot leads into each entry of a list, and | separates the names of versions.
+_FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
+    ("Produce", "request"): ("transactionalId", "acks"),
+    ("Produce", "response"): (
+        "responses.name|topicId",
+        *(f"responses.partitionResponses.{name}" for name in ("index", "errorCode", "baseOffset")),
+    ),
+    ("OffsetCommit", "request"): _OFFSETS,
+    ("OffsetCommit", "response"): _ERRORS,
+    ("OffsetFetch", "response"): ("groups|topics",),
+    ("SyncGroup", "request"): ("memberId",),
+    ("SyncGroup", "response"): ("errorCode", "assignment"),
+    ("InitProducerId", "request"): ("transactionalId", "transactionTimeoutMs"),
+    ("AddPartitionsToTxn", "request"): ("v3AndBelowTransactionalId",),
+    ("AddOffsetsToTxn", "request"): ("transactionalId",),
+    ("EndTxn", "request"): ("transactionalId", "committed"),
+    ("EndTxn", "response"): ("errorCode",),
+    ("TxnOffsetCommit", "request"): ("transactionalId", "producerId", "producerEpoch", *_OFFSETS),
+    ("TxnOffsetCommit", "response"): _ERRORS,
+    ("ConsumerGroupHeartbeat", "request"): ("memberId",),
+    ("ConsumerGroupHeartbeat", "response"): ("errorCode", "assignment"),
+}
+_LINTS_ONLY = ("Fetch", "JoinGroup")
+
+
+def checked(api: int, direction: str, body: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Return the body of a `request` or `response`, or an unreadable one if a field is missing from it."""
+    for field in () if KEY in body else _FIELDS.get((NAMES.get(api, ""), direction), ()):
+        if not _has(body, field):
+            return {KEY: f"it has no field {field.replace('|', ' or ')}"}
+    return body
+
+
+def _has(body: Mapping[str, Any], field: str) -> bool:
+    first, _, rest = field.partition(".")
+    if not rest:
+        return any(name in body for name in first.split("|"))
+    return first in body and all(_has(entry, rest) for entry in body[first] or ())
+
+
+def reasons(table: Path) -> list[Reason]:
+    """Return a reason for each API and version in a table `requests` that bears on a verdict and was not decoded.
+
+    There are none if there is no such table. Raises BadInput when it is damaged.
+    """
+    if not table.exists():
+        return []
+    REQUESTS.check([table])
+    counts: Counter[str] = Counter()
+    errors: dict[str, str] = {}
+    for direction in ("request", "response"):
+        unreadable = pc.starts_with(ds.field(direction), f'{{"{KEY}"')
+        for row in ds.dataset(table).to_table(["api", "version", direction], filter=unreadable).to_pylist():
+            if (api := NAMES.get(row["api"], f"API {row['api']}")) not in _LINTS_ONLY:
+                what = f"{direction}s of {api} v{row['version']}"
+                counts[what] += 1
+                errors.setdefault(what, json.loads(row[direction])[KEY])
+    return [
+        Reason(kind="indeterminate", says=f"{count:,} {what} could not be decoded: {errors[what]!s:.200}")
+        for what, count in counts.items()
+    ]
