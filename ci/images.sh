@@ -15,7 +15,6 @@ toxiproxy_tag=onceproof/toxiproxy:$toxiproxy_version
 toxiproxy_module=github.com/Shopify/toxiproxy/v2@v$toxiproxy_version
 : "${BASE_IMAGE:=eclipse-temurin:17-jre}"
 : "${TOXIPROXY_PULL:=}"
-: "${POSTGRESQL_PULL:=}"
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -119,13 +118,14 @@ sources.jars(), internal.jar(), observer.formatter(), jars.jdbc()' >"$work/log" 
   echo "$now" >"$stamp"
 }
 
-# postgresql_image: POSTGRESQL_PULL (postgres:17, for example), or one of packages where it cannot be pulled. Only runs that
-# keep outputs there need it, and make it then.
+# postgresql_image: POSTGRESQL_PULL, or one of packages where it cannot be pulled. A user who cannot make one pulls
+# postgres:17 by default. Only runs that keep outputs there need it, and make it then.
 postgresql_image() {
   local tag=onceproof/postgresql
   if present "$tag"; then there "image $tag"; return; fi
-  if pull "$POSTGRESQL_PULL" "$tag"; then return; fi
-  may_install || missing "image $tag: making it needs root on Debian or Ubuntu, or POSTGRESQL_PULL=<an image of that name>"
+  may_install || : "${POSTGRESQL_PULL=postgres:17}"
+  if pull "${POSTGRESQL_PULL:-}" "$tag"; then return; fi
+  may_install || missing "image $tag: it was not pulled (POSTGRESQL_PULL=$POSTGRESQL_PULL), and making it needs root on Debian or Ubuntu"
   from_packages "$tag" postgresql
 }
 

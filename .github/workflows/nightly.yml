@@ -10,12 +10,36 @@ jobs:
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
-      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830  # v4.3.0
-        with: {path: runs/nightly/last.json, key: "nightly-${{ github.run_id }}", restore-keys: nightly-}
+      - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830  # v4.3.0
+        with: {path: runs/nightly/last.json, key: "nightly-${{ github.run_id }}-${{ github.run_attempt }}", restore-keys: nightly-}
       - run: ci/nightly
+      # A night on which a result changes fails, and is the baseline of the next one all the same.
+      - uses: actions/cache/save@0057852bfaa89a56745cba8c7296529d2fc39830  # v4.3.0
+        if: always() && hashFiles('runs/nightly/last.json') != ''
+        with: {path: runs/nightly/last.json, key: "nightly-${{ github.run_id }}-${{ github.run_attempt }}"}
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: nightly, path: runs/nightly}
+  tests:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - run: make test-all
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
+        if: failure()
+        with: {name: tests, path: runs}
+  mutants:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+        with: {fetch-depth: 0}
+      - run: make mutants
+      - run: make conditions BASE="$(git rev-list -1 --before='25 hours ago' HEAD)"
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
+        if: always()
+        with: {name: mutants, path: build/*.md}
   soak:
     runs-on: ubuntu-latest
     timeout-minutes: 200

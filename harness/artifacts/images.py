@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterable
+from functools import cache
 from pathlib import Path
 
 import docker
@@ -20,7 +21,7 @@ import docker.errors
 from onceproof.harness.artifacts import decoders, jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import work
-from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.paths import ci_dir, compose_dir, home, jars_dir, made
 
 BASE_IMAGE = "onceproof/jre:17"
@@ -79,15 +80,27 @@ def wire(release: str = DEFAULT_KAFKA) -> str:
 def postgresql() -> str:
     """Return the tag of PostgreSQL's image, which most runs do not need; `ci/images.sh` makes it if it is missing.
 
-    What the script says goes to stderr. Raises HarnessError when this machine cannot make the image.
+    Raises Unavailable when this machine or user can neither pull nor make the image.
     """
-    if not present(DATABASE_IMAGE):
-        environment = {**os.environ, "ONCEPROOF_HOME": str(made(home())), "ONCEPROOF_PYTHON": sys.executable}
-        script = ["bash", str(ci_dir() / "images.sh"), "postgresql"]
-        done = subprocess.run(script, stdout=sys.stderr, env=environment, timeout=_IMAGE_DEADLINE_S, check=False)
-        if done.returncode != 0:
-            raise HarnessError(f"image {DATABASE_IMAGE} was not made: see above")
+    if not present(DATABASE_IMAGE) and (problem := _make_postgresql()):
+        raise Unavailable(problem)
     return DATABASE_IMAGE
+
+
+@cache  # a matrix asks for each of its cells
+def _make_postgresql() -> str:
+    """Pull or make PostgreSQL's image. Return why that failed; empty if it did not."""
+    log = logging.getLogger(__name__)
+    log.info("making the image %s", DATABASE_IMAGE)
+    environment = {**os.environ, "ONCEPROOF_HOME": str(made(home())), "ONCEPROOF_PYTHON": sys.executable}
+    script = ["bash", str(ci_dir() / "images.sh"), "postgresql"]
+    done = subprocess.run(
+        script, capture_output=True, text=True, env=environment, timeout=_IMAGE_DEADLINE_S, check=False
+    )
+    for line in done.stdout.splitlines():
+        log.info("%s", line)
+    last = done.stderr.strip().rpartition("\n")[2].removeprefix("setup: missing: ")
+    return (last or f"image {DATABASE_IMAGE} was not made") if done.returncode else ""
 
 
 def _tag(name: str, version: str) -> str:

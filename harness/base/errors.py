@@ -49,6 +49,10 @@ class HarnessError(Exception):
     """The harness could not do its work; the run's verdict is `unknown: harness-error`."""
 
 
+class Unavailable(BadInput, HarnessError):
+    """A scenario is correct, but needs something that this machine or user does not have, such as root."""
+
+
 class WorkloadError(HarnessError):
     """The code of a workload fails again and again; the run's verdict is `unknown: workload-error`."""
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, scenarios, values
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import clients, jars
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 
@@ -96,9 +96,12 @@ def command(options: argparse.Namespace) -> int:
     preflight.writable(options.runs)
     machine.check(options)
     preflight.machine(options.spark_master)
-    for cell, each in wanted:
-        if not cell.result:
-            preflight.check(each, each.name, options.spark_master)
+    refusals = iter(preflight.refusals([each for cell, each in wanted if not cell.result], options.spark_master))
+    wanted = [(cell if cell.result else matrix.skipped(cell, next(refusals)), each) for cell, each in wanted]
+    for version in axes.kafka:  # a version on the command line that does not exist is bad input, and not skipped
+        jars.kafka(version)
+    for client in axes.clients:
+        clients.prepare(client)
     scenarios.prepare((cell.kafka, cell.client) for cell, _ in wanted if not cell.result)
     new = options.runs / datetime.now(UTC).strftime("matrix-%Y%m%dT%H%M%S")
     folder = preflight.writable(options.resume or new)
@@ -123,6 +126,7 @@ def command(options: argparse.Namespace) -> int:
     machine.write_summary(options, _summary(found))
     for bound in matrix.bounds(found):
         say(bound)
+    say(_summary(found).headline)
     say(f"matrix: {folder / 'matrix.html'}")
     if before is not None:
         changed = matrix.changes(before, found)
@@ -141,8 +145,9 @@ def _summary(found: Sequence[Cell]) -> machine.Summary:
     from onceproof.suite import matrix
 
     ran = [cell for cell in found if cell.as_expected is not None]
+    skipped = f", {len(found) - len(ran)} skipped" if len(ran) < len(found) else ""
     return machine.Summary(
-        headline=f"matrix: {sum(bool(cell.as_expected) for cell in ran)} of {len(ran)} cells as expected",
+        headline=f"matrix: {sum(bool(cell.as_expected) for cell in ran)} of {len(ran)} cells as expected{skipped}",
         good=all(cell.as_expected for cell in ran),
         heads=matrix.COLUMNS,
         rows=[matrix.columns(cell) for cell in found],

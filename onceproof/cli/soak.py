@@ -62,11 +62,13 @@ def command(options: argparse.Namespace) -> int:
     folder = preflight.writable(options.resume or options.runs)
     machine.check(options)
     preflight.machine(options.spark_master)
-    for each in loaded:
-        preflight.check(each, each.name, options.spark_master)
+    checked = list(zip(loaded, preflight.refusals(loaded, options.spark_master), strict=True))
+    loaded, skipped = [each for each, why in checked if not why], {each.name: why for each, why in checked if why}
     scenarios.prepare((each.cluster.version, each.workload.client) for each in loaded)
     alone = machine.alone(options)
     say = (lambda _: None) if alone else commands.say
+    for name, why in skipped.items():
+        say(f"{name}: skipped: {why}")
     with Progress(quiet=options.quiet or alone) as progress:
         how = batch.Options(
             folder=folder, progress=progress, master=options.spark_master, command=scenarios.repeat_command
@@ -75,6 +77,7 @@ def command(options: argparse.Namespace) -> int:
             done = hours.soak(loaded, hours=options.hours, seed=options.seed, options=how, say=say)
         else:
             done = soak.soak(loaded, runs=options.count, seed=options.seed, options=how, say=say, done=before)
+    done.skipped = skipped
     (folder / "soak.md").write_text(done.summary())
     say(done.summary())
     machine.write_json(options, done.document())
@@ -93,5 +96,6 @@ def _summary(done: Soak) -> machine.Summary:
             (line.scenario, str(line.seed), line.headline, "; ".join(line.reasons))
             for line in done.lines
             if line.verdict != "valid"
-        ],
+        ]
+        + [(name, "", "skipped", why) for name, why in done.skipped.items()],
     )

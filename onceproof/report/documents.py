@@ -49,6 +49,7 @@ class SoakDocument:
       invalid, or if none was valid.
     - `held`: whether no run, and no audit of the logs of one, was invalid, and at most one run in ten was unknown.
     - `runs`: a table for each run, as in soak.json.
+    - `skipped`: why scenarios could not be run on this machine, by their names.
     - `schema_version`: the version of this document.
     """
 
@@ -59,7 +60,8 @@ class SoakDocument:
     bound: float | None
     held: bool
     runs: Sequence[dict[str, Any]]
-    schema_version: int = SCHEMA_VERSION
+    skipped: dict[str, str] = field(default_factory=dict)
+    schema_version: int = 2
 
 
 @dataclass(frozen=True, kw_only=True)

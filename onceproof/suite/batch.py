@@ -10,18 +10,20 @@ import os
 import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from html import escape
 from pathlib import Path
 
 from pydantic import ConfigDict
 
+from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
+from onceproof.harness.model import plan
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.events import FaultInjected
 from onceproof.harness.record.results import Mode, Results
-from onceproof.run import spark_warmup
+from onceproof.run import failed, spark_warmup
 from onceproof.run.run import Run
 
 
@@ -85,14 +87,20 @@ def by_cluster(runs: Iterable[tuple[Scenario, int]]) -> list[tuple[Scenario, int
 
 
 def run(
-    runs: Sequence[tuple[Scenario, int]], options: Options, done: Callable[[Run, Results, Line], None]
+    runs: Sequence[tuple[Scenario, int]],
+    options: Options,
+    done: Callable[[Run, Results, Line], None],
+    *,
+    not_started: Callable[[Results], None] | None = None,
 ) -> list[Line]:
     """Execute all runs and return their lines; `done` is called after each run.
 
     A file `stop` that is put into the folder of `options` ends the batch before its next run, and is removed. Raises
-    HarnessError when a cluster does not come up, and BadInput when Spark does not accept a workload's SQL.
+    HarnessError when a cluster does not come up, and BadInput when Spark does not accept a workload's SQL. With
+    `not_started`, that is called in place of the HarnessError, for each run of that cluster, and the batch goes on.
     """
     lines: list[Line] = []
+    down: dict[str, HarnessError] = {}
     began = time.monotonic()
     told_to_stop(options.folder)  # removes a file that an earlier batch has left
     clusters = Clusters(keep=options.keep, say=options.progress.say)
@@ -105,7 +113,17 @@ def run(
             options.progress.seconds.clear()
             if len(runs) > 1:
                 options.progress.say(_where(number, len(runs), time.monotonic() - began))
-            one = prepared(scenario, seed, options, clusters)
+            cluster = scenario.cluster.model_dump_json()
+            try:
+                if cluster in down:
+                    raise down[cluster]
+                one = prepared(scenario, seed, options, clusters)
+            except HarnessError as error:
+                if not_started is None:
+                    raise
+                down[cluster] = error
+                not_started(_not_started(scenario, seed, options, error))
+                continue
             try:
                 results = one.all()
             except KeyboardInterrupt:
@@ -118,6 +136,14 @@ def run(
     finally:
         clusters.close()
     return lines
+
+
+def _not_started(scenario: Scenario, seed: int, options: Options, error: HarnessError) -> Results:
+    why = failed.reason(error, (), scenario.redaction.text)
+    options.progress.say(why.says)
+    command = options.command(scenario, seed)
+    results = failed.results(plan.make(scenario, seed), why, command=command, versions={}, mode=options.mode)
+    return replace(results, expectation=f"the cluster did not start: {why.says}")
 
 
 def prepared(scenario: Scenario, seed: int, options: Options, clusters: Clusters) -> Run:

@@ -3,7 +3,7 @@ r"""Run scenarios × Kafka versions × clients × features, one run for each cel
     onceproof matrix scenarios/bugs/late-end-txn.toml --kafka 3.9.2,4.3.1 --client librdkafka,java==4.3.1 \
         --feature transaction.version=1,2 --json cells.json
 
-A cell that is not possible (such as a feature that its brokers do not have) gives the reason and is not run. Clusters
+A cell that is not possible (its brokers lack a feature, or it needs root) gives the reason and is not run. Clusters
 are reused, so the cells run in the order of their clusters.
 """
 
@@ -23,9 +23,7 @@ from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import documents
 from onceproof.harness.record.results import Results
 from onceproof.report.junit import Case, junit
-from onceproof.run.run import Run
 from onceproof.suite import batch, rates
-from onceproof.suite.batch import Line
 
 # Feature → the first release whose brokers have it, and its highest level.
 _FEATURES = {"transaction.version": ("4.0.0", 2), "group.version": ("4.0.0", 1)}
@@ -78,6 +76,7 @@ class Cell:
     report: str = ""
 
 
+_SKIPPED = "skipped: "
 _CELLS = TypeAdapter(list[Cell])
 
 
@@ -117,13 +116,18 @@ def cells(scenarios: Sequence[Scenario], axes: Axes) -> Iterator[tuple[Cell, Sce
         yield replace(cell, result=why_impossible(cell) or _why_bug_out_of_reach(cell, made)), made
 
 
+def skipped(cell: Cell, refusal: str) -> Cell:
+    """Return a cell with the reason for which it cannot be run here as its result; unchanged if there is none."""
+    return replace(cell, result=f"{_SKIPPED}{refusal}") if refusal else cell
+
+
 def run(
     wanted: Sequence[tuple[Cell, Scenario]], seed: int, options: batch.Options, done: Callable[[Cell, Results], None]
 ) -> list[Cell]:
     """Run every cell that is possible, with the seeds from `seed` on, and return all cells with their results.
 
-    matrix.json, matrix.html and junit.xml are written after each run, and `done` is called. Raises HarnessError when a
-    cluster does not come up.
+    matrix.json, matrix.html and junit.xml are written after each run, and `done` is called. If a cluster does not come
+    up, its cells are `unknown: harness-error`, and the others are run.
     """
     found: dict[int, Cell] = {}
     todo = [index for index, (cell, _) in enumerate(wanted) if not cell.result]
@@ -131,7 +135,7 @@ def run(
     def table() -> list[Cell]:
         return [found.get(index, cell) for index, (cell, _) in enumerate(wanted)]
 
-    def after(one: Run, results: Results, line: Line) -> None:
+    def add(results: Results, report: str = "") -> None:
         index = todo[len(found)]
         cell = wanted[index][0]
         effective = results.versions.get("transaction.version")
@@ -139,15 +143,16 @@ def run(
             cell,
             effective=int(effective) if effective else None,
             result=results.result or results.headline,
-            as_expected=line.as_expected,
-            seed=line.seed,
-            expectation=line.expectation,
-            report=f"{one.folder.name}/report.html",
+            as_expected=results.as_expected,
+            seed=results.seed,
+            expectation=results.expectation,
+            report=report,
         )
         write(table(), options.folder)
         done(found[index], results)
 
-    batch.run([(wanted[index][1], seed + number) for number, index in enumerate(todo)], options, after)
+    runs = [(wanted[index][1], seed + number) for number, index in enumerate(todo)]
+    batch.run(runs, options, lambda one, results, _: add(results, f"{one.folder.name}/report.html"), not_started=add)
     return table()
 
 
@@ -165,7 +170,10 @@ def resumed(wanted: Sequence[tuple[Cell, Scenario]], before: Sequence[Cell]) -> 
     """
     if [columns(each)[:5] for each, _ in wanted] != [columns(each)[:5] for each in before]:
         raise BadInput("--resume: the matrix in this folder has other cells than the command")
-    return [(old if old.result else cell, scenario) for (cell, scenario), old in zip(wanted, before, strict=True)]
+    return [
+        (old if old.as_expected is not None else cell, scenario)
+        for (cell, scenario), old in zip(wanted, before, strict=True)
+    ]
 
 
 def write_page(table: Sequence[Cell], folder: Path) -> Path:
@@ -223,7 +231,8 @@ def _results(table: Sequence[Cell]) -> dict[tuple[str, ...], dict[str, str]]:
     found: dict[tuple[str, ...], dict[str, str]] = {}
     for cell in table:
         line = f"{cell.kafka.rpartition('.')[0]}.x"
-        found.setdefault(columns(replace(cell, kafka=line))[:5], {})[cell.result] = cell.kafka
+        result = "skipped" if cell.result.startswith(_SKIPPED) else cell.result  # a reason may name free space
+        found.setdefault(columns(replace(cell, kafka=line))[:5], {})[result] = cell.kafka
     return found
 
 

@@ -13,14 +13,14 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.artifacts import clients, features, images, jars, java, versions
 from onceproof.harness.base import paths
-from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
 from onceproof.harness.cluster import app_container, disks, standalone
 from onceproof.harness.model import databases, registry
 from onceproof.harness.model.scenario import Scenario
@@ -49,7 +49,8 @@ def machine(master: str) -> None:
 def check(scenario: Scenario, where: str, master: str = "local[2]") -> None:
     """Raise BadInput, whose message begins with `where`, when the scenario cannot be run and collected by `master`.
 
-    Missing jars and clients are downloaded. Raises HarnessError when that fails.
+    Missing jars and clients are downloaded. Raises HarnessError when that fails. The BadInput is an Unavailable if the
+    scenario needs root or an image that this user cannot make.
     """
     steps: tuple[Callable[[Scenario], str], ...] = (
         _combination,
@@ -67,10 +68,29 @@ def check(scenario: Scenario, where: str, master: str = "local[2]") -> None:
     for step in steps:
         try:
             problem = step(scenario)
+        except Unavailable as error:
+            raise Unavailable(f"{where}: {error}") from None
         except BadInput as error:
             problem = str(error)
         if problem:
             raise BadInput(f"{where}: {problem}")
+
+
+def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
+    """Return why each scenario cannot be run; an empty string for one that can. A suite skips the others.
+
+    Raises BadInput when none can be run, and HarnessError when a download fails.
+    """
+    found = []
+    for scenario in scenarios:
+        try:
+            check(scenario, scenario.name, master)
+            found.append("")
+        except BadInput as error:
+            found.append(str(error).removeprefix(f"{scenario.name}: "))
+    if found and all(found):
+        raise BadInput(f"{scenarios[0].name}: {found[0]}")
+    return found
 
 
 def _reached(master: str, scenario: Scenario) -> str:
@@ -96,9 +116,10 @@ def _combination(scenario: Scenario) -> str:
 
 
 def _small_disks(scenario: Scenario) -> str:
-    """Return why brokers cannot have file systems of their own, if the scenario asks for them."""
-    problem = "" if scenario.cluster.disk_mb is None else disks.why_impossible()
-    return f"cluster.disk_mb: {problem}" if problem else ""
+    """Raise Unavailable when the scenario asks for file systems of the brokers' own, and they cannot be mounted."""
+    if scenario.cluster.disk_mb is not None and (problem := disks.why_impossible()):
+        raise Unavailable(f"cluster.disk_mb: {problem}")
+    return ""
 
 
 def _releases(scenario: Scenario) -> str:
@@ -186,7 +207,7 @@ def _program(scenario: Scenario) -> str:
 def _databases(scenario: Scenario) -> str:
     """Return which variable of the environment that the URL of a database names is not set, and make an image ready.
 
-    Raises HarnessError when PostgreSQL's image is needed and cannot be made.
+    Raises Unavailable when PostgreSQL's image is needed and cannot be made.
     """
     contract, own = scenario.pipeline.contract, scenario.workload.database
     urls = {} if contract is None else {f"outputs.{role}.jdbc": url for role, url in contract.databases.items()}

@@ -39,9 +39,10 @@ _UNKNOWN_AT_MOST = 0.1  # the share of unknown runs above which a soak proves to
 
 @dataclass(kw_only=True)
 class Soak:
-    """The runs of a soak so far, one line each."""
+    """The runs of a soak so far, one line each, and why scenarios were `skipped`, by their names."""
 
     lines: list[Line] = field(default_factory=list)
+    skipped: dict[str, str] = field(default_factory=dict)
 
     def count(self, verdict: str) -> int:
         """Return the number of runs with this verdict: valid, unknown or invalid."""
@@ -84,7 +85,7 @@ class Soak:
         """Return the soak as `--json` writes it."""
         counts = {word: self.count(word) for word in ("valid", "unknown", "invalid")}
         runs = [asdict(line) for line in self.lines]
-        return asdict(SoakDocument(**counts, bound=self.bound, held=self.held, runs=runs))
+        return asdict(SoakDocument(**counts, bound=self.bound, held=self.held, runs=runs, skipped=self.skipped))
 
     def summary(self) -> str:
         """Return the soak as a table in Markdown: verdicts, counts, faults, the bound, and runs that are not valid."""
@@ -110,6 +111,7 @@ class Soak:
                 says += f"; in the {faulted} of them with faults, at most {rates.upper_bound(faulted):.1%}"
             lines.append(f"| probability of a violation in a run | {says} |")
         lines += self._resources()
+        lines += [f"| {name} | skipped: {why} |" for name, why in self.skipped.items()]
         lines += [
             f"| {line.scenario}, seed {line.seed} | {line.headline}: {'; '.join(line.reasons)} |"
             for line in self.lines
