@@ -62,7 +62,7 @@ class DeleteRecords:
         Raises DeadlineError when the group has no committed offset for 30 s, and HarnessError when no group reads the
         topic.
         """
-        admin, topic = context.cluster.admin, context.names.topic(fault.spec.topic)
+        admin, topic = context.cluster.patient_admin, context.names.topic(fault.spec.topic)
         group = next((group for group, read in context.names.read if read == topic), None)
         if group is None:
             raise HarnessError(f"delete-records: no group reads the topic {fault.spec.topic}")

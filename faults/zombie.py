@@ -227,7 +227,7 @@ class Zombie:
     def _members(context: FaultContext, worker: int) -> list[Member]:
         """Return the members of the worker's group."""
         group, _ = context.names.read_by(worker)
-        return context.cluster.admin.members(group)
+        return context.cluster.patient_admin.members(group)
 
 
 def _commits(event: Outcome, partitions: set[int]) -> bool:

@@ -2,13 +2,42 @@
 
 import threading
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Hashable, Iterator
+from contextlib import contextmanager, suppress
 from typing import TypeVar
 
 from onceproof.harness.base.errors import DeadlineError
 
 T = TypeVar("T")
+EXTENSION_MAX = 5  # a wait with progress lasts at most this many times its deadline
+
+
+class Deadline:
+    """A deadline that starts anew whenever `progress` returns a value that it has not returned before.
+
+    So a slow machine gets more time, up to `EXTENSION_MAX` times `seconds`, and something that is stuck or goes in
+    circles does not. An exception of `progress` is no progress.
+    """
+
+    def __init__(self, seconds: float, progress: Callable[[], Hashable] | None = None) -> None:
+        self._seconds, self._progress = seconds, progress
+        self._began = self._renewed = time.monotonic()
+        self._seen: set[Hashable] = set()
+
+    def left_s(self) -> float:
+        """Look for progress, and return the seconds that are left; none or fewer if the deadline has passed."""
+        with suppress(Exception):
+            if self._progress is not None and (value := self._progress()) not in self._seen:
+                self._renewed = time.monotonic() if self._seen else self._renewed
+                self._seen.add(value)
+        return min(self._renewed + self._seconds, self._began + EXTENSION_MAX * self._seconds) - time.monotonic()
+
+    def waited(self, what: str) -> str:
+        """Return the beginning of the message for a deadline that has passed."""
+        if self._renewed == self._began:
+            return f"waited {self._seconds:g} s for {what}"
+        now = time.monotonic()
+        return f"waited {now - self._began:.0f} s for {what} (the last progress was {now - self._renewed:.0f} s ago)"
 
 
 def until(
@@ -18,17 +47,19 @@ def until(
     deadline_s: float,
     every_s: float = 0.2,
     abort: Callable[[], None] = lambda: None,
+    progress: Callable[[], Hashable] | None = None,
 ) -> T:
     """Call `check` every `every_s` seconds until it returns a true value, and return that value.
 
     An exception raised by `check` counts as "not yet" and is quoted when the deadline passes, because a cluster that
     is starting, or that a fault has just hit, refuses connections for a while.
 
-    `abort` is called before each check, and an exception that it raises ends the wait.
+    `abort` is called before each check, and an exception that it raises ends the wait. `progress` is called after
+    each check, and extends the deadline as `Deadline` says.
 
     Raises DeadlineError after `deadline_s` seconds; its message names `what` and the last result or exception.
     """
-    deadline = time.monotonic() + deadline_s
+    deadline = Deadline(deadline_s, progress)
     while True:
         seen: object
         abort()
@@ -39,9 +70,30 @@ def until(
             seen = result
         except Exception as error:  # quoted below if the deadline passes
             seen = f"{type(error).__name__}: {error}"
-        if time.monotonic() >= deadline:
-            raise DeadlineError(f"waited {deadline_s:g} s for {what}; last seen: {str(seen)[:300]}")
+        if deadline.left_s() <= 0:
+            raise DeadlineError(f"{deadline.waited(what)}; last seen: {str(seen)[:300]}")
         time.sleep(every_s)
+
+
+def until_none(
+    what: str, remaining: Callable[[], str], *, deadline_s: float, abort: Callable[[], None] = lambda: None
+) -> None:
+    """Wait as `until` does, until `remaining` returns an empty string. A new description of the rest is progress."""
+    last = _Remaining("")
+
+    def check() -> _Remaining:
+        nonlocal last
+        last = _Remaining(remaining())
+        return last
+
+    until(what, check, deadline_s=deadline_s, abort=abort, progress=lambda: last)
+
+
+class _Remaining(str):
+    """A description of what is still to come, which is true when there is nothing."""
+
+    def __bool__(self) -> bool:
+        return len(self) == 0
 
 
 @contextmanager

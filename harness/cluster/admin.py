@@ -3,7 +3,8 @@
 confluent-kafka's AdminClient cannot describe transactions or producers. Kafka's command-line tools can, but they start
 a JVM for each call; a call of this client takes milliseconds. One JVM serves all clusters of the process.
 
-Unless it says otherwise, a method raises AdminError when the cluster does not answer within five seconds.
+Unless it says otherwise, a method raises AdminError when the cluster does not answer within five seconds. A patient
+client retries for a minute.
 """
 
 import faulthandler
@@ -27,7 +28,7 @@ from onceproof.harness.cluster.described import (
     Transaction,
 )
 
-_CALL_TIMEOUT_MS = 5000
+_CALL_TIMEOUT_MS, _PATIENT_TIMEOUT_MS = 5000, 60_000
 _CONFIG_DEADLINE_S = 30.0
 _jvm_lock = threading.Lock()
 
@@ -61,7 +62,8 @@ def start_jvm() -> None:
 class Admin:
     """One Java Admin client. It is safe to use from several threads."""
 
-    def __init__(self, bootstrap: str, *, name: str) -> None:
+    def __init__(self, bootstrap: str, *, name: str, patient: bool = False) -> None:
+        self._timeout_ms = _PATIENT_TIMEOUT_MS if patient else _CALL_TIMEOUT_MS
         start_jvm()
         self._admin_package = jpype.JPackage("org.apache.kafka.clients.admin")
         self._common = jpype.JPackage("org.apache.kafka.common")
@@ -69,8 +71,8 @@ class Admin:
         for key, value in {
             "bootstrap.servers": bootstrap,
             "client.id": f"{name}-admin",
-            "request.timeout.ms": "2500",
-            "default.api.timeout.ms": str(_CALL_TIMEOUT_MS),
+            "request.timeout.ms": "15000" if patient else "2500",
+            "default.api.timeout.ms": str(self._timeout_ms),
             "reconnect.backoff.max.ms": "300",
             "metadata.max.age.ms": "1000",
             # If the brokers that it knows of are all down, it looks for others at `bootstrap.servers` (KIP-1102), by
@@ -88,20 +90,20 @@ class Admin:
 
     def brokers(self) -> list[int]:
         """Return the node ids of the registered brokers, sorted."""
-        return sorted(int(node.id()) for node in _get(self._client.describeCluster().nodes()))
+        return sorted(int(node.id()) for node in self._get(self._client.describeCluster().nodes()))
 
     def controller_leader(self) -> int:
         """Return the node id of the leader of the KRaft quorum, which is the active controller."""
-        return int(_get(self._client.describeMetadataQuorum().quorumInfo()).leaderId())
+        return int(self._get(self._client.describeMetadataQuorum().quorumInfo()).leaderId())
 
     def features(self) -> dict[str, int]:
         """Return the finalized features and their levels (metadata.version, transaction.version, …) (KIP-584)."""
-        finalized = _get(self._client.describeFeatures().featureMetadata()).finalizedFeatures()
+        finalized = self._get(self._client.describeFeatures().featureMetadata()).finalizedFeatures()
         return {str(entry.getKey()): int(entry.getValue().maxVersionLevel()) for entry in finalized.entrySet()}
 
     def highest_feature(self, name: str) -> int:
         """Return the highest level of a feature that the queried node supports (KIP-584), or 0 if there is none."""
-        supported = _get(self._client.describeFeatures().featureMetadata()).supportedFeatures().get(name)
+        supported = self._get(self._client.describeFeatures().featureMetadata()).supportedFeatures().get(name)
         return 0 if supported is None else int(supported.maxVersion())
 
     def raise_feature(self, name: str, level: int) -> None:
@@ -109,7 +111,7 @@ class Admin:
         update = self._admin_package.FeatureUpdate
         updates = jpype.java.util.HashMap()
         updates.put(jpype.JString(name), update(jpype.JShort(level), update.UpgradeType.UPGRADE))
-        _get(self._client.updateFeatures(updates, self._admin_package.UpdateFeaturesOptions()).all())
+        self._get(self._client.updateFeatures(updates, self._admin_package.UpdateFeaturesOptions()).all())
 
     # Topics
 
@@ -121,14 +123,14 @@ class Admin:
         topics = jpype.java.util.ArrayList()
         for name in names:
             topics.add(self._admin_package.NewTopic(name, partitions, jpype.JShort(replicas)).configs(options))
-        _get(self._client.createTopics(topics).all())
+        self._get(self._client.createTopics(topics).all())
 
     def delete_topics(self, names: Iterable[str]) -> None:
         """Delete topics; one that does not exist raises AdminError."""
         topics = jpype.java.util.ArrayList()
         for name in names:
             topics.add(jpype.JString(name))
-        _get(self._client.deleteTopics(topics).all())
+        self._get(self._client.deleteTopics(topics).all())
 
     def set_topic_config(self, topic: str, key: str, value: str) -> None:
         """Set one configuration key of a topic; its other keys keep their values (KIP-339).
@@ -142,23 +144,23 @@ class Admin:
         changes.put(resource, jpype.java.util.List.of(change))
         until(
             f"{key} of {topic} to be set to {value}",
-            lambda: _get(self._client.incrementalAlterConfigs(changes).all()) is None,
+            lambda: self._get(self._client.incrementalAlterConfigs(changes).all()) is None,
             deadline_s=_CONFIG_DEADLINE_S,
         )
 
     def topics(self) -> set[str]:
         """Return the names of all topics, internal topics included."""
         options = self._admin_package.ListTopicsOptions().listInternal(True)
-        return {str(name) for name in _get(self._client.listTopics(options).names())}
+        return {str(name) for name in self._get(self._client.listTopics(options).names())}
 
     def topic_names(self) -> dict[str, str]:
         """Return the name of each topic by its id, which newer requests have in place of the name (KIP-516)."""
-        listings = _get(self._client.listTopics().listings())
+        listings = self._get(self._client.listTopics().listings())
         return {str(each.topicId().toString()): str(each.name()) for each in listings}
 
     def partitions(self, topic: str) -> dict[int, PartitionState]:
         """Return the state of each partition of a topic, by partition number."""
-        described = _get(self._client.describeTopics(_strings([topic])).allTopicNames()).get(topic)
+        described = self._get(self._client.describeTopics(_strings([topic])).allTopicNames()).get(topic)
         return {
             int(info.partition()): PartitionState(
                 leader=None if info.leader() is None or info.leader().id() < 0 else int(info.leader().id()),
@@ -175,12 +177,12 @@ class Admin:
             list_ = jpype.java.util.ArrayList([jpype.JInt(node) for node in nodes])
             target = self._admin_package.NewPartitionReassignment(list_)
             wanted.put(self._tp((topic, number)), jpype.java.util.Optional.of(target))
-        _get(self._client.alterPartitionReassignments(wanted).all())
+        self._get(self._client.alterPartitionReassignments(wanted).all())
 
     def elect_preferred(self, topic: str) -> None:
         """Elect the preferred leader of each partition of a topic that has another one (KIP-460)."""
         places = jpype.java.util.HashSet([self._tp((topic, number)) for number in self.partitions(topic)])
-        _get(self._client.electLeaders(self._common.ElectionType.PREFERRED, places).partitions())
+        self._get(self._client.electLeaders(self._common.ElectionType.PREFERRED, places).partitions())
 
     def offsets(
         self, partitions: Iterable[Partition], which: Literal["earliest", "latest"], isolation: Isolation
@@ -196,7 +198,7 @@ class Admin:
             wanted.put(self._tp(partition), spec)
         level = getattr(self._common.IsolationLevel, isolation.upper())
         options = self._admin_package.ListOffsetsOptions(level)
-        found = _get(self._client.listOffsets(wanted, options).all())
+        found = self._get(self._client.listOffsets(wanted, options).all())
         return {_partition(entry.getKey()): int(entry.getValue().offset()) for entry in found.entrySet()}
 
     def delete_records(self, before: Mapping[Partition, int]) -> dict[Partition, int]:
@@ -205,13 +207,13 @@ class Admin:
         for partition, offset in before.items():
             wanted.put(self._tp(partition), self._admin_package.RecordsToDelete.beforeOffset(jpype.JLong(offset)))
         results = self._client.deleteRecords(wanted).lowWatermarks()
-        return {_partition(e.getKey()): int(_get(e.getValue()).lowWatermark()) for e in results.entrySet()}
+        return {_partition(e.getKey()): int(self._get(e.getValue()).lowWatermark()) for e in results.entrySet()}
 
     # Groups
 
     def group_offsets(self, group: str) -> dict[Partition, tuple[int, str]]:
         """Return a group's committed offsets with their metadata, without pending offsets of open transactions."""
-        found = _get(self._client.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata())
+        found = self._get(self._client.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata())
         return {
             _partition(entry.getKey()): (int(entry.getValue().offset()), str(entry.getValue().metadata()))
             for entry in found.entrySet()
@@ -239,13 +241,13 @@ class Admin:
         return "__consumer_offsets", coordinators.partition(group, count)
 
     def _group(self, group: str) -> Any:
-        return _get(self._client.describeConsumerGroups(_strings([group])).all()).get(group)
+        return self._get(self._client.describeConsumerGroups(_strings([group])).all()).get(group)
 
     # Transactions
 
     def transaction(self, transactional_id: str) -> Transaction:
         """Return the coordinator's description of a transactional id (DescribeTransactions, KIP-664)."""
-        described = _get(self._client.describeTransactions(_strings([transactional_id])).all())
+        described = self._get(self._client.describeTransactions(_strings([transactional_id])).all())
         found = described.get(transactional_id)
         return Transaction(
             transactional_id=transactional_id,
@@ -258,7 +260,7 @@ class Admin:
 
     def transactional_ids(self, prefix: str) -> dict[str, str]:
         """Return the state of each transactional id that begins with `prefix` (ListTransactions, KIP-664)."""
-        listings = _get(self._client.listTransactions().all())
+        listings = self._get(self._client.listTransactions().all())
         return {
             str(listing.transactionalId()): str(listing.state().toString())
             for listing in listings
@@ -287,7 +289,15 @@ class Admin:
 
     def _producers(self, partitions: Iterable[Partition]) -> Any:
         places = jpype.java.util.ArrayList([self._tp(partition) for partition in partitions])
-        return _get(self._client.describeProducers(places).all())
+        return self._get(self._client.describeProducers(places).all())
+
+    def _get(self, future: Any) -> Any:
+        """Return a KafkaFuture's value. The deadline is the client's own timeout plus one second."""
+        try:
+            return future.get(jpype.JLong(self._timeout_ms + 1000), jpype.java.util.concurrent.TimeUnit.MILLISECONDS)
+        except jpype.JException as error:
+            cause = error.getCause() if error.getCause() is not None else error
+            raise AdminError(f"{cause.getClass().getSimpleName()}: {cause.getMessage()}") from None
 
     def _tp(self, partition: Partition) -> Any:
         return self._common.TopicPartition(partition[0], partition[1])
@@ -302,12 +312,3 @@ def _strings(values: Iterable[str]) -> Any:
     for value in values:
         strings.add(jpype.JString(value))
     return strings
-
-
-def _get(future: Any) -> Any:
-    """Return a KafkaFuture's value. The deadline is the client's own timeout plus one second."""
-    try:
-        return future.get(jpype.JLong(_CALL_TIMEOUT_MS + 1000), jpype.java.util.concurrent.TimeUnit.MILLISECONDS)
-    except jpype.JException as error:
-        cause = error.getCause() if error.getCause() is not None else error
-        raise AdminError(f"{cause.getClass().getSimpleName()}: {cause.getMessage()}") from None

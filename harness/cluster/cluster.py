@@ -10,7 +10,9 @@ about runs.
 """
 
 import json
+import re
 import threading
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import asdict
@@ -31,8 +33,11 @@ from onceproof.harness.cluster.request_proxy import Wire
 from onceproof.harness.model.spec import ClusterSpec
 
 _UP_DEADLINE_S = 90
+_SLOW_START_S = 30  # until then the logs are not read for progress, which takes time from the nodes
 _PROXY_DEADLINE_S = 20.0
 _WIRE_PORT = 4
+_LOGGER = re.compile(rb"\(([\w.$]+)\)$", re.MULTILINE)  # at the end of a line of a node's log
+_LOG_LINES = 1_000
 _STACK = ("\tat ", "\t... ")  # how lines of Java's stack traces begin
 
 
@@ -45,7 +50,7 @@ class Cluster(Nodes):
     def __init__(self, spec: ClusterSpec, address: Address) -> None:
         super().__init__(spec, address)
         self.proxies = Proxies(address.ports * 100)
-        self._admin: Admin | None = None
+        self._admins: dict[bool, Admin] = {}
         self.wire: Wire | None = None
         self._wired: dict[str, str] = {}
         self._restarting = threading.Lock()
@@ -54,9 +59,18 @@ class Cluster(Nodes):
     @property
     def admin(self) -> Admin:
         """The Java Admin client, connected through the observer's lane."""
-        if self._admin is None:
-            self._admin = Admin(self.bootstrap(topology.OBSERVER_LANE), name=self.address.name)
-        return self._admin
+        return self._admin(patient=False)
+
+    @property
+    def patient_admin(self) -> Admin:
+        """The same with a time-out of a minute, for calls that nobody repeats and without which a run fails."""
+        return self._admin(patient=True)
+
+    def _admin(self, *, patient: bool) -> Admin:
+        if patient not in self._admins:
+            bootstrap = self.bootstrap(topology.OBSERVER_LANE)
+            self._admins[patient] = Admin(bootstrap, name=self.address.name, patient=patient)
+        return self._admins[patient]
 
     def bootstrap(self, lane: int) -> str:
         """Return the `bootstrap.servers` of a lane."""
@@ -88,21 +102,28 @@ class Cluster(Nodes):
     def up(self) -> None:
         """Start all containers and wait until three brokers are registered.
 
-        Raises HarnessError when Compose fails, and DeadlineError after 90 seconds. The message says which nodes do not
-        run, with their last lines, and where the logs of all nodes are kept.
+        Raises HarnessError when Compose fails, and DeadlineError as `await_brokers`. The message says which nodes do
+        not run, with their last lines, and where the logs of all nodes are kept.
         """
         try:
             composed.start(self.system, self.folder)
-            until(
-                "three registered brokers",
-                self._registered,
-                deadline_s=_UP_DEADLINE_S,
-                every_s=0.5,
-                abort=self._check_running,
-            )
+            self.await_brokers("three registered brokers", abort=self._check_running)
         except HarnessError as error:
             raise type(error)(f"{error}{self._why_not_up()}") from None
         formatted.keep(self.spec, self.folder / "data", self.address.name)
+
+    def await_brokers(self, what: str, abort: Callable[[], None] = lambda: None) -> None:
+        """Wait until all brokers are registered. Raises DeadlineError after 90 seconds in which no node got further."""
+        began = time.monotonic()
+
+        def progress() -> tuple[int, ...]:
+            return self._start_stages() if time.monotonic() - began > _SLOW_START_S else ()
+
+        until(what, self._registered, deadline_s=_UP_DEADLINE_S, every_s=0.5, abort=abort, progress=progress)
+
+    def _start_stages(self) -> tuple[int, ...]:
+        """Return how many of its classes each node has logged from. A node that only retries logs from no new one."""
+        return tuple(len(set(_LOGGER.findall(self._container(node).logs(tail=_LOG_LINES)))) for node in topology.NODES)
 
     def _check_running(self) -> None:
         """Raise HarnessError as soon as a node has exited: nothing restarts it while the cluster starts."""
@@ -126,9 +147,8 @@ class Cluster(Nodes):
 
     def down(self) -> None:
         """Remove the containers, networks and data of the cluster. This call is idempotent."""
-        if self._admin is not None:
-            self._admin.close()
-            self._admin = None
+        while self._admins:
+            self._admins.popitem()[1].close()
         remove(self.address.name, self._docker)
         disks.remove(self.folder)
         self._docker.close()

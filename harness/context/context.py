@@ -14,7 +14,7 @@ A scenario names the target of a fault by its role, which is resolved when the f
 
 import re
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from typing import TypeVar
 
@@ -61,18 +61,21 @@ class FaultContext:
         *,
         deadline_s: float,
         since: int = 0,
+        progress: Callable[[], Hashable] | None = None,
     ) -> E:
         """Wait for the first event of a kind that matches, from index `since` of the history on.
 
         Raises DeadlineError after `deadline_s` seconds, or within half a second of the run being given up; `what`
-        names the event in the message.
+        names the event in the message. `progress` extends the deadline (`deadlines.Deadline`).
         """
 
         def given_up() -> None:
             if self.aborted.is_set():
                 raise DeadlineError(f"waited for {what}, which did not occur before the run was given up")
 
-        return self.history.wait(what, kind, match, deadline_s=deadline_s, since=since, abort=given_up)
+        return self.history.wait(
+            what, kind, match, deadline_s=deadline_s, since=since, abort=given_up, progress=progress
+        )
 
     def node(self, role: str) -> str:
         """Return the node that has a role now. Raises DeadlineError when no node has it for twenty seconds."""

@@ -12,7 +12,7 @@ import json
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import TypeVar, cast
 
 from onceproof.harness.base import files
+from onceproof.harness.base.deadlines import Deadline
 from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError
 from onceproof.harness.record.events import (
     ClientFailed,
@@ -184,13 +185,14 @@ class History:
         deadline_s: float,
         since: int = 0,
         abort: Callable[[], None] = lambda: None,
+        progress: Callable[[], Hashable] | None = None,
     ) -> E:
         """Wait for the first event of a kind that matches, from index `since` on.
 
         `abort` is called every half second, and an exception that it raises ends the wait. Raises DeadlineError after
-        `deadline_s` seconds; its message names the event as `what`.
+        `deadline_s` seconds, which `progress` extends (`Deadline`); its message names the event as `what`.
         """
-        deadline = time.monotonic() + deadline_s
+        deadline = Deadline(deadline_s, progress)
         index = since
         with self._changed:
             while True:
@@ -199,10 +201,10 @@ class History:
                     if isinstance(event, kind) and match(event):
                         return event
                     index += 1
-                left = deadline - time.monotonic()
+                left = deadline.left_s()
                 abort()
                 if left <= 0:
-                    raise DeadlineError(f"waited {deadline_s:g} s for {what}, which did not occur")
+                    raise DeadlineError(f"{deadline.waited(what)}, which did not occur")
                 self._changed.wait(min(left, 0.5))
 
     def close(self) -> None:

@@ -8,13 +8,11 @@ What has no output when the deadline passes is not lost: the run is `stalled`.
 """
 
 import time
-from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
@@ -29,36 +27,34 @@ _DEADLINE_S = 120.0
 def wait(context: FaultContext, folder: Path, master: str) -> None:
     """Wait until every input is processed. `folder` is the run folder, and `master` Spark's, for a sentinel.
 
-    Raises DeadlineError when it is not within 120 seconds, and the failure of the workers if there is one.
+    Raises DeadlineError after 120 seconds in which the lag did not change, or in which the sentinel or the quiet did
+    not come, and the failure of the workers if there is one.
     """
-    done = context.plan.scenario.done
-    reached: Callable[[], bool] = partial(_no_lag, context)
-    what, quiet_s = "lag 0", done.quiet_s or 0.0
-    if context.plan.scenario.pipeline.in_database:
-        what, reached = (
-            "positions in the database that are the ends of the input",
-            partial(_in_database, context, folder, master),
-        )
+    done, abort = context.plan.scenario.done, context.workers.failures.check
     if done.by == "sentinel":
-        what, reached = (
-            "an output of the last input of each partition on every topic",
-            Sentinel(context, folder / "ledger", master).reached,
-        )
+        what = "an output of the last input of each partition on every topic"
+        until(what, Sentinel(context, folder / "ledger", master).reached, deadline_s=_DEADLINE_S, abort=abort)
     elif done.by != "group":
-        what, reached = f"no new output for {quiet_s:g} s", Quiet(context, quiet_s, folder, master).reached
-    until(what, reached, deadline_s=_DEADLINE_S + quiet_s, abort=context.workers.failures.check)
+        quiet_s = done.quiet_s or 0.0
+        quiet = Quiet(context, quiet_s, folder, master)
+        until(f"no new output for {quiet_s:g} s", quiet.reached, deadline_s=_DEADLINE_S + quiet_s, abort=abort)
+    elif context.plan.scenario.pipeline.in_database:
+        what = "positions in the database that are the ends of the input"
+        until_none(what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=_DEADLINE_S, abort=abort)
+    else:
+        until_none("lag 0", lambda: _behind(lag(context)), deadline_s=_DEADLINE_S, abort=abort)
 
 
-def _no_lag(context: FaultContext) -> bool:
-    return lag(context) == 0
+def _behind(offsets: int) -> str:
+    return f"a lag of {offsets:,} over all partitions" if offsets else ""
 
 
-def _in_database(context: FaultContext, folder: Path, master: str) -> bool:
-    """Return whether the positions that workers keep in a database are the ends of the input."""
+def _database_lag(context: FaultContext, folder: Path, master: str) -> int:
+    """Return how far the offsets that workers keep in a database are from the ends of the input."""
     read, names = records.positions(sessions.session(master), context, folder), context.names
     places = [(names.input, partition) for partition in context.cluster.admin.partitions(names.input)]
     ends = context.cluster.admin.offsets(places, "latest", "read_uncommitted")
-    return all(read.get(partition, 0) == end for (_, partition), end in ends.items())
+    return sum(abs(end - read.get(partition, 0)) for (_, partition), end in ends.items())
 
 
 def _outputs(context: FaultContext) -> list[Partition]:

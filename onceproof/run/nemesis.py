@@ -22,6 +22,7 @@ from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import (
     AtPhase,
+    Event,
     FaultBegins,
     FaultFailed,
     FaultHealed,
@@ -47,6 +48,12 @@ class Nemesis:
             for fault in context.plan.faults
         ]
         self._started = 0.0
+        self._transactions: dict[int, int] = {}  # the latest one of each worker
+        context.history.listen(self._count)
+
+    def _count(self, event: Event) -> None:
+        if isinstance(event, Outcome):
+            self._transactions[event.worker] = event.transaction
 
     def start(self) -> None:
         """Start the faults. The plan's times (`at_s`) count from this call."""
@@ -91,11 +98,13 @@ class Nemesis:
         """Wait for the worker's phase, the end of another fault, or the time. Raises DeadlineError if none comes."""
         spec, context = planned.spec, self._context
         if spec.when is not None:
+            worker, count = spec.when.worker, spec.when.count
             context.wait(
                 f"worker-{spec.when.worker} to reach {spec.when.phase} of its transaction {spec.when.count}",
                 AtPhase,
                 lambda event: event.fault == planned.id,
                 deadline_s=_PHASE_DEADLINE_S + context.plan.lasts_s,
+                progress=lambda: min(self._transactions.get(worker, 0), count),
             )
         elif spec.after is not None:
             before = context.plan.faults[spec.after].id

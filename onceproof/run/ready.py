@@ -30,7 +30,7 @@ DEADLINE_S = 60.0
 def describe(context: FaultContext, folder: Path, *, command: str, versions: Mapping[str, str]) -> None:
     """Record the run's command, versions and names in the history, and its cluster in cluster.json."""
     cluster, client = context.cluster, context.plan.scenario.workload.client
-    features = cluster.admin.features()
+    features = cluster.patient_admin.features()
     of_client = {"client": client, "transaction.version": str(clients.transaction_version(client, features))}
     names = {**context.names.topics, "group": context.names.group}
     context.history.append("harness", RunDescribed(command=command, versions={**versions, **of_client}, names=names))
@@ -57,7 +57,7 @@ def make_topics(context: FaultContext, *, replicas: int = 3) -> None:
 
     Raises DeadlineError when they do not, and AdminError when the cluster refuses to create them.
     """
-    topics, admin = list(context.names.topics.values()), context.cluster.admin
+    topics, admin = list(context.names.topics.values()), context.cluster.patient_admin
     count = context.plan.scenario.workload.partitions
     config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas))}
     admin.create_topics(topics, partitions=count, replicas=replicas, config=config)

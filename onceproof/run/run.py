@@ -17,7 +17,6 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any, TypeVar
 
-from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool
@@ -179,7 +178,7 @@ class Run:
         self.progress.phase("heal")
         self._nemesis.give_up()
         self.cluster.heal()
-        until("three registered brokers after the heal", lambda: len(self.cluster.admin.brokers()) == 3, deadline_s=60)
+        self.cluster.await_brokers("three registered brokers after the heal")
 
     def quiesce(self) -> None:
         """Bring the run to rest (`run.quiesce`). Raises the failure of the workers if there is one."""

@@ -6,7 +6,6 @@ analysed()                                                   waits until Spark h
 The SQL of a registered workload is not waited for, since the tests of the package that registers it have executed it.
 """
 
-import os
 import threading
 import time
 from collections.abc import Callable
@@ -17,14 +16,15 @@ from contextlib import suppress
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.model.scenario import Scenario
 
-_NICE = 15
 _ANALYSIS_DEADLINE_S = 180.0
 _WARM_DEADLINE_S = 120.0
 _threads: list[threading.Thread] = []
 
 
 def start_spark(master: str = "local[2]", scenario: Scenario | None = None) -> Callable[[], None]:
-    """Start the session and warm it up, in a thread of low priority that does not slow workers and brokers down.
+    """Start the session and warm it up, in a thread.
+
+    Its priority is not lowered: Spark would keep that for the verdict, and get almost no time on a busy machine.
 
     The returned function waits until Spark has analysed the scenario's own SQL. It raises BadInput when Spark does not
     accept it, and HarnessError when there is no answer within three minutes.
@@ -59,7 +59,6 @@ def wait(deadline_s: float = _WARM_DEADLINE_S) -> None:
 
 
 def _start(master: str, scenario: Scenario | None, records: int, answer: "Future[BadInput | None]") -> None:
-    os.setpriority(os.PRIO_PROCESS, threading.get_native_id(), _NICE)  # for this thread and its child processes
     problem = None
     try:
         if scenario is not None:

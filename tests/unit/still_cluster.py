@@ -97,6 +97,7 @@ class StillContext:
         self.calls: list[str] = []
         cluster = SimpleNamespace(
             admin=self.admin,
+            patient_admin=self.admin,
             system=SimpleNamespace(capabilities=frozenset(capabilities)),
             log_dirs=lambda: dict(logs or {}),
             bootstrap=lambda lane: f"lane-{lane}",

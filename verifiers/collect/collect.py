@@ -71,7 +71,7 @@ def collect(
     cannot do the work, ValueError when a segment has an unknown layout, and whatever Spark raises when it cannot read a
     topic.
     """
-    admin, partitions = context.cluster.admin, judged(context)
+    admin, partitions = context.cluster.patient_admin, judged(context)
     pinned = pin(admin, partitions)
     records = sum(each["end"] - each["start"] for each in pinned)
     spark = session(master, records=records)
@@ -161,7 +161,7 @@ def _steps(
     if full:
         work.append(("inputs", partial(write, inputs(), tables / "inputs.parquet")))
     if context.plan.scenario.collect.requests or narrator:
-        topics = context.cluster.admin.topic_names
+        topics = context.cluster.patient_admin.topic_names
         work.append(("requests", lambda: context.requests.write(tables / "requests.parquet", topics())))
     return counts, work
 

@@ -34,7 +34,7 @@ def steps(
     The CRC of a batch is checked, except where nobody reads the topic (the input in ledger mode) and on the leaders of
     the topics that Kafka's own consumer reads, since it checks the CRC itself.
     """
-    admin, logs, names = context.cluster.admin, context.cluster.log_dirs(), context.names
+    admin, logs, names = context.cluster.patient_admin, context.cluster.log_dirs(), context.names
     offsets = sorted({admin.offsets_partition(group) for group in names.groups})
     coordinators = [(_STATES, number) for number in admin.partitions(_STATES)] if _STATES in admin.topics() else []
     facts["internal"] = pin(admin, [*offsets, *coordinators])

@@ -4,10 +4,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+from onceproof.harness.cluster.patient_admin import Admin
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import OPEN_STATES, Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.verifiers.collect import records
@@ -20,7 +20,7 @@ def standing(spark: SparkSession, context: FaultContext, folder: Path, partition
 
     The offsets are those of the groups, or those in the database.
     """
-    admin = context.cluster.admin
+    admin = context.cluster.patient_admin
     commits = [
         {"topic": topic, "partition": partition, "offset": offset, "metadata": metadata}
         for group, read in context.names.read
