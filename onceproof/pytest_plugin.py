@@ -34,6 +34,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from onceproof import pytest_aliases
+
 if TYPE_CHECKING:
     from onceproof.harness.cluster.cluster import Cluster
     from onceproof.harness.cluster.pool import Clusters
@@ -67,8 +69,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--chaos-kafka",
         metavar="VERSION",
-        help="Kafka release of scenarios and of `chaos_cluster`, such as 4.1.2, 4.1.x, latest or latest-1 "
-        "(default: the scenario's)",
+        help="Kafka release of scenarios and of `chaos_cluster`, such as 4.1.2, 4.1.x, latest or latest-1, a "
+        "tarball or a folder of jars (default: the scenario's)",
     )
     group.addoption("--chaos-keep", action="store_true", help="leave the clusters up for the next session")
     group.addoption(
@@ -76,9 +78,20 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_load_initial_conftests(
+    early_config: pytest.Config, parser: pytest.Parser, args: list[str]
+) -> Iterator[None]:
+    """Add the deprecated fixtures and option, in the order in which a project's own ones come first."""
+    pytest_aliases.add_fixtures(early_config.pluginmanager)
+    yield
+    pytest_aliases.add_option(parser, args)
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker `chaos`, and choose the session's seed if none is given."""
     config.addinivalue_line("markers", _MARKER)
+    pytest_aliases.add_markers(config)
     if config.option.chaos_seed is None:
         handed = getattr(config, "workerinput", {}).get(_SEED)
         config.option.chaos_seed = secrets.randbelow(1_000_000) if handed is None else handed

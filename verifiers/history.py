@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator
 from onceproof.harness.record.events import Began, Exited, Outcome, Started
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import fingerprints
-from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, Check, Judged
+from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, NUMBERED_EVENTS, Check, Judged
 from onceproof.verifiers.evidence.frames import columns
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 
@@ -94,4 +94,4 @@ def _of_processes(events: Iterable[Began | Outcome]) -> dict[tuple[str, int | No
     return found
 
 
-CHECK = Check(name="history", claim=CLAIM, run=_judge, needs=(KNOWN_TRANSACTIONS,))
+CHECK = Check(name="history", claim=CLAIM, run=_judge, needs=(NUMBERED_EVENTS, KNOWN_TRANSACTIONS))

@@ -90,6 +90,8 @@ def _apart(tables: Tables) -> list[Finding]:
     The commit that first moved the committed offset beyond an input must be in the transaction of its outputs. If it
     is in an earlier one, a failure between the two loses the output; in a later one, it duplicates the output.
     """
+    if not COORDINATOR_LOG.met(tables):
+        return _apart_by_metadata(tables)
     found = []
     for stage in membership.stages(tables):
         pieces, setters = stage.pieces, _unexplained(tables, membership.setters(tables, stage.reads))
@@ -105,9 +107,23 @@ def _apart(tables: Tables) -> list[Finding]:
     return found
 
 
+def _apart_by_metadata(tables: Tables) -> list[Finding]:
+    """Return the same for tables of version 5, where only headers and commit metadata name the transactions.
+
+    They lack the commits of a chain's second service.
+    """
+    if tables.workload.intermediate_topic:
+        return []
+    own = _positions(tables, "fate IN ('visible', 'open')").groupBy(*_OWN).agg(F.max("position").alias("position"))
+    wrong = suspects.fitting(tables).join(tables.few(own), _OWN, "left").where("source_offset >= coalesce(position, 0)")
+    named = wrong.withColumnsRenamed({"source_partition": "p", "source_offset": "o"})
+    return finding(tables, _CLASS, _SAYS, named, partial(_output, tables))
+
+
 def _unexplained(tables: Tables, commits: DataFrame) -> DataFrame:
     """Return the commits that no other finding names: theirs are not the transactions that outputs should be in."""
-    for found in (protection.offsets(tables), zombies.late_offsets(tables), _alone(tables)):
+    unprotected = protection.offsets(tables) if COORDINATOR_LOG.met(tables) else None
+    for found in (unprotected, zombies.late_offsets(tables), _alone(tables)):
         if found is not None:
             commits = commits.join(found.select("log", "offset"), ["log", "offset"], "left_anti")
     torn = atomicity.torn(tables)
@@ -247,4 +263,4 @@ def _beyond_end(tables: Tables) -> list[Sample]:
     ]
 
 
-CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG, COMMITTED, KNOWN_TRANSACTIONS))
+CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COMMITTED, KNOWN_TRANSACTIONS))

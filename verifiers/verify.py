@@ -16,6 +16,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from onceproof.harness.artifacts import clients
@@ -24,7 +25,9 @@ from onceproof.harness.base.errors import BadInput, in_a_line
 from onceproof.harness.base.memory import collector_paused
 from onceproof.harness.judge import expectation, vacuity
 from onceproof.harness.judge.expectation import RunOutcome
+from onceproof.harness.migration.run_folder import Evidence
 from onceproof.harness.model import declaration, plan, registry
+from onceproof.harness.model.workload import Declaration
 from onceproof.harness.record import collected, history, manifest
 from onceproof.harness.record.events import (
     ClientFailed,
@@ -46,7 +49,7 @@ from onceproof.harness.record.results import CheckResult, Mode, Reason, Results,
 from onceproof.verifiers import levels, lints
 from onceproof.verifiers.evidence import executors, model_sql, reading
 from onceproof.verifiers.evidence import master as masters
-from onceproof.verifiers.evidence.check import Check
+from onceproof.verifiers.evidence.check import Check, Need
 from onceproof.verifiers.evidence.spark import killed_when_interrupted, let_go, session
 from onceproof.verifiers.evidence.storage import Storage
 from onceproof.verifiers.evidence.tables import Tables
@@ -54,6 +57,7 @@ from onceproof.verifiers.evidence.time_limit import Overdue, Watch, limit_s
 from onceproof.verifiers.kept import Kept
 
 _CHECKS_AT_ONCE = 3
+_OF_ANY_WORKLOAD = ("inputs", "replicas", "transactions")  # checks that do not depend on what a workload declares
 _PATTERN = re.compile(r"[*?\[\]{}\\]")
 _log = logging.getLogger(__name__)
 
@@ -67,13 +71,15 @@ def verify(
     checks: Sequence[str] = (),
     say: Callable[[str], None] | None = None,
     at: Storage | None = None,
+    workload: str | None = None,
 ) -> Results:
     """Judge a run's folder and write its results.json.
 
     `say` is told how many records have been read, every two seconds; a check may read the same records again. `look`
     reads the records that a read_committed reader does not see. It is called at most once, when a finding asks for
     these records. `checks` names checks to run in addition to the registered ones, as FILE.py:NAME. `at` has a copy of
-    the folder, if Spark's executors do not share its path.
+    the folder, if Spark's executors do not share its path. `workload` is the FILE.py:NAME of the workload of a run of
+    release 1034e51, which did not record it.
 
     Raises BadInput when the folder is not a run's folder, is damaged in a way that the manifest does not show, or has
     no tables, HarnessError when executors cannot read the folder, or its copy changes meanwhile, and OSError when the
@@ -90,40 +96,27 @@ def verify(
     files.replaceable(folder / "results.json")
     planned, events = plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")
     damage = [Reason(kind="harness-error", says=f"damaged: {each}") for each in manifest.damage(folder)]
-    declared = None if damage else declaration.read(folder)
-    judged: list[CheckResult] = []
-    kept = None if damage else Kept(folder)
-    counts: dict[str, int] = {}
-    undecodable: list[Reason] = []
-    mode: Mode = "full"
-    if kept is not None:  # damaged tables prove nothing
-        records = sum(collected.read(folder)["rows"].values())
-        tables = Tables(
-            folder, session(master, records=records), planned, events, look=look, at=None if at is None else at.uri
-        )
-        if masters.elsewhere(master):
-            executors.check_run(tables.spark, tables.at("manifest.json"), folder / "manifest.json")
-        undecodable, limit = tables.undecodable, limit_s(records)
-        try:
-            model_sql.check(tables.spark, tables.workload, folder)
-            with Watch(tables.spark, limit_s=limit) as watch, reading.told(tables.spark, say):
-                judged = in_threads(lambda check: _guarded(check, tables, watch, kept), added)
-                if kept.resumed:
-                    _log.info("took the results of %d checks from a verdict that was interrupted", kept.resumed)
-                judged += _left_out(planned.scenario.checks, checks)
-                mode = "full" if tables.full else "ledger"
-                try:
-                    counts = watch.run("the counts", lambda: _counts(tables))
-                except Exception as error:
-                    judged.append(
-                        _failed("counts", "the inputs, outputs and transactions of the run can be counted", error)
-                    )
-            if at is not None:
-                at.check_unchanged()
-        finally:
-            with suppress(Exception):  # the session may have died, and then the checks have reported it
-                let_go(tables.spark)
-    reasons = [*damage, *undecodable, *(reason for check in judged for reason in check.reasons)]
+    kept, checked = None, _Checked(reasons=damage)
+    if not damage:  # damaged tables prove nothing
+        kept = Kept(folder)
+        with Evidence(folder, workload=workload, parent=folder if masters.elsewhere(master) else None) as evidence:
+            declaration.read(evidence.path)  # damage is refused before Spark starts
+            spark = session(master, records=sum(collected.read(evidence.path)["rows"].values()))
+            uri = None if at is None or evidence.migrated else at.uri
+            tables = Tables(evidence.path, spark, planned, events, look=look, at=uri)
+            if masters.elsewhere(master):
+                executors.check_run(spark, tables.at("manifest.json"), folder / "manifest.json")
+            if not evidence.workload_known:
+                added = [_without_workload(check) for check in added]
+            # What is kept is known by the folder's files, and the workload of a migrated one is in none of them.
+            checked = _check(tables, added, None if evidence.migrated else kept, say)
+            checked.results += _left_out(planned.scenario.checks, checks)
+            if not evidence.workload_known:
+                checked.reasons.append(_workload_needed(planned.scenario.workload.name))
+        if at is not None:
+            at.check_unchanged()
+    judged, counts, declared = checked.results, checked.counts, checked.workload
+    reasons = [*checked.reasons, *(reason for check in judged for reason in check.reasons)]
     run = events.first(RunDescribed)
     versions = {**(run.versions if run else {}), **_libraries(events)}
     reasons += vacuity.vacuous(planned, events) + _troubles(events) + _other_client(versions)
@@ -145,7 +138,7 @@ def verify(
         checks=judged,
         counts=counts,
         versions=versions,
-        mode=mode,
+        mode=checked.mode,
         level=2 if declared is None else levels.level(declared),
         classes={} if declared is None else levels.classes(declared, judged),
         lints=None if declared is None else lints.lints(folder, declared, faults=bool(planned.faults)),
@@ -157,6 +150,50 @@ def verify(
     if kept is not None and not any(each.kind == "harness-error" for check in judged for each in check.reasons):
         kept.forget()  # otherwise Spark's process may have ended, and the next verdict need not judge all of it again
     return results
+
+
+@dataclass(kw_only=True)
+class _Checked:
+    """What the tables show. `reasons` are those that belong to no single check."""
+
+    reasons: list[Reason]
+    results: list[CheckResult] = field(default_factory=list)
+    counts: dict[str, int] = field(default_factory=dict)
+    mode: Mode = "full"
+    workload: Declaration | None = None
+
+
+def _check(tables: Tables, checks: Sequence[Check], kept: Kept | None, say: Callable[[str], None] | None) -> _Checked:
+    """Run the checks, and count the inputs, outputs and transactions."""
+    checked = _Checked(reasons=[*tables.undecodable], mode=tables.facts["mode"], workload=tables.workload)
+    limit = limit_s(sum(tables.facts["rows"].values()))
+    try:
+        model_sql.check(tables.spark, tables.workload, tables.folder)
+        with Watch(tables.spark, limit_s=limit) as watch, reading.told(tables.spark, say):
+            checked.results = in_threads(lambda check: _guarded(check, tables, watch, kept), checks)
+            if kept is not None and kept.resumed:
+                _log.info("took the results of %d checks from a verdict that was interrupted", kept.resumed)
+            try:
+                checked.counts = watch.run("the counts", lambda: _counts(tables))
+            except Exception as error:
+                claim = "the inputs, outputs and transactions of the run can be counted"
+                checked.results.append(_failed("counts", claim, error))
+    finally:
+        with suppress(Exception):  # the session may have died, and then the checks have reported it
+            let_go(tables.spark)
+    return checked
+
+
+def _without_workload(check: Check) -> Check:
+    unknown = Need(says="the run's workload is not known", met=lambda _: False)
+    return check if check.name in _OF_ANY_WORKLOAD else replace(check, needs=(unknown,))
+
+
+def _workload_needed(name: str) -> Reason:
+    remedy = "`onceproof verify --workload FILE.py:NAME` loads it"
+    return Reason(
+        kind="indeterminate", says=f"the outputs were not judged: the folder lacks the workload {name}; {remedy}"
+    )
 
 
 def all_checks(more: Sequence[str] = ()) -> list[Check]:
@@ -177,11 +214,12 @@ def in_threads(ask: Callable[[Check], CheckResult], checks: Sequence[Check]) -> 
         return list(threads.map(ask, checks))
 
 
-def _guarded(check: Check, tables: Tables, watch: Watch, kept: Kept) -> CheckResult:
-    if (before := kept.of(check)) is not None:
+def _guarded(check: Check, tables: Tables, watch: Watch, kept: Kept | None) -> CheckResult:
+    if kept is not None and (before := kept.of(check)) is not None:
         return before
     try:
-        return kept.keep(check, watch.run(f"the check {check.name}", lambda: check.judge(tables)))
+        result = watch.run(f"the check {check.name}", lambda: check.judge(tables))
+        return result if kept is None else kept.keep(check, result)
     except Overdue as error:
         says = f"the check {check.name} was not judged: {error}"
         reason = Reason(kind="indeterminate", says=says)

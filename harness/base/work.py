@@ -11,9 +11,14 @@ import psutil
 _NAME = re.compile(r"onceproof-([0-9]{1,9})-[a-z0-9_]+")
 
 
+def prefix() -> str:
+    """Return what the names of this process's folders begin with."""
+    return f"onceproof-{os.getpid()}-"
+
+
 def folder(parent: Path | None = None) -> "tempfile.TemporaryDirectory[str]":
     """Return a new folder in `parent` (default: the system's folder for temporary files), which a `with` removes."""
-    return tempfile.TemporaryDirectory(prefix=f"onceproof-{os.getpid()}-", dir=parent)
+    return tempfile.TemporaryDirectory(prefix=prefix(), dir=parent)
 
 
 def abandoned(parent: Path | None = None) -> Iterator[Path]:

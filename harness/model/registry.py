@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, cast
 
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, suggestion
+from onceproof.harness.model.legacy import imports as legacy_imports
+from onceproof.harness.model.legacy import protocols as legacy
 from onceproof.harness.model.system import System
 from onceproof.harness.model.workload import Workload
 
@@ -151,6 +153,8 @@ def _from_file(kind: Kind, name: str) -> Any:
     found = foreign.call(_unusable(kind, name), lambda: getattr(module, attribute, none))
     if found is none:
         raise BadInput(f"{kind} {name!r}: {path} has no {attribute}")
+    if issubclass(type(found), legacy.Workload):
+        return foreign.call(_unusable(kind, name), cast(legacy.Workload, found).current)
     return found
 
 
@@ -173,6 +177,8 @@ def _module(kind: Kind, name: str, path: str) -> Any:
     if key in sys.modules:
         return sys.modules[key]
     module = importlib.util.module_from_spec(spec)
+    if kind == "workload":
+        legacy_imports.allow_in(module)
     sys.modules[key] = module
     try:
         foreign.call(f"{kind} {name!r}: {path} cannot be loaded", partial(spec.loader.exec_module, module))

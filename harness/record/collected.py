@@ -84,6 +84,7 @@ class _Facts:
     """The content of collect.json.
 
     `open_transactions` is None if the system does not report them. `internal` is left out if its logs cannot be read.
+    `migrated_from` is in no stored file: it is the version of tables that were migrated when they were read.
     """
 
     __pydantic_config__ = _CONFIG
@@ -95,14 +96,23 @@ class _Facts:
     moved: Sequence[str]
     rows: _Rows
     internal: Sequence[_Internal] = ()
+    migrated_from: int | None = None
 
 
 _FACTS = TypeAdapter(_Facts)
+_NOT_COLLECTED = "the run ended before its tables were collected"
 _ALWAYS = ("tables/outputs.parquet", "ledger/sent-*.parquet")
 _OF_LOGS = ("tables/batches.parquet", "tables/commits.parquet", "tables/states.parquet")
 
 
-def read(folder: Path, *, missing: str = "the run ended before its tables were collected") -> Mapping[str, Any]:
+def stored(folder: Path) -> dict[str, Any]:
+    """Return collect.json unchecked, in any version that can be migrated. Raises BadInput for another one, or none."""
+    return documents.read(
+        folder / "tables" / "collect.json", schema_version=SCHEMA_VERSION, missing=_NOT_COLLECTED, older=[5]
+    )
+
+
+def read(folder: Path, *, missing: str = _NOT_COLLECTED) -> Mapping[str, Any]:
     """Read the facts of a run folder.
 
     Raises BadInput with the file and the key when collect.json is damaged or of another schema version, and when a
@@ -115,7 +125,8 @@ def read(folder: Path, *, missing: str = "the run ended before its tables were c
     if not of_logs and any((folder / name).exists() for name in _OF_LOGS):
         raise BadInput(f"{path}: internal: missing, although the logs were read")
     inputs = ("tables/inputs.parquet",) if facts.mode == "full" else ()
-    for name in (*_ALWAYS, *inputs, *(_OF_LOGS if of_logs else ())):
+    logs = [name for name in _OF_LOGS if not (facts.migrated_from and name == "tables/states.parquet")]
+    for name in (*_ALWAYS, *inputs, *(logs if of_logs else ())):
         if not any(folder.glob(name)):
             raise BadInput(f"{folder / name}: no such file, although the tables were collected")
     return raw

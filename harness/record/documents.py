@@ -1,6 +1,8 @@
-"""Reads the JSON files of a run folder and refuses those of another schema version."""
+"""Reads the JSON files of a run folder and refuses those of a schema version that is not known."""
 
+import importlib.metadata
 import json
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -13,8 +15,8 @@ _BYTES_MAX = 64_000_000
 T = TypeVar("T")
 
 
-def read(path: Path, *, schema_version: int, missing: str) -> dict[str, Any]:
-    """Read a JSON object whose `schema_version` is the given one.
+def read(path: Path, *, schema_version: int, missing: str, older: Sequence[int] = ()) -> dict[str, Any]:
+    """Read a JSON object whose `schema_version` is the given one, or an `older` one that the caller migrates.
 
     Raises BadInput when the file is missing, unreadable, not a JSON object or of another schema version; `missing`
     completes the message for a missing file.
@@ -25,9 +27,17 @@ def read(path: Path, *, schema_version: int, missing: str) -> dict[str, Any]:
         raise BadInput(f"{path}: no such file; {missing}") from None
     except (ValueError, RecursionError) as error:  # invalid JSON, or too deeply nested
         raise BadInput(f"{path}: not JSON: {error}") from None
-    if not isinstance(raw, dict) or raw.get("schema_version") != schema_version:
-        raise BadInput(f"{path}: schema_version: allowed: {schema_version}")
-    return raw
+    check_version(str(path), raw.get("schema_version") if isinstance(raw, dict) else None, [*older, schema_version])
+    return dict(raw)
+
+
+def check_version(where: str, found: object, known: Sequence[int]) -> None:
+    """Raise BadInput unless a schema version is one of those that are `known`."""
+    if type(found) is int and found > max(known):
+        ours = f"onceproof {importlib.metadata.version('onceproof')} reads up to {max(known)}"
+        raise BadInput(f"{where}: schema_version {found} is too new: {ours}; upgrade onceproof to open it")
+    if type(found) is not int or found not in known:
+        raise BadInput(f"{where}: schema_version: {found!r:.40}; allowed: {', '.join(map(str, known))}")
 
 
 def parse(path: Path, raw: object, model: TypeAdapter[T]) -> T:

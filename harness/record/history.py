@@ -17,11 +17,12 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from onceproof.harness.base import files
 from onceproof.harness.base.deadlines import Deadline
 from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError
+from onceproof.harness.record import documents
 from onceproof.harness.record.events import (
     ClientFailed,
     Event,
@@ -217,7 +218,7 @@ def read(path: Path) -> Events:
     """Read all events of a history file.
 
     Raises BadInput, with the file, the line and the key, when the file is missing, ends in the middle of a line, is of
-    another schema version, or has an invalid event.
+    an unknown schema version, or has an invalid event.
     """
     try:
         return Events(_parse(files.lines_of(path, bytes_max=_BYTES_MAX), str(path)))
@@ -227,6 +228,7 @@ def read(path: Path) -> Events:
 
 def _parse(lines: Iterable[str], where: str) -> Iterator[Event]:
     number = 0
+    version: object = None
     called: dict[str, Invoked] = {}
     for number, line in enumerate(lines, 1):
         place = f"{where}: line {number}"
@@ -238,10 +240,13 @@ def _parse(lines: Iterable[str], where: str) -> Iterator[Event]:
             raise BadInput(f"{place}: not JSON: {line.rstrip()[:60]}") from None
         if not isinstance(raw, dict):
             raise BadInput(f"{place}: expected an object with event and at")
-        if number == 1 and (raw.get("event"), raw.get("schema_version")) != (HistoryBegins.kind, SCHEMA_VERSION):
-            raise BadInput(f"{place}: expected a header with schema_version {SCHEMA_VERSION}")
+        if number == 1:
+            if raw.get("event") != HistoryBegins.kind:
+                raise BadInput(f"{place}: expected a header with schema_version {SCHEMA_VERSION}")
+            version = raw.get("schema_version")
+            documents.check_version(place, version, [1, SCHEMA_VERSION])
         try:
-            event = parse(raw)
+            event = parse(_from_version_1(raw) if version == 1 else raw)
         except ValueError as error:
             raise BadInput(f"{place}: {error}") from None
         if isinstance(event, Invoked):
@@ -251,3 +256,18 @@ def _parse(lines: Iterable[str], where: str) -> Iterator[Event]:
         yield event
     if not number:
         raise BadInput(f"{where}: line 1: expected a header with schema_version {SCHEMA_VERSION}")
+
+
+def _from_version_1(raw: dict[str, Any]) -> dict[str, Any]:
+    """Return an event of release 1034e51 with today's keys. The events of its processes have no numbers."""
+    if raw.get("source") == "wire":
+        raw["source"] = "request-proxy"
+    match raw.get("event"):
+        case "finished":
+            raw.pop("not_understood", None)  # the observer's table has these records, without a number
+        case "worker-sent-away":
+            raw["role"] = raw.pop("worker", None)
+        case "zombie-succeeded":
+            raw["event"] = "zombie-late"
+            raw.pop("partitions", None)  # `fault-target` has them
+    return raw

@@ -19,7 +19,7 @@ from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.record import documents
+from onceproof.harness.record import documents, results
 
 SCHEMA_VERSION = 2
 _NAME, _HISTORY = "manifest.json", "history.jsonl"
@@ -99,7 +99,12 @@ def damage(folder: Path) -> list[str]:
 
 
 def check_results(folder: Path) -> None:
-    """Raise BadInput when the results, or another file that a report shows, are not those of the last verdict."""
+    """Raise BadInput when the results, or another file that a report shows, are not those of the last verdict.
+
+    Results of version 1 were not sealed, and a run of that release that ended early has no manifest.
+    """
+    if results.stored_version(folder / _JUDGED[0]) == 1 and not ((folder / _NAME).exists() and _read(folder).judged):
+        return
     judged = _read(folder).judged
     if _JUDGED[0] not in judged:
         raise BadInput(f"{folder / _NAME}: judged.{_JUDGED[0]}: missing; `onceproof verify {folder}` judges the run")
@@ -121,8 +126,8 @@ def _collected(folder: Path) -> _Manifest:
 
 def _read(folder: Path) -> _Manifest:
     path = folder / _NAME
-    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="the run was not collected completely")
-    return documents.parse(path, raw, _MANIFEST)
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="the run was not collected completely", older=[1])
+    return documents.parse(path, {**raw, "schema_version": SCHEMA_VERSION}, _MANIFEST)  # version 1 has no `judged`
 
 
 def _write(folder: Path, sealed: _Manifest) -> None:

@@ -29,6 +29,7 @@ from onceproof.harness.record import documents
 
 SCHEMA_VERSION = 2
 SAMPLES_MAX = 10
+NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
 Mode = Literal["full", "ledger"]
 Verdict = Literal["valid", "unknown", "invalid"]
 ReasonKind = Literal[
@@ -93,6 +94,11 @@ class CheckResult:
     not_judged: str = ""
 
     @property
+    def counts(self) -> dict[str, int]:
+        """Deprecated: the earlier name of `compared`."""
+        return self.compared
+
+    @property
     def says(self) -> str:
         """The result in words: the classes found, `not judged: …`, `not known: …`, or `holds for …` with counts."""
         if self.findings:
@@ -101,6 +107,8 @@ class CheckResult:
             return f"not judged: {self.not_judged}"
         if self.reasons:
             return "not known: " + ", ".join(sorted({reason.kind for reason in self.reasons}))
+        if not self.compared:  # in results of version 1
+            return "holds"
         return "holds for " + ", ".join(f"{count:,} {unit}" for unit, count in self.compared.items())
 
 
@@ -199,11 +207,25 @@ def decide(findings: Sequence[Finding], reasons: Sequence[Reason]) -> Verdict:
 def read(path: Path) -> Results:
     """Read a results.json.
 
-    Raises BadInput with the file and the key when it is missing, damaged or of another schema version.
+    Raises BadInput with the file and the key when it is missing, damaged or of an unknown schema version.
     """
-    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it")
+    raw = _stored(path)
+    if raw["schema_version"] == 1 and isinstance(raw.get("checks"), list):
+        for check in raw["checks"]:
+            if isinstance(check, dict):
+                check["compared"] = check.pop("counts", {})
+        raw["schema_version"] = SCHEMA_VERSION
     results = documents.parse(path, raw, _RESULTS)
     follows = decide(results.findings, results.reasons)
     if results.verdict != follows:
         raise BadInput(f"{path}: verdict: {results.verdict}, but {follows} follows from its findings and reasons")
     return results
+
+
+def stored_version(path: Path) -> int:
+    """Return the schema version with which a results.json was written. Raises BadInput as `read` does."""
+    return int(_stored(path)["schema_version"])
+
+
+def _stored(path: Path) -> dict[str, Any]:
+    return documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it", older=[1])

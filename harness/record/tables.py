@@ -21,6 +21,7 @@ import pyarrow.parquet as pq
 
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.record import documents
 
 SCHEMA_VERSION = 7
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
@@ -70,8 +71,8 @@ class Table:
                 raise BadInput(f"{path}: not a Parquet file: {error}") from None
             told = footer.metadata or {}
             version = told.get(_KEY, b"none").decode()
-            if version != str(SCHEMA_VERSION) and _SPARK not in told:
-                raise BadInput(f"{path}: schema_version {version}; allowed: {SCHEMA_VERSION}")
+            if _SPARK not in told:
+                documents.check_version(str(path), int(version) if version.isdecimal() else version, [SCHEMA_VERSION])
             if missing := [name for name in self.columns if name not in footer.schema.to_arrow_schema().names]:
                 raise BadInput(f"{path}: the table {self.name} has no column {', '.join(missing)}")
             footers[path] = footer

@@ -19,7 +19,7 @@ from onceproof.cli import terminal
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import shown
-from onceproof.harness.record.results import Results
+from onceproof.harness.record.results import NOT_RECORDED, Results
 
 AS_EXPECTED, NOT_AS_EXPECTED, BAD_INPUT, FAILED = 0, 1, 2, 3
 
@@ -126,6 +126,8 @@ def print_results(results: Results) -> None:
             console.print(f"    {where}{number}", markup=False, soft_wrap=True)
     for reason in results.reasons:
         console.print(shown(f"  {reason.kind}: {reason.says}"), markup=False, soft_wrap=True)
+    if older := [check.name for check in results.checks if check.not_judged == NOT_RECORDED]:
+        console.print(shown(f"  not judged: {', '.join(older)}: {NOT_RECORDED}"), markup=False, soft_wrap=True)
     for lint in results.lints or ():
         console.print(shown(f"  lint {lint.name} × {lint.count:,}: {lint.says}"), markup=False, soft_wrap=True)
     counts = ", ".join(f"{value:,} {name.replace('_', ' ')}" for name, value in results.counts.items())

@@ -15,6 +15,7 @@ from onceproof.cli import (
     check,
     commands,
     completion,
+    deprecated,
     init,
     lint,
     listing,
@@ -102,6 +103,7 @@ def parser() -> argparse.ArgumentParser:
     clean.add_argument("--dry-run", action="store_true", help="say what would be removed; change nothing")
     clean.set_defaults(command=commands.clean)
     completion.add(subcommands, parser)
+    deprecated.add(subcommands.choices)
     for each in subcommands.choices.values():
         each.set_defaults(parser=each)  # which knows the options of the command
     return parser
@@ -111,7 +113,13 @@ def parse(arguments: Sequence[str] | None) -> argparse.Namespace:
     """Return the options of a command. Raises SystemExit after `--help` and for options that are refused."""
     options, unknown = parser().parse_known_args(arguments)
     if unknown:
-        known = [name for action in options.parser._actions for name in action.option_strings]
+        known = [
+            name
+            for action in options.parser._actions
+            if action.help != argparse.SUPPRESS
+            for name in action.option_strings
+        ]
         wrong = next((each.partition("=")[0] for each in unknown if each.startswith("-")), "")
         options.parser.error(f"unrecognized arguments: {' '.join(unknown)}{suggestion(wrong, known)}")
+    deprecated.soak_length(options)
     return options

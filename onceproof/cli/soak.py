@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import commands, machine, scenarios, values
+from onceproof.cli import commands, deprecated, machine, scenarios, values
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
@@ -15,13 +15,15 @@ from onceproof.harness.model import scenario
 if TYPE_CHECKING:
     from onceproof.suite.soak import Soak
 
+_COUNT = 50
+
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     soak = subcommands.add_parser("soak", help="run many plans with random faults and summarise them")
     soak.add_argument("scenarios", type=Path, nargs="*", help="TOML files or folders (default: scenarios/soak)")
     length = soak.add_mutually_exclusive_group()
-    length.add_argument("--count", type=values.positive, default=50, metavar="N", help="number of runs (default: 50)")
+    length.add_argument("--count", type=values.positive, metavar="N", help=f"number of runs (default: {_COUNT})")
     length.add_argument(
         "--hours",
         type=values.hours,
@@ -36,7 +38,10 @@ def add(subcommands: Any) -> None:
         help="seed of the first run, incremented for each later run (default: 1)",
     )
     soak.add_argument(
-        "--runs", type=Path, default=Path("runs/soak"), help="parent of the runs' folders (default: runs/soak)"
+        "--runs",
+        action=deprecated.FolderOrCount,
+        default=Path("runs/soak"),
+        help="parent of the runs' folders (default: runs/soak)",
     )
     soak.add_argument(
         "--resume",
@@ -76,7 +81,7 @@ def command(options: argparse.Namespace) -> int:
         if options.hours:
             done = hours.soak(loaded, hours=options.hours, seed=options.seed, options=how, say=say)
         else:
-            done = soak.soak(loaded, runs=options.count, seed=options.seed, options=how, say=say, done=before)
+            done = soak.soak(loaded, runs=options.count or _COUNT, seed=options.seed, options=how, say=say, done=before)
     done.skipped = skipped
     (folder / "soak.md").write_text(done.summary())
     say(done.summary())

@@ -39,6 +39,9 @@ def add(subcommands: Any) -> None:
         metavar="FILE.py:NAME",
         help="load this check and run it, too; no file that the run's folder names is loaded",
     )
+    verify.add_argument(
+        "--workload", metavar="FILE.py:NAME", help="load the workload of a run whose folder has no workload.json"
+    )
     verify.set_defaults(command=command)
 
 
@@ -93,7 +96,14 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
     told = problem = ""
     with Progress(quiet=machine.alone(options)) as progress:
         try:
-            results = verify(folder, master=options.spark_master, checks=options.check, say=progress.far, at=storage)
+            results = verify(
+                folder,
+                master=options.spark_master,
+                checks=options.check,
+                say=progress.far,
+                at=storage,
+                workload=options.workload,
+            )
         except OSError as error:  # such as a full disk: what was found is not recorded, so it is no verdict
             commands.say(commands.line(f"{folder.absolute().name}: unknown: harness-error: {error}"))
             return commands.FAILED

@@ -123,7 +123,7 @@ def _sent(folder: Folder) -> Json:
 def _keys(folder: Folder) -> dict[int, str]:
     """Return the keys of the inputs by their hashes, as far as the run's folder tells them."""
     found = [f"k{index}" for index in range(plan.read(folder.path / "plan.json").scenario.workload.keys)]
-    if any(folder.path.glob("ledger/load-*.parquet")):
+    if any(folder.evidence.path.glob("ledger/load-*.parquet")):
         rows = _table(folder, "ledger/load-*.parquet", ["key"])
         found = [key.decode(errors="replace") for key in pc.unique(rows["key"]).to_pylist() if key is not None]
     return {payload.key_hash(key.encode()): key for key in found}
@@ -163,5 +163,5 @@ def _found(folder: Folder) -> list[Json]:
 
 
 def _table(folder: Folder, pattern: str, names: Sequence[str]) -> pa.Table:
-    paths = [str(each) for each in sorted(folder.path.glob(pattern))]
+    paths = [str(each) for each in sorted(folder.evidence.path.glob(pattern))]
     return ds.dataset(paths, format="parquet").to_table(columns=list(names))

@@ -7,6 +7,7 @@ from typing import Any
 
 import pyarrow.dataset as ds
 
+from onceproof.harness.migration.run_folder import Evidence
 from onceproof.harness.model import declaration
 from onceproof.harness.record import collected, history, results
 
@@ -19,9 +20,10 @@ class Folder:
     def __init__(self, path: Path, events: history.Events | None = None) -> None:
         """Open a folder; `events` is its history, if that was read already."""
         self.path = path
-        self.facts = collected.read(path)
+        self.evidence = Evidence(path)
+        self.facts = collected.read(self.evidence.path)
         self.events = history.read(path / "history.jsonl") if events is None else events
-        self.workload = declaration.read(path)
+        self.workload = declaration.read(self.evidence.path)
         self.start = self.events[0].at if self.events else 0.0
         self._prefix: str = self.facts["partitions"][0]["topic"].removesuffix("input")
 
@@ -30,7 +32,9 @@ class Folder:
     ) -> list[Row]:
         """Return the rows of a table's files for which a condition of PyArrow holds; all if it is None."""
         found: list[Row] = []
-        for table in sorted(self.path.glob(pattern)):  # Spark writes a table as a folder, with one for each topic in it
+        for table in sorted(
+            self.evidence.path.glob(pattern)
+        ):  # Spark writes a table as a folder, with one for each topic in it
             frame = ds.dataset(str(table), format="parquet", partitioning="hive")
             found += frame.to_table(filter=condition, columns=None if columns is None else list(columns)).to_pylist()
         return sorted(found, key=lambda row: [row[name] for name in order]) if order else found

@@ -10,7 +10,7 @@ result is `not judged` as well.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from onceproof.harness.record.results import CheckResult, Finding, Reason
+from onceproof.harness.record.results import NOT_RECORDED, CheckResult, Finding, Reason
 from onceproof.verifiers.evidence.tables import Tables
 
 
@@ -32,11 +32,15 @@ class Need:
 
     If an `essential` need is not met, the verdict cannot be valid, since the claim applies to the run and was not
     judged. If another need is not met, the claim does not apply to the run, or the scenario did not ask for the check.
+
+    `since` is the first version of the tables with this evidence. In older ones, the check is not judged, and the
+    verdict rests on the others, as it did when the run was recorded.
     """
 
     says: str
     met: Callable[[Tables], bool]
     essential: bool = False
+    since: int = 0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,6 +55,8 @@ class Check:
     def judge(self, tables: Tables) -> CheckResult:
         """Return the result for these tables, `not judged` if a need is not met. Raises whatever `run` raises."""
         for need in sorted(self.needs, key=lambda each: each.essential):  # a claim that does not apply is no gap
+            if need.since and tables.version < need.since:
+                return CheckResult(name=self.name, claim=self.claim, not_judged=NOT_RECORDED)
             if not need.met(tables):
                 says = f"the check {self.name} was not judged: {need.says}"
                 reasons = [Reason(kind="indeterminate", says=says)] if need.essential else []
@@ -76,7 +82,9 @@ COORDINATOR_LOG = Need(
     says="the log of this system's transaction coordinators cannot be read",
     met=lambda tables: (tables.folder / "tables" / "states.parquet").exists(),
     essential=True,
+    since=7,
 )
+NUMBERED_EVENTS = Need(says="the processes did not number their events", met=lambda _: True, since=7)
 TRANSACTION_STATE = Need(
     says="this system does not report which transactions are open",
     met=lambda tables: tables.facts["open_transactions"] is not None,

@@ -44,6 +44,11 @@ class Facts:
         return self.plan.scenario.app is None or not self.undecodable
 
     @property
+    def version(self) -> int:
+        """Return the schema version with which the tables were stored."""
+        return int(self.facts.get("migrated_from", self.facts["schema_version"]))
+
+    @property
     def full(self) -> bool:
         """Return whether the input topic was read."""
         return bool(self.facts["mode"] == "full")
