@@ -1,1 +1,108 @@
-"""A chaos and correctness harness for Kafka pipelines that claim exactly-once."""
+"""A chaos and correctness harness for Kafka pipelines that claim exactly-once.
+
+    run = onceproof.run_scenario("copy-broker-killed", seed=7)
+    assert run.results.verdict == "valid", run.report
+
+The names in `__all__` are the Python API (docs/python-api.md). Each is imported when it is first used.
+"""
+
+import importlib
+
+TYPE_CHECKING = False  # `typing` would delay the moment from which the command handles Ctrl-C
+if TYPE_CHECKING:
+    from onceproof.api import CompletedRun, audit, load_scenario, read_results, run_scenario, verify
+    from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError, Unavailable, WorkloadError
+    from onceproof.harness.context.context import FaultContext
+    from onceproof.harness.context.fault import Drawn, Fault, Prepared, SelfTimed, Undo, Wired, Witness
+    from onceproof.harness.model.plan import PlannedFault
+    from onceproof.harness.model.scenario import Scenario
+    from onceproof.harness.model.spec import ClusterSpec, FaultSpec
+    from onceproof.harness.model.system import System
+    from onceproof.harness.model.workload import Aggregate, Claim, Output, Source, State, Wiring, Workload, one_on_each
+    from onceproof.harness.record.events import FaultTarget, Noted
+    from onceproof.harness.record.history import Events
+    from onceproof.harness.record.results import CheckResult, Finding, Lint, Reason, Results
+    from onceproof.verifiers.audit.audit import Audit
+    from onceproof.verifiers.evidence.check import Check, Judged, Need
+    from onceproof.verifiers.evidence.findings import finding
+    from onceproof.verifiers.evidence.tables import Tables
+
+__all__ = [
+    "Aggregate",
+    "Audit",
+    "BadInput",
+    "Check",
+    "CheckResult",
+    "Claim",
+    "ClusterSpec",
+    "CompletedRun",
+    "DeadlineError",
+    "Drawn",
+    "Events",
+    "Fault",
+    "FaultContext",
+    "FaultSpec",
+    "FaultTarget",
+    "Finding",
+    "HarnessError",
+    "Judged",
+    "Lint",
+    "Need",
+    "Noted",
+    "Output",
+    "PlannedFault",
+    "Prepared",
+    "Reason",
+    "Results",
+    "Scenario",
+    "SelfTimed",
+    "Source",
+    "State",
+    "System",
+    "Tables",
+    "Unavailable",
+    "Undo",
+    "Wired",
+    "Wiring",
+    "Witness",
+    "Workload",
+    "WorkloadError",
+    "audit",
+    "finding",
+    "load_scenario",
+    "one_on_each",
+    "read_results",
+    "run_scenario",
+    "verify",
+]
+_MODULES = {
+    "api": ("CompletedRun", "audit", "load_scenario", "read_results", "run_scenario", "verify"),
+    "harness.base.errors": ("BadInput", "DeadlineError", "HarnessError", "Unavailable", "WorkloadError"),
+    "harness.context.context": ("FaultContext",),
+    "harness.context.fault": ("Drawn", "Fault", "Prepared", "SelfTimed", "Undo", "Wired", "Witness"),
+    "harness.model.plan": ("PlannedFault",),
+    "harness.model.scenario": ("Scenario",),
+    "harness.model.spec": ("ClusterSpec", "FaultSpec"),
+    "harness.model.system": ("System",),
+    "harness.model.workload": ("Aggregate", "Claim", "Output", "Source", "State", "Wiring", "Workload", "one_on_each"),
+    "harness.record.events": ("FaultTarget", "Noted"),
+    "harness.record.history": ("Events",),
+    "harness.record.results": ("CheckResult", "Finding", "Lint", "Reason", "Results"),
+    "verifiers.audit.audit": ("Audit",),
+    "verifiers.evidence.check": ("Check", "Judged", "Need"),
+    "verifiers.evidence.findings": ("finding",),
+    "verifiers.evidence.tables": ("Tables",),
+}
+
+
+def __getattr__(name: str) -> object:
+    if name == "__version__":
+        return importlib.import_module("importlib.metadata").version(__name__)
+    for module, names in _MODULES.items():
+        if name in names:
+            return getattr(importlib.import_module(f"{__name__}.{module}"), name)
+    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

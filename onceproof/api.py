@@ -1,0 +1,139 @@
+"""The functions of the Python API (docs/python-api.md). Import them from `onceproof`.
+
+Spark, Docker and the Kafka clients are imported by the first call that needs them.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import dataclass
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING, get_args
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.progress import Progress
+from onceproof.harness.model.scenario import Scenario, load
+from onceproof.harness.record import manifest, results
+from onceproof.harness.record.results import Mode, Results
+from onceproof.suite import lookup
+
+if TYPE_CHECKING:
+    from onceproof.verifiers.audit.audit import Audit
+
+StrPath = str | PathLike[str]
+_MASTER = "local[2]"
+
+
+@dataclass(frozen=True, kw_only=True)
+class CompletedRun:
+    """A run that has ended: its `folder`, and its `results`."""
+
+    folder: Path
+    results: Results
+
+    @property
+    def report(self) -> Path:
+        """The path of the run's report."""
+        return self.folder / "report.html"
+
+
+def load_scenario(scenario: StrPath) -> Scenario:
+    """Read a TOML file, or a scenario that `onceproof list` shows. Raises BadInput with the file and the key."""
+    return load(lookup.find_one(Path(scenario)))
+
+
+def run_scenario(
+    scenario: Scenario | StrPath,
+    *,
+    seed: int | None = None,
+    kafka: StrPath | None = None,
+    runs: StrPath = "runs",
+    mode: Mode = "full",
+    faults: bool = True,
+    keep: bool = False,
+    quiet: bool = True,
+    spark_master: str = _MASTER,
+) -> CompletedRun:
+    """Run a scenario as `onceproof run` does, whose options these are, and return it whatever its verdict is.
+
+    Raises BadInput before anything starts, and HarnessError when the cluster does not start.
+    """
+    if seed is not None and (type(seed) is not int or not 0 <= seed < 2**63):
+        raise BadInput(f"seed: {seed!r:.60}; allowed: a whole number from 0 to {2**63 - 1}")
+    if mode not in get_args(Mode):
+        raise BadInput(f"mode: {mode!r:.60}; allowed: {', '.join(get_args(Mode))}")
+    loaded, where = (
+        (scenario, scenario.name) if isinstance(scenario, Scenario) else (load_scenario(scenario), str(scenario))
+    )
+    if kafka is not None:
+        loaded = lookup.on_release(loaded, str(kafka))
+    from onceproof.suite import batch, preflight
+
+    preflight.machine(spark_master)
+    preflight.check(loaded, where, spark_master)
+    flags = ("" if faults else " --no-faults") + (" --mode ledger" if mode == "ledger" else "")
+    done: list[CompletedRun] = []
+    with Progress(quiet=quiet) as progress:
+        options = batch.Options(
+            folder=preflight.writable(Path(runs)),
+            progress=progress,
+            command=lambda each, its_seed: lookup.repeat_command(each, its_seed, where) + flags,
+            master=spark_master,
+            mode=mode,
+            keep=keep,
+            faults=faults,
+        )
+        wanted = [(loaded, secrets.randbelow(1_000_000) if seed is None else seed)]
+        batch.run(wanted, options, lambda run, judged, _: done.append(CompletedRun(folder=run.folder, results=judged)))
+    return done[0]
+
+
+def verify(
+    folder: StrPath, *, checks: Sequence[str] = (), workload: str | None = None, spark_master: str = _MASTER
+) -> Results:
+    """Judge a run's folder again as `onceproof verify` does, and write its results and its report.
+
+    Raises BadInput when it is no run's folder, and HarnessError when Spark's executors cannot read it.
+    """
+    from onceproof.report import report
+    from onceproof.suite import preflight
+    from onceproof.verifiers.verify import verify as judge
+
+    preflight.machine(spark_master)
+    judged = judge(Path(folder), master=spark_master, checks=checks, workload=workload)
+    report.write(Path(folder))
+    return judged
+
+
+def read_results(folder: StrPath) -> Results:
+    """Return the last verdict of a run's folder, without Spark. Raises BadInput if it has none, or has been changed."""
+    judged = results.read(Path(folder) / "results.json")
+    manifest.check_results(Path(folder))
+    return judged
+
+
+def audit(
+    *directories: StrPath,
+    run: StrPath | None = None,
+    stopped: bool = False,
+    kafka: StrPath | None = None,
+    spark_master: str = _MASTER,
+) -> Audit:
+    """Judge copied log directories, or the logs in the folder `run`, as `onceproof audit` does.
+
+    Raises BadInput when there are no logs, and HarnessError when Spark cannot read them.
+    """
+    if bool(directories) == (run is not None):
+        raise BadInput("audit: expected either log directories or run")
+    from onceproof.suite import auditing, preflight
+
+    preflight.machine(spark_master)
+    return auditing.execute(
+        [Path(each) for each in directories],
+        run=None if run is None else Path(run),
+        stopped=stopped,
+        kafka=None if kafka is None else str(kafka),
+        master=spark_master,
+    )
