@@ -45,8 +45,17 @@ def said(failures: int, runs: int) -> str:
 
 
 def _at_least(failures: int, runs: int, p: float) -> float:
-    """Return the probability of so many failures or more."""
-    return sum(math.comb(runs, k) * p**k * (1 - p) ** (runs - k) for k in range(failures, runs + 1))
+    """Return the probability of so many failures or more, by logarithms: a binomial coefficient may not fit a float."""
+    if p >= 1:
+        return 1.0
+
+    def exactly(k: int) -> float:
+        ways = math.lgamma(runs + 1) - math.lgamma(k + 1) - math.lgamma(runs - k + 1)
+        return math.exp(ways + k * math.log(p) + (runs - k) * math.log1p(-p))
+
+    if failures < runs / 2:  # the shorter sum
+        return 1 - math.fsum(map(exactly, range(failures)))
+    return math.fsum(map(exactly, range(failures, runs + 1)))
 
 
 def _root(rises: Callable[[float], float]) -> float:
