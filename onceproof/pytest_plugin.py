@@ -49,8 +49,9 @@ _SEED = "onceproof_chaos_seed"  # in what a process of pytest-xdist is given
 _SELECTED = "onceproof_chaos_selected"  # in what it hands back
 _MARKER = (
     "chaos(scenario, *, app, faults): run the test on a real Kafka cluster. The `chaos` fixture runs `scenario`: the "
-    "path of a TOML file from pytest's root directory, or the name of a scenario that `onceproof list` shows. Or it "
-    "runs `app`, a file without faults, once with each of `faults`, which are plans of `onceproof battery`."
+    "path of a TOML file from pytest's root directory or from the test's folder, or the name of a scenario that "
+    "`onceproof list` shows. Or it runs `app`, a file without faults, once with each of `faults`, which "
+    "are plans of `onceproof battery`."
 )
 _NOT_RUN = "the scenario of the marker `chaos` was not run"
 _GROUP = "chaos"  # of pytest-xdist: its tests run in one process
@@ -320,7 +321,7 @@ def chaos(request: pytest.FixtureRequest, chaos_clusters: Clusters) -> Chaos:
     marker = request.node.get_closest_marker("chaos")
     config = request.config
     named = marker and (marker.args[0] if marker.args else marker.kwargs.get("app"))
-    path = _scenario(config.rootpath, named) if named else None
+    path = _scenario(config.rootpath, request.path.parent, named) if named else None
     runs = config.rootpath / config.getoption("--chaos-runs")
     if path is not None and (plan := getattr(request, "param", None)):
         path = _under(path, plan, runs)
@@ -340,14 +341,16 @@ def _under(file: Path, plan: str, runs: Path) -> Path:
     return path
 
 
-def _scenario(root: Path, named: str) -> Path:
-    """A scenario file below pytest's root directory, or one that comes with onceproof. Fails if there is none."""
+def _scenario(root: Path, beside: Path, named: str | Path) -> Path:
+    """A scenario file below pytest's root directory, or beside the test, or a shipped one. Fails if there is none."""
     from onceproof.harness.base.paths import scenarios_dir
 
-    path = root / named
-    if path.exists():
-        return path
+    for path in (root / named, beside / named):
+        if path.exists():
+            return path
     for shipped in scenarios_dir().rglob("*.toml"):
         if shipped.stem == named:
             return shipped
-    pytest.fail(f"chaos({named!r}): no such file below {root}, and no scenario of that name", pytrace=False)
+    pytest.fail(
+        f"chaos({named!r}): no such file below {root} or beside the test, and no scenario of that name", pytrace=False
+    )

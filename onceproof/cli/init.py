@@ -6,6 +6,7 @@ The application is a copy with confluent-kafka: replace it by your own. Files th
 """
 
 import argparse
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +38,6 @@ def command(options: argparse.Namespace) -> int:
     except OSError as error:
         raise BadInput(f"{options.folder}: cannot be written: {error.strerror}") from None
     commands.say("".join(f"{options.folder / name}\n" for name in _FILES).rstrip())
-    inside = "" if options.folder == Path() else f"cd {options.folder} && "
+    inside = "" if options.folder == Path() else f"cd {shlex.quote(str(options.folder))} && "
     commands.say(f"to run it: {inside}onceproof run app.toml; to test it: {inside}pytest -m chaos")
     return commands.AS_EXPECTED
