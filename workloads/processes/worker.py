@@ -37,7 +37,6 @@ from onceproof.workloads.clients.sqlite import Sqlite
 from onceproof.workloads.processes.child import Child
 
 _LEAVE_DEADLINE_S = 1.0
-_HUNG_S = 20.0  # a call that hangs must not use up a long transaction time-out, on which a zombie relies
 
 
 class WorkloadError(ClientError):
@@ -61,8 +60,8 @@ class Worker:
         self._topics: dict[str, str] = child.config["topics"]
         self._identity: tuple[int, int] = (child.config["worker"], child.config["incarnation"])
         self._transaction: int = child.config["first_transaction"]
-        # After its time-out the coordinator has aborted the transaction, and no call that is in progress can succeed.
-        self._call_deadline_s: float = min(child.config["transaction_timeout_ms"] / 1000, _HUNG_S) + 1
+        # After this time the coordinator has aborted the transaction, and no call that is in progress can succeed.
+        self._call_deadline_s: float = child.config["transaction_timeout_ms"] / 1000 + 1
 
     def run(self) -> None:
         """Run transactions until the command `stop`. Raises ClientError when the process must end."""

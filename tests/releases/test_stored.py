@@ -1,0 +1,118 @@
+"""What a release stored opens in this one."""
+
+import json
+import re
+
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+
+import onceproof
+from onceproof.cli import main
+from onceproof.harness.model import plan
+from onceproof.harness.record import history, manifest, payload
+from onceproof.harness.record.results import NOT_RECORDED
+from onceproof.report import trace
+from onceproof.report.folder import Folder
+from tests.releases import RELEASES
+
+RUNS = ("aborts", "bank", "chain", "deletes", "totals", "twice", "zombie")
+GATE = {("1034e51", "totals"), ("1034e51", "zombie"), ("09c7219", "zombie")}
+EACH = [(release, name) for release in RELEASES for name in RUNS]
+
+
+def evidence(folder):
+    written = ("manifest.json", "results.json", "report.html", "junit.xml")
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file() and path.name not in written}
+
+
+@pytest.mark.parametrize(
+    ("release", "name"), [pytest.param(*each, marks=() if each in GATE else pytest.mark.long) for each in EACH]
+)
+def test_a_recorded_run_is_valid_and_has_a_report(spark, unpack, release, name):
+    tree, first = unpack(release), release == "1034e51"
+    folder = tree / "tests/mutants/runs" / name
+    before = evidence(folder)
+    workload = f"{tree}/tests/mutants/twice.py:TWICE" if first and name == "twice" else None
+    results = onceproof.verify(folder, workload=workload)
+    assert (results.headline, results.reasons, results.classes["lost"]) == ("valid", [], "proved")
+    older = [check.name for check in results.checks if check.not_judged == NOT_RECORDED]
+    assert older == (["acknowledged", "coordinator", "history", "protection"] if first else [])
+    assert results.classes["unprotected"] == ("not judged" if first else "proved")
+    assert main.main(["report", str(folder)]) == 0
+    assert evidence(folder) == before
+
+
+@pytest.mark.parametrize(("release", "name"), EACH)
+def test_a_record_is_traced(unpack, release, name):
+    path = unpack(release) / "tests/mutants/runs" / name
+    folder = Folder(path)
+    assert len(folder.events) == len((path / "history.jsonl").read_text().splitlines())
+    story = trace.of_input(folder, 800)
+    assert {"generator", "outputs", "observer", "group"} <= {step.witness for step in story.steps}
+    assert any("the marker at" in step.says for step in story.steps)
+    [sent] = [row for row in folder.rows("ledger/sent-*.parquet") if row["number"] == 800]
+    keys = [f"k{index}".encode() for index in range(50)]
+    [key] = [each for each in keys if payload.digest(each, payload.value(1, 800, 64)) == sent["digest"]]
+    assert sent["grouping"] == payload.key_hash(key)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_the_plan_of_every_scenario_is_read(unpack, tmp_path, release):
+    for name, text in json.loads((unpack(release) / "surface.json").read_text())["plans"].items():
+        (tmp_path / "plan.json").write_text(text)
+        planned = plan.read(tmp_path / "plan.json")
+        assert (planned.scenario.name, len(planned.faults)) == (name, len(json.loads(text)["faults"]))
+
+
+def test_old_results_are_shown_and_found_again(spark, unpack):
+    folder = unpack("1034e51-judged") / "run"
+    [then] = onceproof.read_results(folder).findings
+    assert main.main(["report", str(folder), "--spark-master", "local[1]"]) == 0
+    assert "invalid: lost" in (folder / "report.html").read_text()
+    [now] = onceproof.verify(folder).findings
+    assert (now.cls, now.count, now.samples[0]["offset"]) == ("lost", then.count, then.samples[0]["offset"])
+
+
+def test_offsets_are_still_judged_without_the_coordinators_log(spark, unpack):
+    folder = unpack("1034e51") / "tests/mutants/runs/deletes"
+    table = pq.read_table(folder / "tables/commits.parquet")
+    rows = table.to_pylist()
+    rows[len(rows) // 2]["fate"] = "aborted"
+    pq.write_table(pa.Table.from_pylist(rows, table.schema), folder / "tables/commits.parquet")
+    assert onceproof.verify(folder).headline == "unknown: harness-error", "its manifest shows the change"
+    manifest.seal(folder)
+    assert onceproof.verify(folder).headline == "invalid: offset-divergence"
+
+
+def test_a_workload_file_is_loaded_only_when_it_is_named(spark, unpack):
+    results = onceproof.verify(unpack("1034e51") / "tests/mutants/runs/twice")
+    [reason] = results.reasons
+    assert (results.verdict, results.classes["lost"]) == ("unknown", "not judged")
+    assert "tests/mutants/twice.py:TWICE; `onceproof verify --workload FILE.py:NAME`" in reason.says
+
+
+def test_events_that_were_renamed(tmp_path):
+    request = {"fault": "0", "link": "lane1->broker1", "connection": 1, "correlation": 2}
+    lines = [
+        {"event": "history", "schema_version": 1},
+        {"event": "worker-sent-away", "source": "nemesis", "fault": "0", "worker": "worker-1", "incarnation": 2},
+        {"event": "request-dropped", "source": "wire", **request},
+    ]
+    (tmp_path / "history.jsonl").write_text("".join(json.dumps(each) + "\n" for each in lines))
+    _, away, dropped = history.read(tmp_path / "history.jsonl")
+    assert (away.role, dropped.source) == ("worker-1", "request-proxy")
+
+
+@pytest.mark.parametrize(
+    "name", ["plan.json", "history.jsonl", "manifest.json", "workload.json", "tables/collect.json", "results.json"]
+)
+def test_a_format_that_is_too_new_names_its_version_and_the_remedy(unpack, capsys, name):
+    folder = unpack("09c7219") / "tests/mutants/runs/zombie"
+    text = (folder / name).read_text() if (folder / name).exists() else '{"schema_version": 2}'
+    (folder / name).write_text(re.sub(r'"schema_version": ?\d+', '"schema_version": 99', text))
+    if name != "manifest.json":
+        manifest.seal(folder)
+    assert main.main(["report" if name == "results.json" else "verify", str(folder)]) == 2
+    says = rf"onceproof: .*{name}: .*schema_version 99 is too new: onceproof .* reads up to \d; upgrade onceproof .*\n"
+    assert re.fullmatch(says, capsys.readouterr().err)
