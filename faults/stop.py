@@ -16,11 +16,10 @@ from typing import Annotated, Any, ClassVar
 from pydantic import Field as Key
 
 from onceproof.faults._node import NodeSpec, draw_node, not_in_state, strike, strike_node
-from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
-from onceproof.harness.context.settled import not_in_sync
+from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.targets import NODE_ROLE
@@ -62,7 +61,7 @@ class Stop:
             strike_node(context, fault, node, context.cluster.stop)
             context.aborted.wait(fault.spec.lasts_s)
             context.cluster.start(node)
-            until(f"{node} back in sync", lambda: not not_in_sync(context), deadline_s=_BACK_DEADLINE_S)
+            await_in_sync(context, f"{node} back in sync", deadline_s=_BACK_DEADLINE_S)
         return lambda: None
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:

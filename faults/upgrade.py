@@ -15,12 +15,11 @@ from typing import Annotated, ClassVar
 from pydantic import Field as Key
 
 from onceproof.harness.artifacts import images, versions
-from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
-from onceproof.harness.context.settled import not_in_sync
+from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import FaultTarget, NodeReplaced
@@ -87,7 +86,7 @@ def _restart(node: str, context: FaultContext, fault: PlannedFault[UpgradeSpec])
 
 
 def _in_sync(after: str, context: FaultContext) -> None:
-    until(f"all replicas in sync after {after}", lambda: not not_in_sync(context), deadline_s=_BACK_DEADLINE_S)
+    await_in_sync(context, f"all replicas in sync after {after}", deadline_s=_BACK_DEADLINE_S)
 
 
 FAULT = Upgrade()

@@ -1,5 +1,6 @@
 """Queries that show whether a run has come to rest: consumer lag, last stable offsets and in-sync replicas."""
 
+from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.cluster.remaining import remaining
@@ -66,3 +67,8 @@ def not_in_sync(context: FaultContext) -> list[str]:
         for partition, state in context.cluster.admin.partitions(topic).items()
         if state.leader is None or set(state.isr) != set(state.replicas)
     ]
+
+
+def await_in_sync(context: FaultContext, what: str, *, deadline_s: float) -> None:
+    """Wait until `not_in_sync` returns nothing. Raises DeadlineError after `deadline_s` seconds without a change."""
+    until_none(what, lambda: ", ".join(not_in_sync(context)), deadline_s=deadline_s)

@@ -16,12 +16,12 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import lso_behind, not_in_sync
+from onceproof.harness.context.settled import await_in_sync, lso_behind
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
 from onceproof.run import done
 
@@ -52,15 +52,10 @@ def quiesce(context: FaultContext, folder: Path, master: str) -> None:
         until("LSO = HW on every judged partition", lambda: not lso_behind(context), deadline_s=left_s)
     except DeadlineError:
         behind = lso_behind(context)
-    _or_stalled(context, lambda: until_none("full ISR", lambda: _out_of_sync(context), deadline_s=_ISR_DEADLINE_S))
+    _or_stalled(context, lambda: await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S))
     context.workers.stop_observers()
     stays = [Behind(topic=t, partition=p, lso=lso, hw=hw) for (t, p), (lso, hw) in behind.items()]
     context.note(Quiesced(lso_behind=stays))
-
-
-def _out_of_sync(context: FaultContext) -> str:
-    partitions = not_in_sync(context)
-    return f"{len(partitions)} partitions are not in sync: {', '.join(partitions)}" if partitions else ""
 
 
 def _open_transactions(context: FaultContext) -> list[str]:

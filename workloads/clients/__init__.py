@@ -6,7 +6,7 @@ fatal. The loop depends on the latter only.
 
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any, Protocol, runtime_checkable
 
 from onceproof.harness.model.workload import Source
 
@@ -104,6 +104,13 @@ class Reader(Protocol):
     def close(self) -> None:
         """Leave the group and close the consumer."""
         ...
+
+
+@runtime_checkable
+class MayHang(Protocol):
+    """A writer whose client may ignore its own time-out. Another thread then calls `on_hang` with the seconds."""
+
+    on_hang: Callable[[float], None]
 
 
 class Writer(Protocol):

@@ -30,7 +30,7 @@ from onceproof.harness.model.databases import SQLITE_URL, address
 from onceproof.harness.model.workload import Output, Source, Workload
 from onceproof.harness.record import own_errors
 from onceproof.harness.record.provenance import passed_on, provenance
-from onceproof.workloads.clients import Batch, ClientError, Writer
+from onceproof.workloads.clients import Batch, ClientError, MayHang, Writer
 from onceproof.workloads.clients.database import Database, DatabaseWriter
 from onceproof.workloads.clients.drivers import driver
 from onceproof.workloads.clients.sqlite import Sqlite
@@ -225,7 +225,10 @@ class Worker:
         writer.send(self._topics.get(output.topic, output.topic), output.partition, output.key, output.value, header)
 
     def _send_offsets(self, batch: Batch, writer: Writer) -> None:
-        with self._child.deadline(self._call_deadline_s, lambda: self._give_up("send-offsets", batch)):
+        give_up = partial(self._give_up, "send-offsets", batch)
+        if isinstance(writer, MayHang):  # a hang must not use up a long transaction time-out, on which a zombie relies
+            writer.on_hang = give_up
+        with self._child.deadline(self._call_deadline_s, partial(give_up, self._call_deadline_s)):
             writer.send_offsets(
                 self._child.config["input"], batch.ranges, self._commit_metadata(), self._reader.group()
             )
@@ -258,14 +261,14 @@ class Worker:
             self._reader.rewind()
             self._restore()
 
-    def _give_up(self, call: str, batch: Batch) -> None:
+    def _give_up(self, call: str, batch: Batch, after_s: float) -> None:
         """End the process, because a call did not return and commit was not called."""
         error = ClientError(
             call,
             own_errors.NEVER_RETURNED,
             abortable=False,
             fatal=True,
-            text=f"no answer within {self._call_deadline_s:g} s",
+            text=f"no answer within {after_s:g} s",
         )
         self._failed(error, "fail", batch)
         self._child.emit("died", **error.fields())

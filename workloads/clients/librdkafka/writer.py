@@ -1,11 +1,12 @@
 """The librdkafka driver's producer: transactions, or plain produce when the workload's wiring has none."""
 
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException, Producer
 
+from onceproof.harness.base.deadlines import overdue
 from onceproof.harness.record.provenance import HEADER
 from onceproof.workloads.clients import ClientError
 from onceproof.workloads.clients.librdkafka.calls import (
@@ -22,6 +23,7 @@ from onceproof.workloads.clients.settings import patience_s, production
 # dropped that broker (librdkafka #5456, #5511). The entry expires when it was not used for `metadata.max.age.ms`, so
 # with this value it does not outlast an outage of a few seconds.
 _METADATA = {"metadata.max.age.ms": 2000, "topic.metadata.refresh.interval.ms": 1000}
+_HUNG_S = 4 * CALL_TIMEOUT_S
 
 
 class Writer:
@@ -29,6 +31,7 @@ class Writer:
 
     def __init__(self, config: Mapping[str, Any], transactional_id: str | None) -> None:
         self._transactional = transactional_id is not None
+        self.on_hang: Callable[[float], None] = lambda _: None
         self._patience_s = patience_s(config)
         self._delivered: dict[str, list[int]] = {}
         self._failed: KafkaError | None = None
@@ -85,9 +88,12 @@ class Writer:
     def send_offsets(self, topic: str, ranges: Mapping[int, tuple[int, int]], metadata: str, group: object) -> None:
         """Add the offsets that follow these ranges to the transaction."""
         offsets = positions(topic, ranges, metadata)
-        self._retrying(
-            "send-offsets", lambda: self._producer.send_offsets_to_transaction(offsets, group, CALL_TIMEOUT_S)
-        )
+
+        def attempt() -> None:
+            with overdue(_HUNG_S, lambda: self.on_hang(_HUNG_S)):
+                self._producer.send_offsets_to_transaction(offsets, group, CALL_TIMEOUT_S)
+
+        self._retrying("send-offsets", attempt)
 
     def commit(self) -> None:
         """Commit the transaction."""
