@@ -58,8 +58,10 @@ def add_option(parser: pytest.Parser, arguments: Sequence[str]) -> None:
         parser.getgroup("onceproof").addoption(_OPTION, dest="chaos_kafka", help=argparse.SUPPRESS)
 
 
-def add_markers(config: pytest.Config) -> None:
-    """Register the markers `quick` and `long`, which have no effect, unless the project has."""
+def configure(config: pytest.Config) -> None:
+    """Answer `config.getoption` for the old option, and register the markers `quick` and `long`."""
+    if not hasattr(config.option, _OPTION):  # `getoption` takes an option that is not declared for an attribute
+        setattr(config.option, _OPTION, config.option.chaos_kafka)
     known = {line.partition(":")[0].partition("(")[0].strip() for line in config.getini("markers")}
     for name in sorted({"quick", "long"} - known):
         config.addinivalue_line("markers", f"{name}: deprecated in onceproof; register it in your project to keep it")

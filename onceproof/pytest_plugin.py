@@ -92,7 +92,7 @@ def pytest_load_initial_conftests(
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker `chaos`, and choose the session's seed if none is given."""
     config.addinivalue_line("markers", _MARKER)
-    pytest_aliases.add_markers(config)
+    pytest_aliases.configure(config)
     if config.option.chaos_seed is None:
         handed = getattr(config, "workerinput", {}).get(_SEED)
         config.option.chaos_seed = secrets.randbelow(1_000_000) if handed is None else handed

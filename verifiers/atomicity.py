@@ -34,7 +34,7 @@ from onceproof.harness.record.results import Finding
 from onceproof.verifiers import completeness
 from onceproof.verifiers.evidence import bare, fingerprints
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, LOG, Check, Judged
+from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, told
 from onceproof.verifiers.evidence.fingerprints import SPAN
 from onceproof.verifiers.evidence.frames import small
@@ -66,7 +66,7 @@ def aborted(tables: Tables) -> DataFrame | None:
         found += _never_committed(tables)
     seen = [each.select(*PLACE, "number") for each in found]
     everything = reduce(DataFrame.unionAll, seen).distinct() if seen else None
-    outside = bare.outputs(tables)
+    outside = bare.outputs(tables) if COORDINATOR_LOG.met(tables) else None  # or `protection` would not report them
     if everything is not None and outside is not None:  # outputs that are in no transaction were not aborted
         everything = everything.join(outside.select(*PLACE), PLACE, "left_anti")
     return None if everything is None else tables.unless_empty(everything)

@@ -59,7 +59,7 @@ def _ledger(source: Path, target: Path, planned: Plan) -> None:
 
 
 def _markers(batches: pa.Table) -> list[int | None]:
-    """Return the offset of the marker that ends each batch's transaction. The batches are in the order of their logs."""
+    """Return the offset of the marker that ends each batch's transaction. The batches are in log order."""
     following: dict[tuple[Any, ...], int] = {}
     markers = []
     for part in reversed(batches.select([*_PRODUCER, "first", "control", "transactional"]).to_batches(50_000)):

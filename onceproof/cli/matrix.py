@@ -87,6 +87,7 @@ def command(options: argparse.Namespace) -> int:
         times=options.count,
     )
     wanted = list(matrix.cells(loaded, axes))
+    possible = {index: each for index, (cell, each) in enumerate(wanted) if not cell.result}
     if options.resume:
         wanted = matrix.resumed(wanted, matrix.read_json(options.resume / "matrix.json"))
     before = matrix.read_json(options.against) if options.against else None
@@ -96,8 +97,8 @@ def command(options: argparse.Namespace) -> int:
     preflight.writable(options.runs)
     machine.check(options)
     preflight.machine(options.spark_master)
-    refusals = iter(preflight.refusals([each for cell, each in wanted if not cell.result], options.spark_master))
-    wanted = [(cell if cell.result else matrix.skipped(cell, next(refusals)), each) for cell, each in wanted]
+    for index, refusal in zip(possible, preflight.refusals([*possible.values()], options.spark_master), strict=True):
+        wanted[index] = matrix.skipped(wanted[index][0], refusal), possible[index]
     for version in axes.kafka:  # a version on the command line that does not exist is bad input, and not skipped
         jars.kafka(version)
     for client in axes.clients:
@@ -128,6 +129,7 @@ def command(options: argparse.Namespace) -> int:
         say(bound)
     say(_summary(found).headline)
     say(f"matrix: {folder / 'matrix.html'}")
+    statuses += [commands.NOT_AS_EXPECTED for cell in found if cell.as_expected is False]  # resumed ones too
     if before is not None:
         changed = matrix.changes(before, found)
         say("\n".join(changed) if changed else f"no result has changed since {options.against}")

@@ -40,6 +40,7 @@ def add(subcommands: Any) -> None:
     soak.add_argument(
         "--runs",
         action=deprecated.FolderOrCount,
+        metavar="FOLDER",
         default=Path("runs/soak"),
         help="parent of the runs' folders (default: runs/soak)",
     )

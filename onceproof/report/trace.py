@@ -100,6 +100,10 @@ def of_transactional_id(folder: Folder, name: str) -> Story:
 
     Raises BadInput when the log has no such transactional id.
     """
+    if folder.evidence.migrated:
+        raise BadInput(
+            f"{folder.path}: its release did not record the coordinators' log; allowed: inputs, outputs, keys"
+        )
     known = facts.ids_of(folder)
     steps = [Step(witness="coordinator", says=says) for each, says in known if each == name]
     if not steps:

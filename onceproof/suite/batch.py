@@ -26,6 +26,8 @@ from onceproof.harness.record.results import Mode, Results
 from onceproof.run import failed, spark_warmup
 from onceproof.run.run import Run
 
+_STARTS_MAX = 2  # failures in a row after which a cluster is not tried again
+
 
 @dataclass(frozen=True, kw_only=True)
 class Line:
@@ -97,10 +99,10 @@ def run(
 
     A file `stop` that is put into the folder of `options` ends the batch before its next run, and is removed. Raises
     HarnessError when a cluster does not come up, and BadInput when Spark does not accept a workload's SQL. With
-    `not_started`, that is called in place of the HarnessError, for each run of that cluster, and the batch goes on.
+    `not_started`, that is called in place of the HarnessError, and the batch goes on.
     """
     lines: list[Line] = []
-    down: dict[str, HarnessError] = {}
+    failures: dict[str, list[HarnessError]] = {}  # of each cluster, since its last start
     began = time.monotonic()
     told_to_stop(options.folder)  # removes a file that an earlier batch has left
     clusters = Clusters(keep=options.keep, say=options.progress.say)
@@ -115,13 +117,14 @@ def run(
                 options.progress.say(_where(number, len(runs), time.monotonic() - began))
             cluster = scenario.cluster.model_dump_json()
             try:
-                if cluster in down:
-                    raise down[cluster]
+                if len(failures.get(cluster, ())) >= _STARTS_MAX:
+                    raise failures[cluster][-1]
                 one = prepared(scenario, seed, options, clusters)
+                failures.pop(cluster, None)
             except HarnessError as error:
                 if not_started is None:
                     raise
-                down[cluster] = error
+                failures.setdefault(cluster, []).append(error)
                 not_started(_not_started(scenario, seed, options, error))
                 continue
             try:
@@ -143,7 +146,7 @@ def _not_started(scenario: Scenario, seed: int, options: Options, error: Harness
     options.progress.say(why.says)
     command = options.command(scenario, seed)
     results = failed.results(plan.make(scenario, seed), why, command=command, versions={}, mode=options.mode)
-    return replace(results, expectation=f"the cluster did not start: {why.says}")
+    return replace(results, expectation=f"the run did not start: {why.says}")
 
 
 def prepared(scenario: Scenario, seed: int, options: Options, clusters: Clusters) -> Run:

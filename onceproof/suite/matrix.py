@@ -117,8 +117,8 @@ def cells(scenarios: Sequence[Scenario], axes: Axes) -> Iterator[tuple[Cell, Sce
 
 
 def skipped(cell: Cell, refusal: str) -> Cell:
-    """Return a cell with the reason for which it cannot be run here as its result; unchanged if there is none."""
-    return replace(cell, result=f"{_SKIPPED}{refusal}") if refusal else cell
+    """Return a cell with the reason for which it cannot be run here as its result, unless it has a result."""
+    return replace(cell, result=f"{_SKIPPED}{refusal}") if refusal and not cell.result else cell
 
 
 def run(
@@ -170,10 +170,7 @@ def resumed(wanted: Sequence[tuple[Cell, Scenario]], before: Sequence[Cell]) -> 
     """
     if [columns(each)[:5] for each, _ in wanted] != [columns(each)[:5] for each in before]:
         raise BadInput("--resume: the matrix in this folder has other cells than the command")
-    return [
-        (old if old.as_expected is not None else cell, scenario)
-        for (cell, scenario), old in zip(wanted, before, strict=True)
-    ]
+    return [(old if old.report else cell, scenario) for (cell, scenario), old in zip(wanted, before, strict=True)]
 
 
 def write_page(table: Sequence[Cell], folder: Path) -> Path:

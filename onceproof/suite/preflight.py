@@ -50,7 +50,7 @@ def check(scenario: Scenario, where: str, master: str = "local[2]") -> None:
     """Raise BadInput, whose message begins with `where`, when the scenario cannot be run and collected by `master`.
 
     Missing jars and clients are downloaded. Raises HarnessError when that fails. The BadInput is an Unavailable if the
-    scenario needs root or an image that this user cannot make.
+    scenario needs root, disk space or an image that this user cannot make.
     """
     steps: tuple[Callable[[Scenario], str], ...] = (
         _combination,
@@ -77,20 +77,24 @@ def check(scenario: Scenario, where: str, master: str = "local[2]") -> None:
 
 
 def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
-    """Return why each scenario cannot be run; an empty string for one that can. A suite skips the others.
+    """Return why a suite skips each of these scenarios; an empty string for one that it runs.
 
-    Raises BadInput when none can be run, and HarnessError when a download fails.
+    It skips what this machine cannot run, and a variant of a scenario of which another variant is accepted. Raises
+    BadInput for any other refusal, which is a mistake in the scenario, and when nothing is left to run.
     """
-    found = []
+    errors: list[BadInput | None] = []
     for scenario in scenarios:
         try:
             check(scenario, scenario.name, master)
-            found.append("")
+            errors.append(None)
         except BadInput as error:
-            found.append(str(error).removeprefix(f"{scenario.name}: "))
-    if found and all(found):
-        raise BadInput(f"{scenarios[0].name}: {found[0]}")
-    return found
+            errors.append(error)
+    named = [(each.name, error) for each, error in zip(scenarios, errors, strict=True)]
+    sound = {name for name, error in named if error is None or isinstance(error, Unavailable)}
+    for name, refusal in named:
+        if refusal is not None and (name not in sound or None not in errors):
+            raise refusal
+    return [str(error or "").removeprefix(f"{name}: ") for name, error in named]
 
 
 def _reached(master: str, scenario: Scenario) -> str:
@@ -172,7 +176,7 @@ def _checks(scenario: Scenario) -> str:
 
 
 def _disk(scenario: Scenario) -> str:
-    """Return whether the records need more space than the disk has. Compressed records may need less."""
+    """Raise Unavailable if the records need more space than the disk has. Compressed records may need less."""
     if any(name in scenario.client_config for name in ("compression.type", "compression.codec")):
         return ""
     work, workload = scenario.workload, scenario.pipeline
@@ -184,7 +188,8 @@ def _disk(scenario: Scenario) -> str:
     if needed <= free:
         return ""
     what = f"{work.records} records of {work.record_bytes} bytes, in {1 + len(workload.judged)} topics with 3 replicas"
-    return f"workload.records: {what}: {needed / 1e9:,.0f} GB; allowed: {free / 1e9:,.0f} GB, which are free at {place}"
+    allowed = f"{free / 1e9:,.0f} GB, which are free at {place}"
+    raise Unavailable(f"workload.records: {what}: {needed / 1e9:,.0f} GB; allowed: {allowed}")
 
 
 def _program(scenario: Scenario) -> str:

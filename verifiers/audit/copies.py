@@ -72,7 +72,7 @@ def of_run(folder: Path, start: Start) -> Copies:
     batches, known = (folder / "tables" / f"{name}.parquet" for name in ("batches", "states"))
     for path in (batches, known):
         if not path.exists():
-            raise BadInput(f"{path}: no such file; `onceproof run` writes it when it reads the logs")
+            raise BadInput(f"{path}: no such file; `onceproof run` writes it when it reads the logs (since 09c7219)")
     STATES.check([known])
     footers = BATCHES.check([batches])
     count = sum(footer.num_rows for footer in footers.values())

@@ -4,10 +4,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.cluster.patient_admin import Admin
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import OPEN_STATES, Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.verifiers.collect import records
