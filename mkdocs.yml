@@ -71,6 +71,9 @@ nav:
   - Your own application: applications.md
   - A verdict on a Spark cluster: spark-cluster.md
   - Auditing logs: audit.md
+  - New Kafka releases: new-releases.md
+  - Python API: python-api.md
+  - Compatibility: compatibility.md
   - Lints: lints.md
   - Concepts:
       - The verdict: concepts/verdict.md
@@ -95,7 +98,5 @@ nav:
   - Extending: extending.md
   - How onceproof is tested:
       - Overview: how-it-is-tested.md
-      - Mutants: mutants.md
-      - Conditions: conditions.md
       - Soak: soak.md
   - Development: development.md
