@@ -1,5 +1,5 @@
-# `make chaos` runs the main scenario and prints its verdict and the path of its report. `make test` runs the unit tests,
-# the mutants and the chaos tests. Both begin with `make setup`, which installs what is missing, and nothing the next time.
+# `make chaos` runs the main scenario and prints its verdict and the path of its report. `make test` is the gate for each
+# change, and `make test-all` has the `long` tests too. They begin with `make setup`, which installs what is missing.
 
 VENV := .venv/bin
 # The folder of the scripts in a checkout, or in an unpacked source distribution.
@@ -7,26 +7,40 @@ CI := $(firstword $(wildcard ci onceproof/ci))
 SCRIPTS := $(wildcard $(CI)/*.sh $(CI)/nightly .ci/run onceproof/compose/*/*.sh)
 SEED ?=
 SEED_OPTION := $(if $(SEED),--seed $(SEED))
+BASE ?= HEAD
+WITHOUT_CLUSTER := $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants tests/releases
+WITH_CLUSTER := $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 
-.PHONY: chaos test mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test test-all workflows mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: setup
 	$(VENV)/onceproof run copy-under-fire $(SEED_OPTION)
 
-test: setup
+test: setup check
 	@bash $(CI)/browser.sh
-	$(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants -m "not long"
-	$(VENV)/pytest tests/chaos -m "not long" $(if $(SEED),--chaos-seed=$(SEED))
+	$(WITHOUT_CLUSTER) -m "not long"
+	$(WITH_CLUSTER) -m "not long"
+
+# A failure in one part does not keep the others from running.
+test-all: setup check
+	@bash $(CI)/browser.sh
+	@status=0; $(WITHOUT_CLUSTER) || status=1; $(WITH_CLUSTER) || status=1; bash $(CI)/ranges.sh || status=1; exit $$status
 
 unit: tools
-	$(VENV)/pytest tests/unit
+	$(VENV)/pytest tests/unit tests/releases -m "not long"
 
 mutants: tools
-	$(VENV)/python -m tests.mutants.run docs/mutants.md
+	@mkdir -p build
+	$(VENV)/python -m tests.mutants.run build/mutants.md
 
-# Removes each condition of the verifiers in turn: well over an hour on two cores.
+# Removes each condition of the verifiers that differ from BASE in turn. With BASE= it takes all, for hours.
 conditions: tools
-	$(VENV)/python -m tests.mutants.conditions --table docs/conditions.md
+	@mkdir -p build
+	$(VENV)/python -m tests.mutants.conditions --table build/conditions.md $(if $(BASE),--changed-since $(BASE))
+
+# Needs Go.
+workflows:
+	go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
 
 check: tools
 	$(VENV)/ruff check .

@@ -17,6 +17,7 @@ jobs:
         with: {python-version: "3.11"}
       - run: make check
       - run: make docs
+      - run: make workflows
   unit:
     runs-on: ubuntu-latest
     timeout-minutes: 40

@@ -56,6 +56,7 @@ KILLED = {"name": "kill-worker", "at_s": 3.0, "target": "worker-0", "lasts_s": 2
 REFUSED = {"name": "refuse-writes", "at_s": 3.0, "topic": "output", "lasts_s": 2.0}
 
 
+@pytest.mark.long
 def test_a_right_application_is_valid_when_an_instance_is_killed(chaos: Chaos) -> None:
     run = chaos.start(application(KILLED | {"at_s": 0.0}))  # the fault has to wait for the instance's first commit
     results = run.all()
@@ -154,6 +155,7 @@ def test_a_client_without_generation_is_found_by_a_lint_and_by_a_zombie(
     assert "no-generation" in lints
 
 
+@pytest.mark.long
 def test_an_application_that_does_not_start_is_named(chaos: Chaos) -> None:
     results = chaos.run(application(broken="crashes"))
     assert results.verdict == "unknown"
@@ -224,7 +226,8 @@ def in_a_container(loaded: scenario.Scenario) -> scenario.Scenario:
     return loaded.model_copy(update={"app": loaded.app.model_copy(update={"image": images.BASE_IMAGE})})
 
 
-@pytest.mark.parametrize("fault", ["kill-worker", pytest.param("zombie", marks=pytest.mark.long)])
+@pytest.mark.parametrize("fault", ["kill-worker", "zombie"])
+@pytest.mark.long
 def test_an_application_in_a_container(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:
     when = {"worker": 0, "phase": "produced", "count": 6}
     keys: dict[str, dict[str, Any]] = {
@@ -303,7 +306,8 @@ def test_workers_write_to_a_database_by_its_address(
     assert (results.headline, results.reasons) == ("valid", [])
 
 
-@pytest.mark.parametrize("by", ["sentinel", pytest.param("quiet: 5s", marks=pytest.mark.long)])
+@pytest.mark.parametrize("by", ["sentinel", "quiet: 5s"])
+@pytest.mark.long
 def test_an_application_that_commits_no_offsets(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, by: str) -> None:
     loaded = described("confluent-kafka", "assigned.toml", monkeypatch)
     results = chaos.run(loaded.model_copy(update={"done": DoneSpec(by=by)}))
@@ -311,6 +315,7 @@ def test_an_application_that_commits_no_offsets(chaos: Chaos, monkeypatch: pytes
     assert (results.classes["lost"], results.classes["offset-divergence"]) == ("proved", "not judged")
 
 
+@pytest.mark.long
 def test_a_place_that_is_not_found_again_loses_inputs(chaos: Chaos, monkeypatch: pytest.MonkeyPatch) -> None:
     loaded = described("confluent-kafka", "assigned.toml", monkeypatch)
     assert loaded.app is not None

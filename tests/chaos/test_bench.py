@@ -8,6 +8,8 @@ from onceproof.bench import claims, verify
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.chaos
 def test_what_the_fillers_wrote_is_valid(tmp_path: Path) -> None:
@@ -24,7 +26,6 @@ def test_what_the_fillers_wrote_is_valid(tmp_path: Path) -> None:
 
 
 @pytest.mark.chaos
-@pytest.mark.long
 def test_every_claim_about_transactions_is_measured_with_both_clients() -> None:
     sweep = claims.Sweep(
         pairs=6,

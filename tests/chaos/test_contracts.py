@@ -7,11 +7,13 @@ import pytest
 from onceproof.harness.model.spec import ClusterSpec
 from tests.chaos.contracts import BROKERS, CLIENTS, CONTRACTS, SETTINGS, party
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.chaos
 @pytest.mark.parametrize(
     "version",
-    [pytest.param(each, marks=pytest.mark.long if index else pytest.mark.quick) for index, each in enumerate(BROKERS)],
+    BROKERS,
 )
 @pytest.mark.parametrize("client", CLIENTS)
 @pytest.mark.parametrize("name", CONTRACTS)

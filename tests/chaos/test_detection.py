@@ -24,6 +24,8 @@ from onceproof.verifiers.audit import audit, copies
 from onceproof.verifiers.evidence import spark
 from onceproof.verifiers.verify import verify
 
+pytestmark = pytest.mark.long
+
 BROKEN = Path(__file__).parent / "broken_copies.py"
 
 
@@ -147,7 +149,6 @@ def test_outputs_deleted_before_collect_are_not_called_lost(chaos: Chaos) -> Non
 
 
 @pytest.mark.chaos
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("broken", "cls"),
     [("SKIPS_ONE", "lost"), ("DOUBLES_ONE", "duplicate"), ("SKIPS_FIRST", "lost"), ("DOUBLES_FIRST", "duplicate")],
@@ -217,7 +218,6 @@ def test_one_record_skipped_in_the_transaction_that_was_open_at_the_fault_is_fou
                 "lasts_s": 1,
             },
             "never taken for dead",
-            marks=pytest.mark.long,
         ),
     ],
 )
@@ -233,7 +233,6 @@ def test_a_fault_without_effect_makes_the_run_vacuous(
 
 
 @pytest.mark.chaos
-@pytest.mark.long
 def test_same_scenario_and_seed_same_plan_and_same_faults(chaos: Chaos) -> None:
     """Two runs have equal plans, and each fault hits the same role, worker, phase and count."""
     raw = quiet_scenario().model_dump(exclude={"faults"}) | {
@@ -384,7 +383,6 @@ def test_without_toxiproxy_a_run_ends_at_once(chaos: Chaos) -> None:
     assert run.progress.seconds["work"] < 60
 
 
-@pytest.mark.long
 def test_what_an_unclean_election_loses(chaos: Chaos) -> None:
     """The twin of copy-unclean-election-refused; what is lost depends on the transactions that were open."""
     loaded = scenario.load(scenarios_dir() / "faults" / "copy-unclean-election-refused.toml")

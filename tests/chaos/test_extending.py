@@ -10,6 +10,8 @@ import pytest
 
 from tests.extras import installed
 
+pytestmark = pytest.mark.long
+
 SCENARIO = """
 name = "invoices-segments-rolled"
 about = "The log of an output topic is rolled while orders become invoices."
@@ -31,7 +33,6 @@ verdict = "valid"
 
 
 @pytest.mark.chaos
-@pytest.mark.quick
 def test_parts_of_an_installed_package_take_part_in_a_run(tmp_path: Path) -> None:
     (tmp_path / "s.toml").write_text(SCENARIO)
     command = [sys.executable, "-m", "onceproof.cli.main", "run", str(tmp_path / "s.toml"), "--runs", str(tmp_path)]

@@ -24,6 +24,8 @@ from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.containers import LABEL
 from onceproof.harness.model.spec import ClusterSpec
 
+pytestmark = pytest.mark.long
+
 SCENARIO = """
 name = "killed-in-the-middle"
 about = "a worker is stopped and a broker is paused when the harness is killed"
@@ -80,7 +82,6 @@ def another_home(folder: Path) -> Path:
 
 
 @pytest.mark.chaos
-@pytest.mark.long
 def test_two_clusters_of_two_homes_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The specs differ from each other and from that of the session's cluster, so that two new clusters start."""
     first, second = (ClusterSpec(settings={"num.io.threads": count}) for count in (5, 6))
@@ -154,7 +155,6 @@ def test_a_cluster_that_does_not_start_says_why() -> None:
 
 
 @pytest.mark.chaos
-@pytest.mark.long
 def test_a_topic_is_configured_although_the_controllers_answer_late(chaos_cluster: Cluster) -> None:
     """The quorum is frozen for longer than the five seconds of one call."""
     admin, topic = chaos_cluster.admin, "configured-late"

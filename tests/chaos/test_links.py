@@ -12,6 +12,8 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.links import Mode
 
+pytestmark = pytest.mark.long
+
 LINKS = topology.lane_links(3)
 LATENCY = {"latency": 150, "jitter": 0}
 
@@ -57,7 +59,6 @@ def test_a_restart_of_toxiproxy_heals_a_fault_and_leaves_the_others(
 
 
 @pytest.mark.chaos
-@pytest.mark.long
 def test_a_node_that_does_not_accept_connections_does_not_block_its_proxy(cluster: Cluster) -> None:
     """A frozen broker whose listen backlog (50) is full drops each SYN, as the address of a killed broker does."""
     host, _, port = cluster.bootstrap(3).split(",")[0].partition(":")

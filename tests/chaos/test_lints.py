@@ -8,18 +8,16 @@ from onceproof.cli import once, scenarios
 from onceproof.harness.model import scenario
 from onceproof.pytest_plugin import Chaos
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
 
 
 @pytest.mark.parametrize(
     ("name", "client", "expected"),
     [
-        pytest.param("copy-broker-killed", "librdkafka", [], marks=pytest.mark.long),
-        pytest.param("copy-broker-killed", "java", [], marks=pytest.mark.long),
+        pytest.param("copy-broker-killed", "librdkafka", []),
+        pytest.param("copy-broker-killed", "java", []),
         ("control-read-uncommitted", "librdkafka", ["unstable-offsets", "read-uncommitted"]),
-        pytest.param(
-            "control-at-least-once", "librdkafka", ["offsets-apart", "outside-transaction"], marks=pytest.mark.long
-        ),
+        pytest.param("control-at-least-once", "librdkafka", ["offsets-apart", "outside-transaction"]),
     ],
 )
 def test_lints_of_a_run_without_faults(chaos: Chaos, name: str, client: str, expected: list[str]) -> None:

@@ -9,20 +9,10 @@ from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.model import scenario
 from onceproof.pytest_plugin import Chaos
 
-# A few of each kind of fault, control and pipeline: the ones that fail first if something is wrong.
-QUICK = {
-    "chain-records-deleted",
-    "control-at-least-once",
-    "control-not-idempotent",
-    "control-read-uncommitted",
-    "copy-broker-killed",
-    "copy-hijacked",
-    "copy-zombie-generation",
-    "database-killed",
-    "late-end-txn",
-}
-# `make chaos` runs the main scenario, and `onceproof soak` runs those of scenarios/soak.
-FOLDERS = ("pipelines", "controls", "faults", "bugs", "upgrades")
+# The main scenario, controls for a duplicate, a loss and an aborted read, and a published bug. They share one cluster.
+QUICK = {"copy-under-fire", "control-at-least-once", "control-no-seek-back", "control-read-uncommitted", "late-end-txn"}
+# `onceproof soak` runs those of scenarios/soak.
+FOLDERS = (".", "pipelines", "controls", "faults", "bugs", "upgrades")
 ALL = {path.stem: path for folder in FOLDERS for path in sorted((scenarios_dir() / folder).glob("*.toml"))}
 
 
@@ -39,7 +29,7 @@ def test_scenario(chaos: Chaos, name: str) -> None:
     ("name", "headline"),
     [
         pytest.param("copy-hijacked", "unknown: vacuous", marks=pytest.mark.long),
-        pytest.param("control-at-least-once", "invalid: unprotected", marks=pytest.mark.quick),
+        pytest.param("control-at-least-once", "invalid: unprotected", marks=pytest.mark.long),
     ],
 )
 def test_without_its_faults_nothing_is_shown(chaos: Chaos, name: str, headline: str) -> None:

@@ -17,6 +17,8 @@ from onceproof.harness.cluster import pool
 from onceproof.harness.cluster.containers import LABEL
 from onceproof.harness.model.spec import ClusterSpec
 
+pytestmark = pytest.mark.long
+
 SCENARIO = """
 name = "with-secrets"
 about = "settings of clients and brokers contain passwords, which the client and the brokers do not need"

@@ -21,7 +21,7 @@ from tests.kafka_writer import batch
 from tests.mutants.catalogue import MUTANTS, Mutant
 from tests.unit.test_audit import committed, decided, directory, records
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
 _DEADLINE_S = 900
 _JUDGE = """
 import sys
@@ -90,7 +90,6 @@ def written(mutant: Mutant, share: Path, here: Path) -> tuple[Path, Path]:
     return run.write(share / mutant.name), run.write(here / mutant.name)
 
 
-@pytest.mark.long
 def test_every_family_of_mutants_has_the_same_results(master: str, share: Path, tmp_path: Path) -> None:
     both = [written(mutant, share, tmp_path) for mutant in families().values()]
     judge(master, *(there for there, _ in both))
@@ -98,14 +97,12 @@ def test_every_family_of_mutants_has_the_same_results(master: str, share: Path, 
         same_as_here(there, here)
 
 
-@pytest.mark.long
 def test_killed_executors_do_not_change_a_verdict(master: str, share: Path, tmp_path: Path) -> None:
     there, here = written(MUTANTS["doubled-before-what-a-reset-read-again"], share / "killed", tmp_path)
     assert judge(master, there, kill=True) > 0
     same_as_here(there, here)
 
 
-@pytest.mark.long
 def test_a_run_is_collected_and_judged_elsewhere(master: str, share: Path) -> None:
     """Executors are killed once while topics are read, and once while the run is judged."""
     scenario = scenarios_dir() / "faults" / "copy-broker-killed.toml"
@@ -137,7 +134,6 @@ def audited(tmp_path: Path, *arguments: str) -> bytes:
     return (tmp_path / "found.json").read_bytes()
 
 
-@pytest.mark.long
 def test_log_directories_are_audited_elsewhere(master: str, share: Path, tmp_path: Path) -> None:
     late = committed() + batch(11, records(2), "none", sequence=10)
     for node in (1, 2):
@@ -164,7 +160,6 @@ def refused(code: str, *arguments: str, **environment: str) -> str:
     return done.stdout
 
 
-@pytest.mark.long
 def test_a_folder_that_is_not_shared_is_refused(master: str, tmp_path: Path) -> None:
     check = "executors.check_folder(spark.session(sys.argv[1]), Path(sys.argv[2]))"
     said = refused(check, master, str(tmp_path))
@@ -186,7 +181,6 @@ def test_a_cluster_that_a_process_uses_is_not_removed(master: str) -> None:
     until("no executor", lambda: name not in pool.in_use(), deadline_s=_DEADLINE_S)
 
 
-@pytest.mark.long
 def test_executors_that_do_not_start_are_refused(master: str, tmp_path: Path) -> None:
     """As those of an older Java do not, which end at once. The master gives up after ten, if these take no minute."""
     (tmp_path / "spark-defaults.conf").write_text("spark.executor.extraJavaOptions -agentlib:no-such-agent\n")
@@ -194,7 +188,6 @@ def test_executors_that_do_not_start_are_refused(master: str, tmp_path: Path) ->
     assert "as soon as they start" in said and "they need Java 17 or later" in said
 
 
-@pytest.mark.long
 def test_a_command_says_so_in_one_line(master: str, share: Path, tmp_path: Path) -> None:
     """The settings ask for more memory than a worker has."""
     (tmp_path / "spark-defaults.conf").write_text("spark.executor.memory 64g\n")

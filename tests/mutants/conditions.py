@@ -1,6 +1,6 @@
 """Takes single conditions out of the verifiers, one at a time, and asks whether a mutant is then judged otherwise.
 
-    python -m tests.mutants.conditions [MODULE …] [--table FILE [--new [--folders N]]]
+    python -m tests.mutants.conditions [MODULE … | --changed-since COMMIT] [--table FILE [--new [--folders N]]]
 
 Of a table that is there, these modules' rows are written anew; with `--new` only the conditions that it does not have
 are judged, and the others' rows stay: for the time between two whole passes. With `--folders 4` each of them is tried
@@ -19,6 +19,7 @@ The modules that `removed` names are judged by their own tests.
 import argparse
 import ast
 import importlib
+import subprocess
 import sys
 import tempfile
 import time
@@ -314,6 +315,7 @@ def _unjudged(told: Sequence[Sequence[str]], conditions: Sequence[Variant]) -> l
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser()
     parser.add_argument("modules", nargs="*")
+    parser.add_argument("--changed-since", metavar="COMMIT", help="the modules that differ from this commit")
     parser.add_argument("--table", type=Path)
     parser.add_argument("--new", action="store_true", help="only the conditions that the table does not have")
     parser.add_argument(
@@ -326,7 +328,23 @@ def _options() -> argparse.Namespace:
         parser.error("--new needs --table FILE, a table that is there")
     if strange := set(options.modules) - set(MODULES):
         parser.error(f"unknown modules {', '.join(sorted(strange))}; allowed: {', '.join(MODULES)}")
+    if options.changed_since:
+        options.modules += changed(options.changed_since)
+        if not options.modules:
+            parser.exit(message=f"no module with conditions differs from {options.changed_since}\n")
     return options
+
+
+def changed(commit: str) -> list[str]:
+    """The modules with conditions whose files differ from a commit, or are new."""
+    root, paths = Path(__file__).parents[2], set()
+    for command in (["diff", "--name-only", commit, "--"], ["ls-files", "--others", "--exclude-standard"]):
+        done = subprocess.run(["git", *command], cwd=root, capture_output=True, text=True, timeout=60, check=False)
+        if done.returncode:
+            print(f"--changed-since: {commit}: allowed: a commit of this repository", file=sys.stderr)  # noqa: T201
+            sys.exit(2)
+        paths |= {(root / line).resolve() for line in done.stdout.splitlines()}
+    return [name for name in MODULES if Path(str(module_of(name).__file__)).resolve() in paths]
 
 
 def main() -> int:

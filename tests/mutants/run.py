@@ -6,7 +6,7 @@ python -m tests.mutants.run [FILE]        the table, also into a Markdown file
 import re
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import groupby
 from pathlib import Path
 
@@ -74,11 +74,13 @@ lost input, two for the copies of a duplicate.
 
 
 class Packs:
-    """All mutants in a few folders of at most so many, made once and judged as often as wanted."""
+    """Mutants, by default all, in a few folders of at most so many, made once and judged as often as wanted."""
 
-    def __init__(self, work: Path, *, most: int = sys.maxsize) -> None:
+    def __init__(self, work: Path, *, names: Iterable[str] = MUTANTS, most: int = sys.maxsize) -> None:
         self.made: list[tuple[Path, list[tuple[Mutant, Expected]]]] = []
-        for _, group in groupby(sorted(MUTANTS.values(), key=lambda each: (*_pack(each), each.name)), key=_pack):
+        for _, group in groupby(
+            sorted((MUTANTS[name] for name in names), key=lambda each: (*_pack(each), each.name)), key=_pack
+        ):
             for alike in _told_apart(list(group)):
                 parts = -(-len(alike) // most)
                 for part in range(parts):

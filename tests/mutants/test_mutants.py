@@ -1,41 +1,70 @@
-"""Every mutant is found with its class and its coordinates, and nothing else is. (`make mutants` prints the table.)"""
+"""Every mutant is found with its class and its coordinates, and nothing else is. (`make mutants` prints the table.)
 
-from collections.abc import Iterator
-from pathlib import Path
+Each mutant is a test: `pytest tests/mutants -k balance-invented`. Those that are selected are judged together, in as
+few folders as possible, since a folder takes about as long as a single mutant.
+"""
+
+from functools import cache
+from typing import get_args
 
 import pytest
-from pyspark.sql import SparkSession
 
-from onceproof.verifiers.evidence import spark as sessions
+from onceproof.harness.model.scenario import FindingClass
 from tests.mutants import damage
-from tests.mutants.run import Packs, survivors
+from tests.mutants.catalogue import MUTANTS
+from tests.mutants.run import MODULES, Packs, survivors
 
-pytestmark = pytest.mark.xdist_group("mutants")  # making them takes long, so one process does it, and begins with it
+pytestmark = pytest.mark.xdist_group("mutants")  # one process makes and judges the folders
+# For `make test`: every class and family, both modes, and changes that are harmless or leave something unknown.
+COVERING = (
+    *("skipped-by-a-reset", "processed-again-after-a-reset", "offset-in-no-transaction", "input-changed", "hung"),
+    *("replica-with-other-bytes-under-equal-headers", "observer-saw-another-value", "fence-ignored", "doubled"),
+    *("phantom-of-an-input-of-somebody-else", "position-aborted-outputs-committed", "two-commits-in-one-transaction"),
+    *("swapped-neighbours", "lost-in-the-middle", "byte-flipped", "older-epoch-committed-out-of-sequence"),
+    *("aborted-and-read", "zombie-assigned-again-afterwards", "commit-marker-that-nobody-decided", "update-missed"),
+    *("position-of-an-info-without-outputs", "decision-of-a-partition-without-a-marker", "made-of-an-aborted-record"),
+    *("position-one-back-of-the-second-service", "ledger-mode-one-of-two-lost", "input-unread", "position-still-open"),
+    *("info-committed", "offset-not-told", "replica-below-the-log-start"),
+)
 
 
 @pytest.fixture(scope="module")
-def packs(tmp_path_factory: pytest.TempPathFactory) -> Packs:
-    return Packs(tmp_path_factory.mktemp("packs"))
+def judged(request, spark, tmp_path_factory):
+    """Returns what is expected of a selected mutant, and what was found if that is something else."""
+    selected = [
+        item.callspec.params["name"]
+        for item in request.session.items
+        if "judged" in item.fixturenames and item.module is request.module
+    ]
+    packs = Packs(tmp_path_factory.mktemp("packs"), names=selected)
+    places = {each.name: (pack, expected) for pack in packs.each() for each, expected in packs.made[pack][1]}
+
+    @cache
+    def survived(pack):
+        return {each.name: found for each, _, found in survivors(packs.judge(spark, pack))}
+
+    return lambda name: (places[name][1], survived(places[name][0]).get(name))
 
 
-@pytest.fixture(scope="module")
-def spark() -> Iterator[SparkSession]:
-    yield sessions.session()
-    sessions.stop()
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=() if name in COVERING else pytest.mark.long) for name in sorted(MUTANTS)]
+)
+def test_mutant(judged, name):
+    mutant, (expected, wrong) = MUTANTS[name], judged(name)
+    assert wrong is None, f"expected {expected} {mutant.unknown}; found {wrong.findings} {wrong.reasons}"
+    said = mutant.about.lower().removeprefix("ledger mode, ")  # what its text says is what is expected of it
+    assert mutant.harmless == (not expected and not mutant.unknown)
+    assert bool(mutant.unknown) == said.startswith("nothing is asserted")
 
 
-def test_no_mutant_survives(spark: SparkSession, packs: Packs) -> None:
-    wrong = [each for pack in packs.each() for each in survivors(packs.judge(spark, pack))]
-    assert [(each.name, wanted, each.unknown, found.findings, found.reasons) for each, wanted, found in wrong] == []
+def test_the_covering_set_covers():
+    mutants = [MUTANTS[name] for name in COVERING]
+    assert {cls for each in mutants for cls in each.make()[1]} == set(get_args(FindingClass))
+    assert {each.change.__module__ for each in mutants} == {each.__name__ for each in MODULES}
+    assert {each.mode for each in mutants} == {"full", "ledger"}
+    assert any(each.harmless for each in mutants) and any(each.unknown for each in mutants)
 
 
-def test_a_mutant_is_harmless_unknown_or_found(packs: Packs) -> None:
-    """What a mutant's text says is what is expected of it."""
-    for each, expected in (mutant for _, made in packs.made for mutant in made):
-        said = each.about.lower().removeprefix("ledger mode, ")
-        assert each.harmless == (not expected and not each.unknown), each.name
-        assert bool(each.unknown) == said.startswith("nothing is asserted"), each.name
-
-
-def test_damage_is_never_a_verdict_on_the_system(spark: SparkSession, tmp_path: Path) -> None:
+@pytest.mark.long
+def test_damage_is_never_a_verdict_on_the_system(spark, tmp_path):
     assert [(name, says) for name, _, says in damage.survivors(tmp_path) if says] == []

@@ -16,6 +16,8 @@ from onceproof.verifiers.verify import verify
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 
+pytestmark = pytest.mark.long
+
 assert of_records  # fills MUTANTS
 
 

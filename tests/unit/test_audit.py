@@ -141,6 +141,7 @@ def judged(*paths: Path, stopped: bool = True) -> tuple[list[tuple[str, str, int
 
 
 @pytest.mark.parametrize("codec", ["none", "gzip", "lz4", "snappy", "zstd"])
+@pytest.mark.long
 def test_directories_of_two_brokers(tmp_path: Path, codec: str) -> None:
     for node in (1, 2):
         directory(tmp_path / f"b{node}", node=node, out=committed(3, codec=codec), states=decided(3))

@@ -142,6 +142,7 @@ def test_damaged_tables_are_refused(
 
 
 @pytest.mark.parametrize("name", ["outputs.parquet", "inputs.parquet"])
+@pytest.mark.long
 def test_a_table_that_spark_cannot_read_is_never_valid(
     judged: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str
 ) -> None:
@@ -303,6 +304,7 @@ def test_a_history_without_one_kind_of_event_can_be_judged_and_shown(run: str) -
 
 
 @pytest.mark.parametrize("kinds", [["fault-begins"], ["fault-target", "started"]])
+@pytest.mark.long
 def test_a_history_with_gaps_gets_a_verdict_and_a_report(
     judged: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], kinds: list[str]
 ) -> None:
@@ -354,6 +356,7 @@ def test_a_report_replaces_a_pipe_or_a_link(
     assert other.read_text() == "mine"
 
 
+@pytest.mark.long
 def test_a_verdict_is_printed_although_its_report_cannot_be_written(
     judged: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -61,6 +61,7 @@ def test_a_history_cut_in_the_middle_of_a_line(
     assert "cut off in the middle of a line" in refused(capsys, "verify", str(folder))
 
 
+@pytest.mark.long
 def test_verify_judges_a_folder_again_and_writes_the_report(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

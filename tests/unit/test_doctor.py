@@ -66,6 +66,7 @@ def test_an_engine_that_is_not_supported_yet(
     assert found.how.startswith(says)
 
 
+@pytest.mark.long
 def test_a_system_that_is_not_supported_yet(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -103,6 +104,7 @@ def test_the_version_of_compose(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
 @pytest.mark.parametrize(
     ("told", "ok"), [("16.0.2", False), ("17.0.1", True), ("22.0.1", True), ("23", False), ("25", False)]
 )
+@pytest.mark.long
 def test_the_java_that_run_allows_is_enough(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, told: str, ok: bool
 ) -> None:

@@ -47,6 +47,7 @@ def test_a_command_that_is_interrupted_while_it_imports_modules(start: str, name
     assert (done.returncode, done.stderr, done.stdout) == (128 + sent, b"onceproof: interrupted\n", b"")
 
 
+@pytest.mark.long
 def test_a_signal_that_is_ignored_does_not_end_it() -> None:
     code = "import signal; signal.signal(signal.SIGINT, signal.SIG_IGN)\n"
     code += _INTERRUPTED.format(name="pydantic", signal="SIGINT", start=_STARTS["script"])
@@ -67,6 +68,7 @@ def test_characters_that_stdout_cannot_encode_become_question_marks(environment:
 
 
 @pytest.mark.parametrize(("closed", "status"), [(">&-", 0), ("2>&-", 0), ("<&- >&- 2>&-", 0)])
+@pytest.mark.long
 def test_a_stream_that_is_closed_is_no_error(closed: str, status: int) -> None:
     line = f"{shlex.join((*_COMMAND, 'list', 'bank'))} {closed}"
     done = subprocess.run(["sh", "-c", line], capture_output=True, timeout=_DEADLINE_S, check=False)

@@ -47,6 +47,7 @@ def test_a_workload_a_fault_and_a_check_by_file() -> None:
         ("cluster", {"system": "zookeeper"}, "unknown system 'zookeeper'; allowed: kafka"),
     ],
 )
+@pytest.mark.long
 def test_what_is_no_such_part_is_refused(key: str, value: object, says: str) -> None:
     with pytest.raises(BadInput) as refused:
         parse(scenario(**{key: value}), where="test")
@@ -64,6 +65,7 @@ def test_a_system_says_its_versions_and_what_it_can_do(tmp_path: Path) -> None:
         parse(scenario(cluster=cluster, faults=[kill]), where="test")
 
 
+@pytest.mark.long
 def test_an_installed_package_is_listed(tmp_path: Path) -> None:
     listed = subprocess.run(
         [sys.executable, "-m", "onceproof.cli.main", "list"],

@@ -264,6 +264,7 @@ def test_a_run_on_a_small_disk(small_disk: Path, tmp_path: Path, kind: type[Run]
 # A verdict
 
 
+@pytest.mark.long
 def test_a_verdict_that_cannot_be_written(
     spark: SparkSession,
     good_run: GoodRun,

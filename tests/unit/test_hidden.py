@@ -26,6 +26,7 @@ def hide_second_transaction(run: GoodRun) -> None:
     run.hide("output", 0, 21, 40)
 
 
+@pytest.mark.long
 def test_a_lost_record_is_shown_where_it_is_hidden(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
     hide_second_transaction(good_run)
     hidden = good_run.hidden
@@ -57,6 +58,7 @@ def test_nobody_looks_when_all_is_well(spark: SparkSession, good_run: GoodRun, t
 
 
 @pytest.mark.parametrize("taken", [0, 1])
+@pytest.mark.long
 def test_a_scenario_may_ask_that_hidden_records_agree_with_the_log(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, taken: int
 ) -> None:

@@ -42,6 +42,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     paths.jars_dir().symlink_to(jars)
 
 
+@pytest.mark.long
 def test_a_killed_verdict_is_resumed(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

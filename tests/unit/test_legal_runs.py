@@ -58,6 +58,7 @@ def aborted_from_the_middle(run: GoodRun) -> None:
         (aborted_from_the_middle, {}, set()),
     ],
 )
+@pytest.mark.long
 def test_what_is_legal_is_no_anomaly(
     spark: SparkSession, tmp_path: Path, change: Callable[..., None], keys: dict[str, object], classes: set[str]
 ) -> None:

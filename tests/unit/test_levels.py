@@ -146,6 +146,7 @@ CASES: list[tuple[Callable[[DescribedRun], None], dict[str, object], dict[str, i
 @pytest.mark.parametrize(
     ("change", "tables", "classes"), CASES, ids=lambda each: each.__name__ if callable(each) else str(each)[:40]
 )
+@pytest.mark.long
 def test_what_is_found_at_a_level(
     spark: SparkSession,
     tmp_path: Path,
@@ -159,6 +160,7 @@ def test_what_is_found_at_a_level(
 
 
 @pytest.mark.parametrize(("partition", "classes"), [("any", {}), ("input", {"corrupted": 1})])
+@pytest.mark.long
 def test_a_contract_says_where_outputs_must_be(
     spark: SparkSession, tmp_path: Path, partition: str, classes: dict[str, int]
 ) -> None:
@@ -168,6 +170,7 @@ def test_a_contract_says_where_outputs_must_be(
 
 
 @pytest.mark.parametrize(("each", "classes"), [("1", {"lost": 1}), ("0..1", {}), ("2", {"lost": 80}), ("0..2", {})])
+@pytest.mark.long
 def test_a_contract_says_how_many_outputs_an_input_has(
     spark: SparkSession, tmp_path: Path, each: str, classes: dict[str, int]
 ) -> None:
@@ -187,6 +190,7 @@ def test_a_contract_says_how_many_outputs_an_input_has(
         (vanish, "1..2", {"lost": 20}),
     ],
 )
+@pytest.mark.long
 def test_outputs_that_may_be_absent_excuse_nothing_else(
     spark: SparkSession,
     tmp_path: Path,
@@ -217,6 +221,7 @@ def forget_a_place(run: DescribedRun) -> None:
         (forget_a_place, "indeterminate", "1 inputs have no known offset"),
     ],
 )
+@pytest.mark.long
 def test_a_model_by_key_is_compared_with_what_was_processed(
     spark: SparkSession, tmp_path: Path, change: Callable[[DescribedRun], None], kind: str, says: str
 ) -> None:
@@ -229,6 +234,7 @@ def test_a_model_by_key_is_compared_with_what_was_processed(
 @pytest.mark.parametrize(
     ("totals", "wrong"), [([820], 0), ([820, 820], 1), ([7], 1), ([7, 820], 2), ([820, 900], 1), ([], 1)]
 )
+@pytest.mark.long
 def test_each_row_of_a_table_counts(spark: SparkSession, tmp_path: Path, totals: list[int], wrong: int) -> None:
     """The totals of the keys k0 to k3 are 760 to 820. Of k3 the table has these rows."""
     run = DescribedRun(
@@ -287,6 +293,7 @@ def test_what_the_offsets_of_an_application_can_show(position: str, seldom: set[
     assert {cls for cls, how in found.items() if how == levels.PRESENCE} == seldom
 
 
+@pytest.mark.long
 def test_the_results_say_of_each_class_how_far_it_was_judged(spark: SparkSession, tmp_path: Path) -> None:
     told = [verify(DescribedRun(level).write(tmp_path / str(level))).classes for level in (0, 1, 2)]
     assert all(len(each) == 17 for each in told)

@@ -34,6 +34,7 @@ def test_each_entry_is_a_line_that_is_not_cut(capsys: pytest.CaptureFixture[str]
     assert not any("…" in about[-1:] for about in names.values())
 
 
+@pytest.mark.long
 def test_entries_with_a_word(capsys: pytest.CaptureFixture[str]) -> None:
     every = said(capsys, "list").splitlines()
     some = said(capsys, "list", "Zombie").splitlines()
@@ -44,6 +45,7 @@ def test_entries_with_a_word(capsys: pytest.CaptureFixture[str]) -> None:
     assert capsys.readouterr().err.count("\n") == 1
 
 
+@pytest.mark.long
 def test_a_reader_that_has_read_enough() -> None:
     done = subprocess.run(
         ["bash", "-o", "pipefail", "-c", '"$@" | head -n 1', "-", *_COMMAND, "list"],
@@ -56,6 +58,7 @@ def test_a_reader_that_has_read_enough() -> None:
     assert done.stderr == ""
 
 
+@pytest.mark.long
 def test_runs_with_their_verdicts(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -28,6 +28,7 @@ def doubled(tmp_path: Path) -> Path:
     return MUTANTS["doubled"].make()[0].write(tmp_path / "run")
 
 
+@pytest.mark.long
 def test_a_verdict_as_json(doubled: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["verify", str(doubled), "--json", "-"])
     printed = capsys.readouterr().out

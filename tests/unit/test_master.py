@@ -87,6 +87,7 @@ def test_files_that_executors_cannot_write_are_an_error(spark: SparkSession, tmp
         executors.check_folder(spark, tmp_path / "file")
 
 
+@pytest.mark.long
 def test_executors_can_be_asked_after_a_verdict(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
     """A verdict takes the functions that call Java from its session, in which the next run is collected."""
     assert verify(good_run.write(tmp_path / "run")).verdict == "valid"

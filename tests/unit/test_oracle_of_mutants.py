@@ -59,6 +59,7 @@ def _many_rows() -> Iterator[None]:
         yield
 
 
+@pytest.mark.long
 def test_the_second_oracle_judges_every_mutant_as_expected() -> None:
     by_run = sorted(MUTANTS.values(), key=lambda each: each.run)
     wrong = []

@@ -30,6 +30,7 @@ _OF_THE_FOLDER = ("nobody-watched", "never-started", "silent")  # rules that see
 
 
 @pytest.mark.parametrize("name", sorted(SHAPES))
+@pytest.mark.long
 def test_both_oracles_say_the_same(
     spark: SparkSession, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:

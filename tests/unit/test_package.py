@@ -144,6 +144,7 @@ def test_the_source_distribution_builds_the_same_wheel(wheel: Path, tmp_path: Pa
     assert zipfile.ZipFile(again).namelist() == zipfile.ZipFile(wheel).namelist()
 
 
+@pytest.mark.long
 def test_the_command_works_outside_of_the_checkout(wheel: Path, site: Path, tmp_path: Path) -> None:
     code = "import sys, onceproof; from onceproof.cli import main; print(onceproof.__file__); main.main(['list'])"
     listed = run(site, tmp_path, "-c", code, COLUMNS="200")
@@ -261,11 +262,11 @@ def project(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_the_plugin_adds_only_what_has_its_prefix(site: Path, project: Path) -> None:
+def test_the_plugin_adds_only_what_has_its_prefix_or_was_released(site: Path, project: Path) -> None:
     added = json.loads(run(site, project, "-c", _ADDED).stdout.splitlines()[-1])
-    assert [line.split("(")[0] for line in added["--markers"]] == ["@pytest.mark.chaos"]
+    assert [re.split("[.(:]", line)[2] for line in added["--markers"]] == ["chaos", "long", "quick"]
     fixtures = [line.split()[0] for line in added["--fixtures"] if " -- " in line]
-    assert fixtures == ["chaos_clusters", "chaos_cluster", "chaos"]
+    assert sorted(fixtures) == ["chaos", "chaos_cluster", "chaos_clusters", "cluster", "onceproof_clusters"]
     options = [line.split("=")[0].split()[0] for line in added["--help"] if line.startswith("  --")]
     assert options == ["--chaos-seed", "--chaos-kafka", "--chaos-keep", "--chaos-runs"]
 

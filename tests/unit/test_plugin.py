@@ -10,6 +10,7 @@ from typing import Any, NoReturn, cast
 import pytest
 from pyspark.sql import SparkSession
 
+from onceproof.cli import main
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.model.scenario import Scenario
@@ -157,3 +158,13 @@ def test_spark_is_not_started_for_what_is_refused(good: Path, tmp_path: Path, mo
     with pytest.raises(AssertionError, match="a cluster was started"):
         Chaos(cast(Any, NoClusters()), good, seed=1, runs=tmp_path, version=None).start()
     assert started == ["copy"]
+
+
+@pytest.mark.parametrize(("cwd", "app"), [(".", 'HERE / "app.toml"'), ("chaos", '"app.toml"')])
+def test_what_init_writes_is_found_inside_a_project(tmp_path, cwd, app):
+    (tmp_path / "pyproject.toml").write_text("[tool.pytest.ini_options]\n")
+    assert main.main(["init", str(tmp_path / "chaos")]) == 0
+    test = tmp_path / "chaos" / "test_app.py"
+    test.write_text(test.read_text().replace('HERE / "app.toml"', app))  # the second is what 09c7219 wrote
+    done = _pytest(tmp_path / cwd, "-m", "chaos", "--setup-only")
+    assert done.returncode == 0 and len(list(tmp_path.glob("runs/*.toml"))) == 3, done.stdout

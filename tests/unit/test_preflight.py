@@ -83,6 +83,7 @@ BAD = {
 
 
 @pytest.mark.parametrize(("text", "says"), BAD.values(), ids=BAD)
+@pytest.mark.long
 def test_it_is_refused_by_run_and_by_check(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, says: str
 ) -> None:
@@ -139,6 +140,7 @@ ATTRIBUTES = {
 
 
 @pytest.mark.parametrize(("change", "says"), ATTRIBUTES.items(), ids=ATTRIBUTES)
+@pytest.mark.long
 def test_a_workload_with_a_bad_attribute_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], change: str, says: str
 ) -> None:
@@ -187,6 +189,7 @@ def with_workload(name: str) -> scenario.Scenario:
 
 
 @pytest.mark.parametrize(("part", "sql"), [(part, sql) for part, each in SQL.items() for sql in each])
+@pytest.mark.long
 def test_wrong_sql_is_refused(spark: SparkSession, tmp_path: Path, part: str, sql: str) -> None:
     mine = tmp_path / "mine.py"
     mine.write_text(_WORKLOAD.format(change=f"{part!r}: {sql!r}"))
@@ -261,6 +264,7 @@ def test_a_java_that_does_not_answer_is_refused(tmp_path: Path, monkeypatch: pyt
     assert java.problem_with(str(path)) == f"{path} -version did not end within 0.5 s"
 
 
+@pytest.mark.long
 def test_a_spark_master_that_does_not_answer_is_given_up() -> None:
     """Something listens at its address and says nothing."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -279,6 +283,7 @@ def test_a_spark_master_that_does_not_answer_is_given_up() -> None:
     assert done.stdout == f"Spark did not start with the master {master}: it did not answer within 15 s\n", done.stderr
 
 
+@pytest.mark.long
 def test_what_can_be_run_is_not_refused(tmp_path: Path) -> None:
     path = tmp_path / "x.toml"
     path.write_text(f'{JAVA}[client.config]\n"linger.ms" = 7\n"acks" = "all"\n')

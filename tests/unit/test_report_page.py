@@ -112,6 +112,7 @@ def test_a_transaction_is_chosen_by_a_click_and_by_keys(browser: Chrome, tmp_pat
 
 
 @in_a_browser
+@pytest.mark.long
 def test_the_chart_zooms_and_moves(browser: Chrome, tmp_path: Path) -> None:
     opened(browser, run_of(tmp_path, "aborts"))
 
@@ -143,6 +144,7 @@ def test_the_chart_zooms_and_moves(browser: Chrome, tmp_path: Path) -> None:
         for name in sorted(path.name for path in RUNS.iterdir())
     ],
 )
+@pytest.mark.long
 def test_the_page_tells_the_stories_that_the_tables_tell(browser: Chrome, tmp_path: Path, run: str) -> None:
     folder = opened(browser, run_of(tmp_path, run))
     numbers = sorted(row["number"] for row in folder.rows("ledger/sent-*.parquet", columns=["number"]))
@@ -161,6 +163,7 @@ def test_the_page_tells_the_stories_that_the_tables_tell(browser: Chrome, tmp_pa
 
 @in_a_browser
 @pytest.mark.parametrize(("mutant", "cls"), [("lost-in-the-middle", "lost"), ("doubled", "duplicate")])
+@pytest.mark.long
 def test_a_finding_leads_to_the_story_of_its_input(browser: Chrome, tmp_path: Path, mutant: str, cls: str) -> None:
     made, _ = MUTANTS[mutant].make()
     folder = made.write(tmp_path / mutant)
@@ -176,6 +179,7 @@ def test_a_finding_leads_to_the_story_of_its_input(browser: Chrome, tmp_path: Pa
 @pytest.mark.parametrize(
     "about", ["vacuous", "no tables", "no transactions", "<script>document.title='taken'</script>"]
 )
+@pytest.mark.long
 def test_a_run_that_proves_nothing_has_a_page_too(browser: Chrome, tmp_path: Path, about: str) -> None:
     run = GoodRun()
     run.raw["about"] = about
@@ -203,6 +207,7 @@ def test_a_run_that_proves_nothing_has_a_page_too(browser: Chrome, tmp_path: Pat
 
 @in_a_browser
 @pytest.mark.parametrize(("limit", "value"), [("ROWS_MAX", 10), ("BYTES_MAX", 15_000)])
+@pytest.mark.long
 def test_a_run_that_is_too_large_says_what_is_left_out(
     browser: Chrome, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
@@ -215,6 +220,7 @@ def test_a_run_that_is_too_large_says_what_is_left_out(
 
 
 @in_a_browser
+@pytest.mark.long
 def test_each_class_is_explained_on_the_page(browser: Chrome, tmp_path: Path) -> None:
     folder = GoodRun().write(tmp_path / "run")
     judged = verify(folder)
@@ -231,6 +237,7 @@ def test_each_class_is_explained_on_the_page(browser: Chrome, tmp_path: Path) ->
 
 
 @in_a_browser
+@pytest.mark.long
 def test_the_dark_mode_and_a_phone(browser: Chrome, tmp_path: Path) -> None:
     run = run_of(tmp_path, "aborts")
     dark: dict[str, Any] = {"features": [{"name": "prefers-color-scheme", "value": "dark"}]}

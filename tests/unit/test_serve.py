@@ -19,6 +19,8 @@ from onceproof.verifiers.verify import verify
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 
+pytestmark = pytest.mark.long
+
 assert of_records  # fills MUTANTS
 GOOD, DOUBLED, UNJUDGED = "copy-7-20261101T101010", "soak/copy-8-20261102T101010", "copy-9-20261103T101010"
 EVIL = "<script>alert(1)</script>"

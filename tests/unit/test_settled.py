@@ -114,7 +114,7 @@ def test_positions_in_a_database_show_what_was_processed(
     monkeypatch.setattr(sessions, "session", lambda _: None)
     monkeypatch.setattr(records, "positions", lambda _, __, folder: positions if folder == tmp_path else {})
     reached: list[bool] = []
-    monkeypatch.setattr(done, "until", lambda _, looks, **__: reached.append(looks()))
+    monkeypatch.setattr(done, "until_none", lambda _, remaining, **__: reached.append(not remaining()))
     done.wait(StillContext("database").context, tmp_path, "local[1]")
     assert reached == [positions == {0: 10, 1: 10}]
 

@@ -92,6 +92,7 @@ def test_twelve_faults_are_shrunk_to_the_two_that_are_needed(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
+@pytest.mark.long
 def test_a_plan_that_fails_sometimes_keeps_what_it_needs(seed: int) -> None:
     done = shrunk(pause_and_abort(0.6), seed, runs=400)
     names = [spec.name for spec in done.smallest.scenario.faults]
@@ -101,6 +102,7 @@ def test_a_plan_that_fails_sometimes_keeps_what_it_needs(seed: int) -> None:
     assert low <= 0.6 <= high
 
 
+@pytest.mark.long
 def test_the_cone_saves_runs() -> None:
     without, within = shrunk(pause_and_abort(1.0), 1), shrunk(pause_and_abort(1.0), 1, [{1, 2, 11}, {1, 11}])
     assert [spec.name for spec in within.smallest.scenario.faults] == ["pause", "abort"]
@@ -199,6 +201,7 @@ def test_a_recorded_run_can_be_replayed(tmp_path: Path) -> None:
     assert made.client_config["sasl.password"] == "secret"
 
 
+@pytest.mark.long
 def test_the_class_to_repeat(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     made, _ = MUTANTS["doubled"].make()
     folder = made.write(tmp_path / "run")
@@ -220,6 +223,7 @@ def test_the_class_to_repeat(tmp_path: Path, capsys: pytest.CaptureFixture[str])
         ("broken-on-one-topic-lost-on-the-other", "corrupted", []),  # it is after all faults, on both workers
     ],
 )
+@pytest.mark.long
 def test_the_cone_of_a_finding(tmp_path: Path, mutant: str, cls: str, cones: list[set[int]]) -> None:
     made, _ = MUTANTS[mutant].make()
     folder = made.write(tmp_path / "run")
@@ -235,3 +239,11 @@ def test_rates() -> None:
     for wrong in ((1, 0), (3, 2), (-1, 2)):
         with pytest.raises(ValueError, match="failures in"):
             rates.interval(*wrong)
+
+
+@pytest.mark.parametrize("runs", [1030, 100_000])
+def test_the_interval_of_many_runs(runs):
+    low, high = rates.interval(1, runs)
+    assert low == pytest.approx(1 - 0.975 ** (1 / runs))
+    assert (1 - high) ** runs + runs * high * (1 - high) ** (runs - 1) == pytest.approx(0.025)
+    assert rates.interval(runs - 1, runs) == pytest.approx((1 - high, 1 - low))

@@ -47,6 +47,7 @@ def test_one_period_in_four_is_free_and_no_set_takes_two_nodes_or_a_worker_twice
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in (paths.scenarios_dir() / "soak").glob("*.toml")))
+@pytest.mark.long
 def test_what_is_drawn_fits_the_pipeline(name: str) -> None:
     loaded = load(paths.scenarios_dir() / "soak" / f"{name}.toml")
     faults = [fault.spec for seed in range(60) for fault in plan.make(loaded, seed).faults]
@@ -89,6 +90,7 @@ def test_what_nothing_would_fence_in_time_is_not_drawn(work: dict[str, object], 
     assert drawn(parse(raw, where="test")) & never == set()
 
 
+@pytest.mark.long
 def test_a_coordinator_is_moved_in_the_first_period_only() -> None:
     """The worker that it waits for reaches its transaction before a later period begins, when another node is away."""
     counts = [
@@ -100,6 +102,7 @@ def test_a_coordinator_is_moved_in_the_first_period_only() -> None:
     assert counts and max(counts) <= 24
 
 
+@pytest.mark.long
 def test_workers_that_leave_are_not_hit_by_another_fault() -> None:
     for seed in range(300):
         faults = [fault.spec for fault in plan.make(scenario(1), seed).faults]
@@ -241,7 +244,7 @@ def test_a_matrix_that_was_written_can_be_read(tmp_path: Path) -> None:
 
 def test_a_matrix_that_is_resumed_keeps_its_results() -> None:
     wanted = list(matrix.cells([scenario(1)], matrix.Axes(kafka=["4.3.1", "4.2.0"], features={})))
-    done = [replace(wanted[0][0], result="valid", as_expected=True, seed=4), wanted[1][0]]
+    done = [replace(wanted[0][0], result="valid", as_expected=True, seed=4, report="r.html"), wanted[1][0]]
     again = matrix.resumed(wanted, done)
     assert [cell.result for cell, _ in again] == ["valid", ""]
     with pytest.raises(BadInput, match="other cells than the command"):

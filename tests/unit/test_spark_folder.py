@@ -3,6 +3,8 @@
 import json
 from pathlib import Path
 
+import pytest
+
 from onceproof.harness.base import paths
 from tests import fresh
 
@@ -21,6 +23,7 @@ print(json.dumps(told | {"pid": os.getpid()}))
 """
 
 
+@pytest.mark.long
 def test_a_session_works_with_any_path_and_leaves_nothing(tmp_path: Path) -> None:
     """Java encodes the names of files as Python does even if `LC_ALL=C`, and a home may have spaces and quotes."""
     home = tmp_path / "hé \"m'e"

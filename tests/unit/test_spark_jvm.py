@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from tests import fresh
 
 # Prints of three sessions whether their JVM optimizes, its process, and whether queries are compiled.
@@ -25,6 +27,7 @@ except KeyboardInterrupt:
 """
 
 
+@pytest.mark.long
 def test_a_session_for_many_records_replaces_one_for_few_and_can_be_interrupted() -> None:
     sessions, interrupted = fresh.printed(_SESSIONS).splitlines()
     few, many, again = json.loads(sessions)

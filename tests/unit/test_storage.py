@@ -28,6 +28,7 @@ def files(folder: Path) -> dict[str, bytes]:
     return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+@pytest.mark.long
 def test_spark_reads_the_copy(spark: SparkSession, run: Path, tmp_path: Path) -> None:
     there = Storage("local[2]", f"file://{tmp_path}/there/{run.name}")
     there.put(run)
@@ -115,6 +116,7 @@ def test_no_uri_is_bad_input(arguments: list[str], says: str, capsys: pytest.Cap
     assert says in capsys.readouterr().err
 
 
+@pytest.mark.long
 def test_a_folder_is_judged_by_its_uri(spark: SparkSession, run: Path, tmp_path: Path) -> None:
     there = tmp_path / "there" / "run"
     Storage("local[2]", f"file://{there}").put(run)

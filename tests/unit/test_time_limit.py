@@ -49,6 +49,7 @@ def _reseal(folder: Path) -> None:
     manifest.seal(folder)
 
 
+@pytest.mark.long
 def test_a_model_that_does_not_end_is_cancelled(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -89,6 +90,7 @@ except time_limit.Overdue as error:
 """
 
 
+@pytest.mark.long
 def test_a_query_that_cannot_be_cancelled_is_ended_with_spark() -> None:
     command = [sys.executable, "-c", _STOPPED]
     done = subprocess.run(command, capture_output=True, text=True, timeout=_STARTED_S, check=False)
@@ -166,6 +168,7 @@ def command(good_run: GoodRun, tmp_path: Path) -> Iterator[Command]:
         yield started
 
 
+@pytest.mark.long
 def test_ctrl_c_ends_a_verdict_that_does_not_end(command: Command) -> None:
     command.process.send_signal(signal.SIGINT)
     status, left = command.ended()

@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from onceproof.harness.record import history
 from onceproof.harness.record.events import FaultInjected, Outcome
 from onceproof.report import curves, explained, timeline
@@ -57,6 +59,7 @@ def test_every_class_is_explained() -> None:
     assert set(explained.ANOMALIES) == set(FOUND_BY)
 
 
+@pytest.mark.long
 def test_a_finding_names_the_fault_that_overlaps_it(tmp_path: Path) -> None:
     run, _ = MUTANTS["doubled"].make()
     folder = run.write(tmp_path / "run")

@@ -68,6 +68,7 @@ def test_an_input_that_was_lost(tmp_path: Path) -> None:
     assert any(witness == "group" and says.endswith("covers it") for witness, says in steps)
 
 
+@pytest.mark.long
 def test_an_input_with_two_outputs(tmp_path: Path) -> None:
     steps = found(tmp_path, "doubled", "duplicate")
     assert len([says for witness, says in steps if witness == "outputs"]) == 2

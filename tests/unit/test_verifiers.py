@@ -120,6 +120,7 @@ def zombie_kept_its_partitions(run: GoodRun) -> None:
     ],
     ids=lambda value: value.__name__ if callable(value) else "",
 )
+@pytest.mark.long
 def test_what_is_not_known_is_not_valid(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, mutate: Callable[[GoodRun], None], kind: str, says: str
 ) -> None:
@@ -212,6 +213,7 @@ print(verify.verify(Path(sys.argv[1])).headline)
 
 
 @pytest.mark.parametrize("how", ["killed", pytest.param("stopped", marks=pytest.mark.long)])
+@pytest.mark.long
 def test_a_spark_session_that_ends_in_the_middle_is_never_valid(good_run: GoodRun, tmp_path: Path, how: str) -> None:
     """Between two checks its JVM is killed, or the context in it ends, as it does when it is out of memory; the verdict
     is `unknown`, and the next one has a new session."""
@@ -225,6 +227,7 @@ def test_a_spark_session_that_ends_in_the_middle_is_never_valid(good_run: GoodRu
 @pytest.mark.parametrize(
     ("library", "reasons"), [("confluent-kafka 2.6.1 with librdkafka 2.6.1", 0), ("Java 4.3.1", 1)]
 )
+@pytest.mark.long
 def test_a_run_with_another_client_than_asked_for_says_nothing(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, library: str, reasons: int
 ) -> None:

@@ -1,0 +1,53 @@
+"""The declared Python API: its names, its page, and that it is imported lazily."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+import onceproof
+from tests import fresh
+
+NAMES = """
+    Aggregate Audit BadInput Check CheckResult Claim ClusterSpec CompletedRun DeadlineError Drawn Events Fault
+    FaultContext FaultSpec FaultTarget Finding HarnessError Judged Lint Need Noted Output PlannedFault Prepared Reason
+    Results Scenario SelfTimed Source State System Tables Unavailable Undo Wired Wiring Witness Workload WorkloadError
+    audit finding load_scenario one_on_each read_results run_scenario verify
+"""
+
+
+def test_the_exported_names():
+    assert [getattr(onceproof, name).__name__ for name in onceproof.__all__] == NAMES.split()
+    assert set(dir(onceproof)) >= set(onceproof.__all__) and not hasattr(onceproof, "nothing")
+
+
+def test_each_name_is_on_the_page():
+    page = (Path(__file__).parents[2] / "docs" / "python-api.md").read_text()
+    assert set(onceproof.__all__) - set(re.findall(r"`(\w+)[`(]", page)) == set()
+
+
+def test_nothing_heavy_is_imported_before_it_is_needed():
+    program = """
+import sys, onceproof
+print([name for name in sys.modules if name.startswith("onceproof.")])
+onceproof.Workload, onceproof.Results, onceproof.run_scenario
+print([name for name in ("pyspark", "docker", "confluent_kafka", "jpype") if name in sys.modules])
+"""
+    assert fresh.printed(program) == "[]\n[]\n"
+
+
+@pytest.mark.parametrize(
+    ("call", "says"),
+    [
+        (lambda: onceproof.load_scenario("copy-rign"), "did you mean copy-ring"),
+        (lambda: onceproof.run_scenario("copy-ring", seed="7"), "seed: '7'; allowed"),
+        (lambda: onceproof.run_scenario("copy-ring", mode="quick"), "mode: 'quick'; allowed: full, ledger"),
+        (lambda: onceproof.run_scenario("copy-ring", kafka="4"), "kafka version '4': allowed"),
+        (lambda: onceproof.verify("nowhere"), "nowhere: no tables/"),
+        (lambda: onceproof.read_results("nowhere"), "results.json: no such file"),
+        (lambda: onceproof.audit(), "either log directories or run"),
+    ],
+)
+def test_bad_input(call, says):
+    with pytest.raises(onceproof.BadInput, match=says):
+        call()

@@ -1,0 +1,47 @@
+"""Deadlines extend while there is progress, up to a bound, and shipped scenarios do not race their time-outs."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from onceproof import DeadlineError, load_scenario
+from onceproof.harness.base import deadlines, paths
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    time = SimpleNamespace(now=0.0)
+    time.monotonic, time.sleep = lambda: time.now, lambda seconds: setattr(time, "now", time.now + 1)
+    monkeypatch.setattr(deadlines, "time", time)
+    return time
+
+
+def test_slow_progress_reaches_its_end(clock):
+    deadlines.until_none("lag 0", lambda: "x" * (5 - int(clock.now) // 8), deadline_s=10)
+    assert clock.now == 40
+
+
+@pytest.mark.parametrize(
+    ("lag", "says"),
+    [
+        (lambda now: 3, "waited 10 s for lag 0; last seen: lag 3"),
+        (lambda now: min(now, 7), "waited 17 s for lag 0 (the last progress was 10 s ago); last seen: lag 7"),
+        (lambda now: now % 2, "waited 11 s for lag 0 (the last progress was 10 s ago); last seen: lag 1"),
+        (lambda now: now, "waited 50 s for lag 0 (the last progress was 0 s ago); last seen: lag 50"),
+        (lambda now: 1 / 0, "waited 10 s for lag 0; last seen: ZeroDivisionError: division by zero"),
+    ],
+)
+def test_every_other_wait_ends_and_says_what_it_saw(clock, lag, says):
+    with pytest.raises(DeadlineError) as error:
+        deadlines.until_none("lag 0", lambda: f"lag {lag(int(clock.now))}", deadline_s=10)
+    assert str(error.value) == says
+
+
+def test_a_zombie_whose_transaction_must_stay_open_has_time_for_a_slow_rebalance():
+    margins = {
+        each.name: each.workload.transaction_timeout_ms - each.workload.session_timeout_ms
+        for each in map(load_scenario, paths.scenarios_dir().rglob("*.toml"))
+        if not each.pipeline.tables
+        and any(getattr(fault, "fenced", "") in ("generation", "never") for fault in each.faults)
+    }
+    assert "copy-under-fire" in margins and min(margins.values()) >= 45_000, margins

@@ -1,0 +1,58 @@
+"""A matrix or a soak goes on without what cannot be run, and says why."""
+
+import json
+
+import pytest
+
+from onceproof import HarnessError
+from onceproof.cli import main, scenarios
+from onceproof.harness.cluster import disks
+from onceproof.suite import batch
+
+
+@pytest.fixture(autouse=True)
+def ordinary_user(monkeypatch):
+    monkeypatch.setattr(disks.os, "geteuid", lambda: 1000)
+    monkeypatch.setattr(scenarios, "prepare", list)
+
+
+def test_a_matrix_lists_a_skipped_cell_and_a_cluster_that_did_not_start(tmp_path, monkeypatch):
+    tried = []
+
+    def refuse(scenario, *rest):
+        tried.append(scenario.name)
+        raise HarnessError("broker1 exited")
+
+    monkeypatch.setattr(batch, "prepared", refuse)
+    names, cells = ["copy-disk-full", "copy-hijacked", "copy-ring", "copy-minority"], tmp_path / "cells.json"
+    assert main.main(["matrix", *names, "--runs", str(tmp_path), "--json", str(cells)]) == 3
+    assert [(each["result"], each["as_expected"]) for each in json.loads(cells.read_text())] == [
+        ("skipped: cluster.disk_mb: needs root, which may mount a file system", None),
+        *[("unknown: harness-error", False)] * 3,
+    ]
+    assert tried == ["copy-hijacked", "copy-ring"]
+    [folder] = tmp_path.glob("matrix-*")
+    assert main.main(["matrix", *names, "--runs", str(tmp_path), "--resume", str(folder)]) == 3
+    assert tried == ["copy-hijacked", "copy-ring"] * 2
+
+
+def test_a_mistake_in_a_scenario_is_not_skipped(tmp_path, capsys):
+    (tmp_path / "typo.toml").write_text('name = "typo"\nabout = "x"\nchecks = ["odrer"]\n[workload]\nname = "copy"')
+    assert main.main(["matrix", "copy-ring", str(tmp_path / "typo.toml"), "--runs", str(tmp_path)]) == 2
+    assert "typo: checks[0]: unknown check" in capsys.readouterr().err
+
+
+def test_a_soak_gives_its_runs_to_the_other_scenarios(tmp_path, monkeypatch):
+    started = []
+    monkeypatch.setattr(batch, "run", lambda runs, *rest: started.extend(each.name for each, _ in runs))
+    out = tmp_path / "out.json"
+    main.main(["soak", "copy-small-disks-random", "copy-random", "--count=2", f"--runs={tmp_path}", f"--json={out}"])
+    assert started == ["copy-random"] * 2
+    assert "needs root" in json.loads(out.read_text())["skipped"]["copy-small-disks-random"]
+    assert "| copy-small-disks-random | skipped: " in (tmp_path / "soak.md").read_text()
+
+
+@pytest.mark.parametrize("command", ["matrix", "soak"])
+def test_nothing_to_run_is_no_success(tmp_path, capsys, command):
+    assert main.main([command, "copy-disk-full", "--runs", str(tmp_path)]) == 2
+    assert "copy-disk-full: cluster.disk_mb: needs root" in capsys.readouterr().err
