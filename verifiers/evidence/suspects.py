@@ -53,7 +53,7 @@ def suspects(tables: Tables) -> DataFrame | None:
     """
     if not tables.workload.identified:
         return None
-    if _all_fit(tables):  # speed: what follows finds nothing then
+    if _all_fit(tables) and causes.outputs(tables) is None:  # speed: what follows finds nothing then
         return None
     nothing = F.lit(None).cast("bigint")
     lane = F.expr(tables.lane).alias("partition")
@@ -108,7 +108,7 @@ def suspects(tables: Tables) -> DataFrame | None:
 def _all_fit(tables: Tables) -> bool:
     """Return whether the actual outputs are the expected ones, by fingerprint, and their inputs are all committed.
 
-    If so, an output that another finding explains is the only output of its number, so nothing else is missing.
+    Outputs that another finding explains count here. They do not in `suspects`, where their inputs have no output.
     """
     due = _due(tables)  # comes first, since it may read the ledger itself
     there = fingerprints.of_kind(tables, "outputs")
