@@ -48,7 +48,8 @@ def columns(frame: DataFrame) -> list[list[Any]]:
     batches: Any = ArrowCollectSerializer()  # type: ignore[no-untyped-call]
     try:
         with closing(connection), closing(answer):
-            *parts, _ = batches.load_stream(answer)  # the last one is the order of the others
+            # In some versions of PySpark, the order of the batches follows them.
+            parts = [each for each in batches.load_stream(answer) if isinstance(each, pa.RecordBatch)]
     finally:
         with unwrap_spark_exception():
             server.getResult()  # raises what the job raised, which runs while its result is read
