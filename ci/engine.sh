@@ -36,6 +36,8 @@ packages=()
 engine_answers || command -v dockerd >/dev/null || packages+=("$(from_newer docker.io)" iptables)
 if ! compose_v2; then
   apt_update
+  # From Debian trixie on, the client is a package of its own, which the engine only recommends.
+  if ! command -v docker >/dev/null && has_candidate docker-cli; then packages+=("$(from_newer docker-cli)"); fi
   if has_candidate docker-compose-v2; then packages+=(docker-compose-v2); else
     packages+=("$(from_newer docker-compose)")
   fi
