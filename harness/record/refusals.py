@@ -17,6 +17,8 @@ from onceproof.harness.record.apis import KEYS, Api
 _ABORTABLE = frozenset({22, 25, 27, 82, 110, 113, 120})
 # INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED
 _FATAL = frozenset({47, 48, 49, 90})
+# Not every supported version of librdkafka has these names.
+_NEWER = {110: "FENCED_MEMBER_EPOCH", 113: "STALE_MEMBER_EPOCH", 120: "TRANSACTION_ABORTABLE"}
 _REPORTED = _ABORTABLE | _FATAL
 _OF_TRANSACTIONS: tuple[Api, ...] = (
     "Produce",
@@ -37,7 +39,7 @@ def refusals(api: int, response: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [
         {
             "call": _CALLS[api],
-            "code": KafkaError(code).name(),
+            "code": _NEWER.get(code) or KafkaError(code).name(),
             "text": KafkaError(code).str(),
             "abortable": code in _ABORTABLE,
             "fatal": code in _FATAL,

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from onceproof.harness.record.narrator import Narrator
+from onceproof.harness.record.refusals import refusals
 
 PRODUCE, OFFSET_COMMIT, OFFSET_FETCH, SYNC_GROUP, INIT = 0, 8, 9, 14, 22
 ADD, ADD_OFFSETS, END, TXN_OFFSET, HEARTBEAT = 24, 25, 26, 28, 68
@@ -475,3 +476,8 @@ def test_offsets_outside_of_transactions_are_no_transaction(client: Client) -> N
     topics = [{"name": "in", "partitions": [{"partitionIndex": 3, "committedOffset": 12, "errorCode": 0}]}]
     client.send(OFFSET_COMMIT, {"topics": topics}, {"topics": topics})
     assert client.told == []
+
+
+def test_newer_errors_have_their_names_with_every_version_of_librdkafka():
+    names = [each["code"] for code in (110, 113, 120) for each in refusals(28, {"errorCode": code})]
+    assert names == ["FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH", "TRANSACTION_ABORTABLE"]
