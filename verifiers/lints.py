@@ -182,7 +182,7 @@ def _unfenced(body: Row, worker: int, seen: _Seen, workload: Declaration) -> boo
     """
     bound = workload.wiring.transactional_id_scope == "partition"
     # Kafka 4.4 has renamed the field. Versions without it have no member id either.
-    generation: int = body.get("generationIdOrMemberEpoch", body.get("generationId", 0))
+    generation = body.get("generationIdOrMemberEpoch") or body.get("generationId", 0)
     without = generation < 0 or not body.get("memberId")
     return without and worker in seen.members and not bound
 
