@@ -57,9 +57,10 @@ _OPERATORS = frozenset(
 def check(spark: SparkSession, declared: Declaration, folder: Path) -> None:
     """Check the SQL of a workload that a verdict executes. Raises BadInput with the file and the key."""
     state: Any = spark._jsparkSession.sessionState()
-    catalyst: Any = spark.sparkContext._jvm.org.apache.spark.sql.catalyst  # type: ignore[union-attr]
-    for name in _CALL_JAVA:
-        state.functionRegistry().dropFunction(catalyst.FunctionIdentifier(name))
+    functions = state.functionRegistry().listFunction()  # newer versions of Spark qualify them: system.builtin.reflect
+    for index, name in enumerate(functions.mkString("\n").split("\n")):
+        if name.rpartition(".")[2] in _CALL_JAVA:
+            state.functionRegistry().dropFunction(functions.apply(index))
     for key, sql in _queries(declared).items():
         try:
             problem = _problem(state.sqlParser().parsePlan(sql))
