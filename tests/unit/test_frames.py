@@ -4,6 +4,7 @@ import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
+from onceproof.verifiers.collect.written import write
 from onceproof.verifiers.evidence.frames import columns, rows, small
 
 
@@ -30,3 +31,9 @@ def test_only_few_rows_become_part_of_a_plan(spark: SparkSession, count: int, in
     frame = small(spark, given, "number bigint, name string")
     assert frame.isLocal() == in_the_plan
     assert sorted(zip(*columns(frame), strict=True)) == given
+
+
+def test_strings_of_a_written_table_are_read_back(spark, tmp_path):
+    names = [(f"orders-{i // 70}-{'input' if i % 3 else 'output'}", i) for i in range(3_000)]
+    write(small(spark, names, "topic string, offset bigint"), tmp_path / "table")
+    assert [tuple(row) for row in rows(spark.read.parquet(str(tmp_path / "table")).orderBy("offset"))] == names

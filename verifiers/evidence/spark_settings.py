@@ -12,6 +12,8 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
+import pyspark
+
 from onceproof.harness.artifacts import jars
 from onceproof.verifiers.collect import sources
 from onceproof.verifiers.evidence import master as masters
@@ -94,6 +96,8 @@ def _everywhere(few: bool) -> dict[str, str]:
         # Clusters may set these two; a table whose file is missing or damaged would be taken for a smaller one.
         "spark.sql.files.ignoreMissingFiles": "false",
         "spark.sql.files.ignoreCorruptFiles": "false",
+        # The vectorized reader of Spark 4.3 silently returns wrong bytes for strings in DELTA_BYTE_ARRAY pages.
+        "spark.sql.parquet.enableVectorizedReader": str(not pyspark.__version__.startswith("4.3.")).lower(),
         "spark.sql.limit.initialNumPartitions": "64",  # isEmpty() takes one job instead of several
         "spark.sql.sources.parallelPartitionDiscovery.threshold": "10000",  # lists a ledger of many files without a job
     }
