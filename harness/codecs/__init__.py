@@ -1,0 +1,1 @@
+"""The formats of keys and values: schemas, encoders, Spark types, and the schema registry."""
