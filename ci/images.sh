@@ -93,7 +93,7 @@ toxiproxy_image() {
 # What goes into Kafka's image and the topic source, to see that a newer onceproof needs new ones.
 inputs() {
   cat "$root"/compose/kafka/{Dockerfile,*.sh,log4j*} "$root"/harness/artifacts/{clients,images,jars}.py \
-    "$root"/verifiers/collect/{sources,internal}.py "$root"/verifiers/collect/java/{onceproof,log/onceproof}/* \
+    "$root"/verifiers/{spark/sources,collect/internal}.py "$root"/verifiers/{spark/java,collect/java/log}/onceproof/*.java \
     "$root"/workloads/processes/java/onceproof/* | sha256sum
 }
 
@@ -111,7 +111,8 @@ kafka_image_and_jars() {
   "$python" -m onceproof.cli.main images >"$work/log" 2>&1 || failed "Kafka's image" "$work/log"
   "$python" -c '
 from onceproof.harness.artifacts import jars
-from onceproof.verifiers.collect import internal, sources
+from onceproof.verifiers.collect import internal
+from onceproof.verifiers.spark import sources
 from onceproof.workloads.processes import observer
 sources.jars(), internal.jar(), observer.formatter(), jars.jdbc()' >"$work/log" 2>&1 || failed "the readers of topics and logs" "$work/log"
   mkdir -p "$home"

@@ -7,6 +7,9 @@ The names in `__all__` are the Python API (docs/python-api.md). Each is imported
 """
 
 import importlib
+import sys
+
+from onceproof import _moved
 
 TYPE_CHECKING = False  # `typing` would delay the moment from which the command handles Ctrl-C
 if TYPE_CHECKING:
@@ -93,6 +96,7 @@ _MODULES = {
     "verifiers.evidence.findings": ("finding",),
     "verifiers.evidence.tables": ("Tables",),
 }
+sys.meta_path.append(_moved.Finder())
 
 
 def __getattr__(name: str) -> object:

@@ -295,7 +295,7 @@ def chaos_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
     finally:
         clusters.close()
         spark_warmup.wait()  # a module that another thread imports is there in part only
-        spark = sys.modules.get("onceproof.verifiers.evidence.spark")
+        spark = sys.modules.get("onceproof.verifiers.spark.session")
         if spark is not None:
             spark.stop()
 

@@ -20,7 +20,7 @@ def pytest_configure() -> None:
 @pytest.fixture(scope="session")
 def spark():
     """One Spark session for all tests that need it."""
-    from onceproof.verifiers.evidence import spark as sessions
+    from onceproof.verifiers.spark import session as sessions
 
     yield sessions.session()
     sessions.stop()

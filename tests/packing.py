@@ -19,10 +19,10 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.model import plan
 from onceproof.harness.record import history
-from onceproof.verifiers import completeness, verify
-from onceproof.verifiers.evidence import tables
+from onceproof.verifiers import verify
+from onceproof.verifiers.evidence import incomplete_partitions, tables
 from onceproof.verifiers.evidence.check import Check
-from onceproof.verifiers.evidence.spark import let_go
+from onceproof.verifiers.spark.session import let_go
 from tests.rundata import Row, RunData
 
 PREFIX = "op-pack-"
@@ -123,7 +123,7 @@ def judge_each(folder: Path, spark: SparkSession, cases: int, checks: Sequence[C
                 for sample in finding.samples:
                     case, place = _home(sample)
                     found[case].findings.setdefault(finding.cls, set()).add(place)
-        for topic, partition in completeness.incomplete(run):
+        for topic, partition in incomplete_partitions.incomplete(run):
             for found in each.values():
                 found[partition // PARTITIONS].incomplete.add((topic, partition % PARTITIONS))
     finally:

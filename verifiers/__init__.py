@@ -1,1 +1,1 @@
-"""The verifiers: one module for each check of a run, the collection of its tables, and the evidence they share."""
+"""The verifiers: the checks of a run, the evidence that they share, the collection of its tables, and Spark."""

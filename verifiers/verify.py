@@ -1,9 +1,9 @@
 """Judge a run's folder: from its tables and its history to its verdict.
 
 No cluster is needed, and judging the same folder again gives the same results. If the process is killed, the next one
-takes the results of the checks that were done (`kept`). Every check runs, whatever the other checks find. A check that
-raises an exception makes the verdict `unknown: harness-error`, never `valid`. A folder whose files differ from its
-manifest has the same verdict, and no check runs on it.
+takes the results of the checks that were done (`result_cache`). Every check runs, whatever the other checks find. A
+check that raises an exception makes the verdict `unknown: harness-error`, never `valid`. A folder whose files differ
+from its manifest has the same verdict, and no check runs on it.
 
 A folder may come from anyone, so no Python file that it names is loaded. What a verdict needs of the workload is data
 in the folder (`workload.json`), a fault by file has left what it saw in the history (`fault-witnessed`), and a check by
@@ -47,14 +47,15 @@ from onceproof.harness.record.events import (
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import CheckResult, Mode, Reason, Results, decide
 from onceproof.verifiers import levels, lints
-from onceproof.verifiers.evidence import executors, model_sql, reading
-from onceproof.verifiers.evidence import master as masters
+from onceproof.verifiers.evidence import sql_guard
 from onceproof.verifiers.evidence.check import Check, Need
-from onceproof.verifiers.evidence.spark import killed_when_interrupted, let_go, session
-from onceproof.verifiers.evidence.storage import Storage
 from onceproof.verifiers.evidence.tables import Tables
-from onceproof.verifiers.evidence.time_limit import Overdue, Watch, limit_s
-from onceproof.verifiers.kept import Kept
+from onceproof.verifiers.result_cache import Kept
+from onceproof.verifiers.spark import executors, reading
+from onceproof.verifiers.spark import master as masters
+from onceproof.verifiers.spark.session import killed_when_interrupted, let_go, session
+from onceproof.verifiers.spark.storage import Storage
+from onceproof.verifiers.spark.time_limit import Overdue, Watch, limit_s
 
 _CHECKS_AT_ONCE = 3
 _OF_ANY_WORKLOAD = ("inputs", "replicas", "transactions")  # checks that do not depend on what a workload declares
@@ -168,7 +169,7 @@ def _check(tables: Tables, checks: Sequence[Check], kept: Kept | None, say: Call
     checked = _Checked(reasons=[*tables.undecodable], mode=tables.facts["mode"], workload=tables.workload)
     limit = limit_s(sum(tables.facts["rows"].values()))
     try:
-        model_sql.check(tables.spark, tables.workload, tables.folder)
+        sql_guard.check(tables.spark, tables.workload, tables.folder)
         with Watch(tables.spark, limit_s=limit) as watch, reading.told(tables.spark, say):
             checked.results = in_threads(lambda check: _guarded(check, tables, watch, kept), checks)
             if kept is not None and kept.resumed:

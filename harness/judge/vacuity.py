@@ -3,7 +3,7 @@
 Each fault must have been injected, must have had its effect (`Witness`), and must have been healed. A transaction must
 have been committed between injection and heal, if the fault lasts long enough, and another one after the heal. The
 scenario may require a number of transactions that are open at each injection, and it requires a number of acknowledged
-inputs. (`verifiers/readers.py` checks that the live observer read records.)
+inputs. (`verifiers/checks/readers.py` checks that the live observer read records.)
 """
 
 from onceproof.harness.context.fault import SelfTimed, Witness, fault

@@ -39,7 +39,7 @@ from onceproof.run.ready import is_from
 from onceproof.run.run import Run
 from onceproof.verifiers.collect import collect, records
 from onceproof.verifiers.collect.pinned import pin
-from onceproof.verifiers.evidence import spark
+from onceproof.verifiers.spark import session as spark
 from onceproof.verifiers.verify import verify as judge
 from onceproof.workloads import processes
 

@@ -63,8 +63,8 @@ def _analyse(each: Scenario, file: Path, master: str) -> None:
     """Let Spark analyse the SQL of a workload that is not registered. Raises BadInput when it does not accept it."""
     if not each.own_sql:
         return
-    from onceproof.verifiers.evidence.model import analyse
-    from onceproof.verifiers.evidence.spark import session
+    from onceproof.verifiers.evidence.sql_analysis import analyse
+    from onceproof.verifiers.spark.session import session
 
     try:
         analyse(session(master), each)

@@ -13,7 +13,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
 if TYPE_CHECKING:
-    from onceproof.verifiers.evidence.storage import Storage
+    from onceproof.verifiers.spark.storage import Storage
 
 _WRITTEN = ("results.json", "report.html", "manifest.json")
 
@@ -57,7 +57,7 @@ def command(options: argparse.Namespace) -> int:
     preflight.machine(options.spark_master)
     if isinstance(options.run, Path) and not options.storage:
         return _judge(options, options.run, None)
-    from onceproof.verifiers.evidence.storage import Storage
+    from onceproof.verifiers.spark.storage import Storage
 
     if not isinstance(options.run, Path):
         return _judge_stored(options, Storage(options.spark_master, options.run))
@@ -75,7 +75,7 @@ def command(options: argparse.Namespace) -> int:
 
 def _judge_stored(options: argparse.Namespace, storage: Storage) -> int:
     """Judge a run folder on storage; it is on this machine meanwhile, and results and report are copied back."""
-    from onceproof.verifiers.evidence import spark_jvm
+    from onceproof.verifiers.spark import jvm as spark_jvm
 
     with tempfile.TemporaryDirectory(dir=spark_jvm.folder(), ignore_cleanup_errors=True) as parent:
         folder = Path(parent, storage.uri.rpartition("/")[2])

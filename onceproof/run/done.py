@@ -18,8 +18,8 @@ from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import lag
 from onceproof.verifiers.collect import database, records
-from onceproof.verifiers.evidence import spark as sessions
-from onceproof.verifiers.evidence.frames import rows
+from onceproof.verifiers.spark import session as sessions
+from onceproof.verifiers.spark.frames import rows
 
 _DEADLINE_S = 120.0
 

@@ -62,8 +62,8 @@ def _start(master: str, scenario: Scenario | None, records: int, answer: "Future
     problem = None
     try:
         if scenario is not None:
-            from onceproof.verifiers.evidence.model import analyse
-            from onceproof.verifiers.evidence.spark import session
+            from onceproof.verifiers.evidence.sql_analysis import analyse
+            from onceproof.verifiers.spark.session import session
 
             analyse(session(master, records=records), scenario)
     except BadInput as error:
@@ -74,6 +74,6 @@ def _start(master: str, scenario: Scenario | None, records: int, answer: "Future
     answer.set_result(problem)
     with suppress(Exception):  # collect meets the same error again, in the thread of the run
         from onceproof.report import report  # noqa: F401  (matplotlib takes a second to import)
-        from onceproof.verifiers.evidence.spark import warm_up
+        from onceproof.verifiers.spark.session import warm_up
 
         warm_up(master, records=records)

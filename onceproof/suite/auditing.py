@@ -12,10 +12,10 @@ from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.errors import HarnessError, in_a_line
 from onceproof.verifiers.audit import copies
 from onceproof.verifiers.audit.audit import Audit, audit
-from onceproof.verifiers.evidence import executors, reading
-from onceproof.verifiers.evidence import master as masters
-from onceproof.verifiers.evidence.spark import killed_when_interrupted, session
-from onceproof.verifiers.evidence.time_limit import Watch, limit_s
+from onceproof.verifiers.spark import executors, reading
+from onceproof.verifiers.spark import master as masters
+from onceproof.verifiers.spark.session import killed_when_interrupted, session
+from onceproof.verifiers.spark.time_limit import Watch, limit_s
 
 
 def execute(

@@ -25,9 +25,9 @@ from onceproof.harness.cluster import app_container, disks, standalone
 from onceproof.harness.model import databases, registry
 from onceproof.harness.model.scenario import Scenario
 from onceproof.suite import matrix
-from onceproof.verifiers.evidence import master as masters
 from onceproof.verifiers.evidence.check import Check
-from onceproof.verifiers.evidence.time_limit import limit_s
+from onceproof.verifiers.spark import master as masters
+from onceproof.verifiers.spark.time_limit import limit_s
 from onceproof.workloads import load, processes
 
 _KAFKA = "kafka"

@@ -183,7 +183,7 @@ def audit_of(folder: Path, master: str) -> str:
     It is unknown if Spark fails, so that a soak goes on.
     """
     from onceproof.verifiers.audit import audit, copies
-    from onceproof.verifiers.evidence.spark import session
+    from onceproof.verifiers.spark.session import session
 
     try:
         return audit.audit(copies.of_run(folder, partial(session, master))).verdict

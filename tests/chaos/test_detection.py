@@ -21,7 +21,7 @@ from onceproof.harness.record.provenance import HEADER, provenance
 from onceproof.pytest_plugin import Chaos
 from onceproof.run.run import Run
 from onceproof.verifiers.audit import audit, copies
-from onceproof.verifiers.evidence import spark
+from onceproof.verifiers.spark import session as spark
 from onceproof.verifiers.verify import verify
 
 pytestmark = pytest.mark.long

@@ -150,7 +150,7 @@ def refused(code: str, *arguments: str, **environment: str) -> str:
         "import sys\n"
         "from pathlib import Path\n"
         "from onceproof.harness.base.errors import HarnessError\n"
-        "from onceproof.verifiers.evidence import executors, spark\n"
+        "from onceproof.verifiers.spark import executors, session as spark\n"
         f"try:\n    {code}\nexcept HarnessError as error:\n    print(error)\n"
     )
     command = [sys.executable, "-c", program, *arguments]
@@ -169,7 +169,7 @@ def test_a_folder_that_is_not_shared_is_refused(master: str, tmp_path: Path) -> 
 
 def test_a_cluster_that_a_process_uses_is_not_removed(master: str) -> None:
     hold = (
-        "import sys; from onceproof.verifiers.evidence import spark; spark.session(sys.argv[1]); input(); spark.stop()"
+        "import sys; from onceproof.verifiers.spark.session import session, stop; session(sys.argv[1]); input(); stop()"
     )
     name = standalone.containers_of(master)[0].labels[containers.LABEL]
     said: list[str] = []

@@ -14,8 +14,8 @@ import tests.mutants.run  # noqa: F401  fills the catalogue
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import containers, standalone
-from onceproof.verifiers.evidence import spark as sessions
-from onceproof.verifiers.evidence.storage import Storage
+from onceproof.verifiers.spark import session as sessions
+from onceproof.verifiers.spark.storage import Storage
 from onceproof.verifiers.verify import verify
 from tests.chaos.hdfs import hdfs
 from tests.mutants.catalogue import MUTANTS

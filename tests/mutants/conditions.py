@@ -36,11 +36,10 @@ from py4j.protocol import Py4JError
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession
 
-from onceproof.verifiers import hidden
-from onceproof.verifiers.evidence import findings
-from onceproof.verifiers.evidence import spark as sessions
+from onceproof.verifiers.evidence import findings, hidden_records
 from onceproof.verifiers.evidence.check import Check
 from onceproof.verifiers.levels import FOUND_BY
+from onceproof.verifiers.spark import session as sessions
 from tests.mutants.catalogue import MUTANTS, Mutant
 from tests.mutants.probes import Probes
 from tests.mutants.removed import TESTED, failing
@@ -49,29 +48,37 @@ from tests.mutants.variants import Variant, load, module_of, variants
 from tests.packing import Found, judge_each, together
 
 MODULES = (
-    "acknowledged",
-    "aggregate",
-    "atomicity",
-    "completeness",
-    "coordinator",
-    "evidence.bare",
+    "checks.acknowledged",
+    "checks.aggregate",
+    "checks.atomicity",
+    "checks.completeness",
+    "checks.coordinator",
+    "checks.exactly_once",
+    "checks.history",
+    "checks.inputs",
+    "checks.offsets",
+    "checks.order",
+    "checks.protection",
+    "checks.readers",
+    "checks.replicas",
+    "checks.transactions",
+    "checks.zombies",
     "evidence.causes",
     "evidence.facts",
     "evidence.fingerprints",
+    "evidence.incomplete_partitions",
+    "evidence.inconsistent_reads",
+    "evidence.input_ledger",
     "evidence.membership",
+    "evidence.non_transactional",
+    "evidence.replica_divergence",
+    "evidence.sequence_numbers",
     "evidence.spans",
     "evidence.suspects",
     "evidence.tables",
-    "exactly_once",
-    "history",
-    "inputs",
-    "offsets",
-    "order",
-    "protection",
-    "readers",
-    "replicas",
-    "transactions",
-    "zombies",
+    "evidence.unprotected_writes",
+    "evidence.visibility",
+    "evidence.zombie_writes",
     *TESTED,
 )
 
@@ -234,7 +241,7 @@ def _judged(folder: Path, cases: int, checks: Sequence[Check]) -> dict[str, list
     session fails as well."""
     with (
         patch.object(findings, "_with_batches", lambda _, samples: samples),
-        patch.object(hidden, "beside", lambda _, __, samples: list(samples)),
+        patch.object(hidden_records, "beside", lambda _, __, samples: list(samples)),
     ):
         try:
             return judge_each(folder, _session(), cases, checks)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pyspark.sql import SparkSession
 
-from onceproof.verifiers.evidence import spark as sessions
+from onceproof.verifiers.spark import session as sessions
 from tests.mutants import (
     damage,
     of_chain,

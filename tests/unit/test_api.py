@@ -33,7 +33,7 @@ print([name for name in sys.modules if name.startswith("onceproof.")])
 onceproof.Workload, onceproof.Results, onceproof.run_scenario
 print([name for name in ("pyspark", "docker", "confluent_kafka", "jpype") if name in sys.modules])
 """
-    assert fresh.printed(program) == "[]\n[]\n"
+    assert fresh.printed(program) == "['onceproof._moved']\n[]\n"
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ import pytest
 from onceproof.cli import commands, main
 from onceproof.harness.base import coordinators
 from onceproof.verifiers.audit import audit, copies
-from onceproof.verifiers.evidence.spark import session
+from onceproof.verifiers.spark.session import session
 from tests.kafka_writer import batch, marker, plain_batch, transaction_state, transactional_id
 from tests.mutants import of_coordinators, of_sequences, of_zombies
 from tests.mutants.catalogue import MUTANTS, RUNS

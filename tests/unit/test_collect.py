@@ -17,11 +17,11 @@ from onceproof.harness.record.narrator import Narrator
 from onceproof.verifiers.collect import collect as module
 from onceproof.verifiers.collect import owners, records, topics
 from onceproof.verifiers.collect.collect import collect
+from onceproof.verifiers.collect.final_offsets import standing
+from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.records import read_inputs, read_outputs
-from onceproof.verifiers.collect.standing import standing
-from onceproof.verifiers.collect.written import write
-from onceproof.verifiers.evidence import executors, reading
+from onceproof.verifiers.spark import executors, reading
 from tests.kafka_writer import (
     batch,
     committed_offset,
@@ -280,7 +280,7 @@ def test_an_interruption_does_not_wait_for_the_topics(tmp_path: Path, monkeypatc
         return 0
 
     monkeypatch.setattr(module, "write", interrupted)
-    monkeypatch.setattr("onceproof.verifiers.evidence.spark.kill", killed.set)
+    monkeypatch.setattr("onceproof.verifiers.spark.session.kill", killed.set)
     with pytest.raises(KeyboardInterrupt):
         collected(StillContext(capabilities=[]), tmp_path / "run")
     assert in_time == [True]

@@ -14,7 +14,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import declaration
 from onceproof.harness.model.contract import NUMBER
 from onceproof.harness.model.scenario import Scenario, parse
-from onceproof.verifiers.evidence import model
+from onceproof.verifiers.evidence import sql_analysis
 from onceproof.workloads import load
 
 GOOD: dict[str, Any] = {
@@ -202,23 +202,23 @@ SQL = {
 @pytest.mark.parametrize("sql", SQL)
 def test_a_wrong_model_is_refused(spark: SparkSession, sql: str) -> None:
     with pytest.raises(BadInput) as refused:
-        model.analyse(spark, scenario(model={"sql": sql}))
+        sql_analysis.analyse(spark, scenario(model={"sql": sql}))
     assert SQL[sql] in str(refused.value)
 
 
 def test_wrong_expressions_are_refused(spark: SparkSession) -> None:
-    model.analyse(spark, scenario())
+    sql_analysis.analyse(spark, scenario())
     for outputs, says in (
         ({"input": "sql: vaule"}, "outputs.enriched.input: "),
         ({"input": "key", "columns": {"total": "sql: x(value)"}}, "outputs.enriched.columns.total: "),
     ):
         with pytest.raises(BadInput, match=says.replace(".", r"\.")):
-            model.analyse(spark, scenario(outputs={"enriched": outputs}))
+            sql_analysis.analyse(spark, scenario(outputs={"enriched": outputs}))
     with pytest.raises(BadInput, match=r"load\.id: "):
-        model.analyse(spark, scenario(load={"id": "sql: nubmer"}))
+        sql_analysis.analyse(spark, scenario(load={"id": "sql: nubmer"}))
     several = {"enriched": {"input": "key"}, "other": {"input": "key"}}
     with pytest.raises(BadInput, match="allowed: number, topic, and at least one column"):
-        model.analyse(spark, scenario(outputs=several))
+        sql_analysis.analyse(spark, scenario(outputs=several))
 
 
 def test_a_declaration_is_read_as_it_was_written(tmp_path: Path) -> None:

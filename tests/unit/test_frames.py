@@ -4,8 +4,8 @@ import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-from onceproof.verifiers.collect.written import write
-from onceproof.verifiers.evidence.frames import columns, rows, small
+from onceproof.verifiers.collect.parquet import write
+from onceproof.verifiers.spark.frames import columns, rows, small
 
 
 def test_columns_have_the_values_of_the_rows(spark: SparkSession) -> None:

@@ -6,9 +6,9 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.model import plan
 from onceproof.harness.record import history
-from onceproof.verifiers.evidence.frames import rows, small
 from onceproof.verifiers.evidence.intermediate import read_of
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import rows, small
 from tests.mutants.catalogue import CHAIN, RUNS, ZOMBIE
 from tests.packing import Place
 from tests.rundata import RunData

@@ -31,7 +31,7 @@ def test_a_jar_is_made_once_for_what_the_source_says(tmp_path: Path, monkeypatch
 
 
 def test_the_data_sources_compile() -> None:
-    from onceproof.verifiers.collect import sources
+    from onceproof.verifiers.spark import sources
 
     [made, client] = sources.jars()
     assert {"onceproof/TopicReader.class", "onceproof/SegmentReader.class"} <= set(zipfile.ZipFile(made).namelist())

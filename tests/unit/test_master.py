@@ -12,7 +12,7 @@ import pytest
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import HarnessError
-from onceproof.verifiers.evidence import executors, master, reading, spark_settings
+from onceproof.verifiers.spark import executors, master, reading, settings
 from onceproof.verifiers.verify import verify
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.of_transactions import half_committed_within_a_topic
@@ -68,11 +68,11 @@ def test_executors_elsewhere_get_the_address_that_reaches_their_master(monkeypat
     monkeypatch.delenv("SPARK_LOCAL_IP", raising=False)
     with socket.create_server(("127.0.0.1", 0)) as listening:
         assert master.address_towards(f"spark://127.0.0.1:{listening.getsockname()[1]}") == "127.0.0.1"
-    assert spark_settings.own_address("local[2]") == "127.0.0.1"
+    assert settings.own_address("local[2]") == "127.0.0.1"
     monkeypatch.setenv("SPARK_LOCAL_IP", "10.213.0.1")
-    assert spark_settings.own_address("spark://10.213.0.2:7077") == "10.213.0.1"
-    assert spark_settings.settings("spark://10.213.0.2:7077")["spark.driver.bindAddress"] == "10.213.0.1"
-    assert spark_settings.settings("local[2]")["spark.driver.bindAddress"] == "127.0.0.1"
+    assert settings.own_address("spark://10.213.0.2:7077") == "10.213.0.1"
+    assert settings.settings("spark://10.213.0.2:7077")["spark.driver.bindAddress"] == "10.213.0.1"
+    assert settings.settings("local[2]")["spark.driver.bindAddress"] == "127.0.0.1"
 
 
 def test_a_master_that_refuses_connections_is_no_bad_input() -> None:

@@ -114,7 +114,7 @@ def test_the_wheel_holds_what_a_run_needs(wheel: Path) -> None:
         "onceproof/report/page/report.html.j2",
         "onceproof/report/page/uplot/LICENSE",
         "onceproof/scenarios/faults/copy-broker-killed.toml",
-        "onceproof/verifiers/collect/java/onceproof/TopicSource.java",
+        "onceproof/verifiers/spark/java/onceproof/TopicSource.java",
         f"onceproof-{version(wheel)}.dist-info/licenses/LICENSE",
     }
 

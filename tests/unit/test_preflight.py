@@ -15,7 +15,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry, scenario
 from onceproof.run import spark_warmup
 from onceproof.suite import preflight
-from onceproof.verifiers.evidence import model
+from onceproof.verifiers.evidence import sql_analysis
 from tests.unit.test_hostile import GOOD, fault, refuse, table, work
 
 _DEADLINE_S = 120
@@ -202,7 +202,7 @@ def test_wrong_sql_is_refused(spark: SparkSession, tmp_path: Path, part: str, sq
 
 def test_the_sql_of_every_registered_workload_is_accepted(spark: SparkSession) -> None:
     for name in registry.names("workload"):
-        model.analyse(spark, with_workload(name))
+        sql_analysis.analyse(spark, with_workload(name))
 
 
 def test_check_analyses_the_sql(spark: SparkSession, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -270,7 +270,7 @@ def test_a_spark_master_that_does_not_answer_is_given_up() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
         code = (
             "import sys\n"
-            "from onceproof.verifiers.evidence import spark\n"
+            "from onceproof.verifiers.spark import session as spark\n"
             "spark._START_DEADLINE_S = 15.0\n"
             "try:\n"
             "    spark.session(sys.argv[1])\n"

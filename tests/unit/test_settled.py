@@ -13,8 +13,8 @@ from onceproof.run import done
 from onceproof.run import quiesce as module
 from onceproof.run.quiesce import quiesce
 from onceproof.verifiers.collect import records
-from onceproof.verifiers.evidence import spark
-from onceproof.verifiers.evidence import spark as sessions
+from onceproof.verifiers.spark import session as sessions
+from onceproof.verifiers.spark import session as spark
 from tests.unit.still_cluster import OFFSETS, StillContext, held, of, transaction
 
 

@@ -9,8 +9,8 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.model import plan
 from onceproof.harness.record import history
-from onceproof.verifiers.evidence.spark import let_go
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.session import let_go
 from tests.unit.good_run import GoodRun
 
 

@@ -10,8 +10,8 @@ from pyspark.sql import SparkSession
 from onceproof.cli import main
 from onceproof.cli.commands import BAD_INPUT
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.verifiers.evidence import storage
-from onceproof.verifiers.evidence.storage import Storage
+from onceproof.verifiers.spark import storage
+from onceproof.verifiers.spark.storage import Storage
 from onceproof.verifiers.verify import verify
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.of_transactions import half_committed_within_a_topic

@@ -18,7 +18,7 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput
-from onceproof.verifiers.evidence.time_limit import VARIABLE, limit_s
+from onceproof.verifiers.spark.time_limit import VARIABLE, limit_s
 from onceproof.verifiers.verify import verify
 from tests.unit.good_run import GoodRun
 

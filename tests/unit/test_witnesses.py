@@ -13,7 +13,7 @@ from onceproof.harness.model import registry
 from onceproof.harness.record.events import parse
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.tables import REQUESTS
-from onceproof.verifiers import witnesses
+from onceproof.verifiers.checks import witnesses
 from onceproof.verifiers.evidence.tables import Tables
 
 PRODUCE, OFFSET_FETCH, ADD, END, TXN_OFFSET, HEARTBEAT = 0, 9, 24, 26, 28, 68

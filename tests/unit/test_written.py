@@ -12,9 +12,10 @@ import pytest
 
 from onceproof.harness.record.results import Finding
 from onceproof.harness.record.tables import BATCHES, REQUESTS
-from onceproof.verifiers import completeness, written
+from onceproof.verifiers.checks import written
+from onceproof.verifiers.checks.written import Sent, acknowledged, wrong
+from onceproof.verifiers.evidence import incomplete_partitions
 from onceproof.verifiers.evidence.tables import Tables
-from onceproof.verifiers.written import Sent, acknowledged, wrong
 
 PLACE = ("op-1-output", 3)
 
@@ -109,7 +110,9 @@ def judged(
     for table, rows in ((BATCHES, [first, batch, marker, other]), (REQUESTS, asked)):
         filled = [dict.fromkeys(table.columns) | row for row in rows]
         pq.write_table(pa.Table.from_pylist(filled, table.arrow), folder / "tables" / f"{table.name}.parquet")
-    monkeypatch.setattr(completeness, "incomplete", lambda _: {} if whole else {("output", PLACE[1]): "a hole"})
+    monkeypatch.setattr(
+        incomplete_partitions, "incomplete", lambda _: {} if whole else {("output", PLACE[1]): "a hole"}
+    )
     pinned = [{"topic": PLACE[0], "partition": PLACE[1], "start": start, "leader": "broker1"}]
     settings = {"compression.type": compression} if compression else {}
     planned = SimpleNamespace(scenario=SimpleNamespace(cluster=SimpleNamespace(settings=settings)))

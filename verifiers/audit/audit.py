@@ -23,7 +23,7 @@ from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Finding, Reason, Verdict, decide
-from onceproof.verifiers import coordinator, replicas
+from onceproof.verifiers.audit.checkpoints import Place
 from onceproof.verifiers.audit.copies import Copies, read_states
 from onceproof.verifiers.audit.logs import (
     METADATA,
@@ -37,14 +37,13 @@ from onceproof.verifiers.audit.logs import (
     uncompared,
     unknown,
 )
-from onceproof.verifiers.audit.noted import Place
-from onceproof.verifiers.evidence import decisions, matching, rules, spans
+from onceproof.verifiers.evidence import decisions, matching, replica_divergence, rules, sequence_numbers, spans
 from onceproof.verifiers.evidence.decisions import Lane
-from onceproof.verifiers.evidence.frames import rows, small
 from onceproof.verifiers.evidence.rules import COORDINATORS, Sample
 from onceproof.verifiers.evidence.tables import over_earlier
+from onceproof.verifiers.spark.frames import rows, small
 
-_SAYS = {**rules.SAYS, **coordinator.SEQUENCES, "replica-divergence": replicas.SAYS}
+_SAYS = {**rules.SAYS, **sequence_numbers.SEQUENCES, "replica-divergence": replica_divergence.SAYS}
 _OLDER = "batches without a transaction come after a batch of a higher epoch of the same producer id"
 _OF_OLDER_EPOCH = "NOT transactional AND coalesce(producer_epoch < highest, false)"
 _ORDER = ["topic", "partition", "offset"]
@@ -205,7 +204,7 @@ def _sequences(
         ["topic", "partition"],
     )
     earlier = over_earlier(("topic", "partition", "producer_id"), "first")
-    known = f"highest IS NOT NULL OR {coordinator.FROM_THE_FIRST}" if own else "highest IS NOT NULL"
+    known = f"highest IS NOT NULL OR {sequence_numbers.FROM_THE_FIRST}" if own else "highest IS NOT NULL"
     of_producers = (
         everything.selectExpr("*", f"max(producer_epoch) {earlier} AS highest")
         .where("control IS NULL")
@@ -214,7 +213,7 @@ def _sequences(
     older = of_producers.where("older").selectExpr(
         "*", "cast(NULL AS bigint) AS expected", "'zombie-write' AS cls", "first AS offset"
     )
-    wrong = _but_zombies(coordinator.out_of_sequence(of_producers.where("NOT older")), zombies)
+    wrong = _but_zombies(sequence_numbers.out_of_sequence(of_producers.where("NOT older")), zombies)
     wrong = wrong.unionByName(older).persist()
     return [
         _finding(
@@ -251,7 +250,7 @@ def _first(wrong: DataFrame) -> DataFrame:
 def _sequence(row: Any) -> Sample:
     where = {name: row[name] for name in _ORDER}
     if row["cls"] != "zombie-write":
-        return {**where, **coordinator.of_sequence(row)}
+        return {**where, **sequence_numbers.of_sequence(row)}
     told = {"producer_id": row["producer_id"], "producer_epoch": row["producer_epoch"]}
     return {**where, **told, "highest_epoch_before": row["highest"]}
 

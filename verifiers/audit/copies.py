@@ -21,7 +21,7 @@ from onceproof.harness.base import coordinators, files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 from onceproof.harness.record.tables import BATCHES, SCHEMA_VERSION, STATES
-from onceproof.verifiers.audit.noted import Noted, Notes, Place
+from onceproof.verifiers.audit.checkpoints import Noted, Notes, Place
 from onceproof.verifiers.collect import segments, states
 from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.evidence import decisions
@@ -61,7 +61,7 @@ class Copies:
 
 
 class Start(Protocol):
-    """What starts Spark, as `spark.session` does."""
+    """What starts Spark, as `spark.session.session` does."""
 
     def __call__(self, *, records: int) -> SparkSession:
         """Return the session, to read so many records or headers of batches."""

@@ -15,13 +15,12 @@ from dataclasses import dataclass, replace
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
-from onceproof.verifiers import replicas
+from onceproof.verifiers.audit.checkpoints import Noted, Place
 from onceproof.verifiers.audit.copies import Copies
-from onceproof.verifiers.audit.noted import Noted, Place
-from onceproof.verifiers.evidence import fingerprints
+from onceproof.verifiers.evidence import fingerprints, replica_divergence
 from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.fingerprints import NOTHING, Fingerprint
-from onceproof.verifiers.evidence.frames import rows, small
+from onceproof.verifiers.spark.frames import rows, small
 
 METADATA = "__cluster_metadata"  # the log of the controllers
 
@@ -160,9 +159,9 @@ def divergence(copies: Copies, ranges: Sequence[Range], most: int) -> tuple[int,
     if not differ:  # speed
         return 0, []
     places = F.broadcast(small(spark, differ, "topic string, partition int, start bigint"))
-    wrong = replicas.different(inside.join(places, ["topic", "partition", "start"])).persist()
+    wrong = replica_divergence.different(inside.join(places, ["topic", "partition", "start"])).persist()
     first = wrong.orderBy("topic", "partition", "first").limit(most)
-    return wrong.count(), list(map(replicas.sample, rows(first)))
+    return wrong.count(), list(map(replica_divergence.sample, rows(first)))
 
 
 def uncompared(copies: Copies, held: Mapping[Place, Mapping[str, Log]], ranges: Sequence[Range]) -> Iterator[Reason]:

@@ -42,16 +42,15 @@ from onceproof.harness.context.settled import judged
 from onceproof.harness.record import collected, manifest
 from onceproof.harness.record.tables import OUTPUTS, SCHEMA_VERSION
 from onceproof.verifiers.collect import logs, owners
+from onceproof.verifiers.collect.final_offsets import standing
 from onceproof.verifiers.collect.logs import Step
+from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.records import read_inputs, read_outputs
-from onceproof.verifiers.collect.standing import standing
-from onceproof.verifiers.collect.written import write
-from onceproof.verifiers.evidence import executors, reading
-from onceproof.verifiers.evidence import master as masters
-from onceproof.verifiers.evidence.spark import adapt, killed_when_interrupted, lives, session
-from onceproof.verifiers.evidence.tables import PLACE, SMALL
-from onceproof.verifiers.evidence.time_limit import Overdue, Watch, limit_s
+from onceproof.verifiers.spark import executors, reading
+from onceproof.verifiers.spark import master as masters
+from onceproof.verifiers.spark.session import SMALL, adapt, killed_when_interrupted, lives, session
+from onceproof.verifiers.spark.time_limit import Overdue, Watch, limit_s
 
 _log = logging.getLogger(__name__)
 
@@ -171,11 +170,12 @@ def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[
     known = collected.read(folder, missing="collect first")
     pinned = [{**each, "end": each["high_watermark"]} for each in known["partitions"]]
     spark, target = session(master), folder.resolve() / "tables" / "hidden.parquet"
-    seen = spark.read.schema(OUTPUTS.spark).parquet(str(target.with_name("outputs.parquet"))).select(*PLACE)
+    place = ["topic", "partition", "offset"]
+    seen = spark.read.schema(OUTPUTS.spark).parquet(str(target.with_name("outputs.parquet"))).select(*place)
     with standalone.reaching(master, context.cluster) as bootstrap:
         frames = read_outputs(spark, bootstrap, context, pinned, "read_uncommitted", folder / "ledger")
         named = (frame.withColumn("topic", F.lit(role)) for role, frame in frames.items())
-        hidden = reduce(DataFrame.unionByName, named).join(seen, PLACE, "left_anti")
+        hidden = reduce(DataFrame.unionByName, named).join(seen, place, "left_anti")
         try:
             with Watch(spark, limit_s=_limit_s(context, pinned), again=False) as watch:
                 watch.run("reading the hidden records", partial(write, hidden, target))

@@ -13,9 +13,9 @@ from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.record.tables import COMMITS, STATES
 from onceproof.verifiers.collect import commits, internal, owners, segments, states
+from onceproof.verifiers.collect.parquet import write, write_rows
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.segments import Replica
-from onceproof.verifiers.collect.written import write, write_rows
 
 _STATES = "__transaction_state"
 Step = tuple[str, Callable[[], int]]  # the name of a table, and what writes it and returns the number of its rows

@@ -2,7 +2,7 @@
 
 There is one row for each batch of every replica: producer id and epoch, base sequence, whether the batch is
 transactional, and for a control batch its type (commit or abort) and its coordinator epoch. Only the header of a batch
-is read, and the one record of a control batch (`java/onceproof/Segment.java`).
+is read, and the one record of a control batch (`spark/java/onceproof/Segment.java`).
 
     topic  partition  broker  first  last  records  producer_id  producer_epoch  sequence  transactional  control
     crc  coordinator_epoch  marker  intact  fate

@@ -1,4 +1,4 @@
-"""Read topics as Spark frames through a Spark data source of our own: `java/onceproof/TopicSource.java`.
+"""Read topics as Spark frames through a Spark data source of our own: `spark/java/onceproof/TopicSource.java`.
 
     read(spark, bootstrap, "orders", pinned, "read_committed")     partition offset key value number digest …
 

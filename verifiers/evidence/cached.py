@@ -5,7 +5,7 @@ from functools import partial, wraps
 from threading import RLock
 from typing import Any, Protocol, TypeVar
 
-from onceproof.verifiers.evidence.time_limit import computed
+from onceproof.verifiers.spark.time_limit import computed
 
 
 class _Holder(Protocol):

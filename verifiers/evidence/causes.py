@@ -16,7 +16,7 @@ from functools import reduce
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers import atomicity, inputs, readers, zombies
+from onceproof.verifiers.evidence import inconsistent_reads, input_ledger, visibility, zombie_writes
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
 
@@ -29,14 +29,14 @@ def outputs(tables: Tables) -> DataFrame | None:
 
     Columns: topic, partition, offset, number.
     """
-    frames = [each.select(*PLACE, "number") for each in zombies.outputs(tables)]
-    for each in (atomicity.aborted(tables), atomicity.torn_outputs(tables)):
+    frames = [each.select(*PLACE, "number") for each in zombie_writes.outputs(tables)]
+    for each in (visibility.aborted(tables), visibility.torn_outputs(tables)):
         if each is not None:
             frames.append(each.select(*PLACE, "number"))
-    differ = readers.inconsistent(tables)
+    differ = inconsistent_reads.inconsistent(tables)
     if differ is not None:
         frames += [differ.select(*PLACE, "number"), differ.select(*PLACE, F.col("number_at_rest").alias("number"))]
-    lost = inputs.lost(tables)
+    lost = input_ledger.lost(tables)
     if lost is not None:
         either = lost.select("number").unionAll(lost.select(F.col("found").alias("number"))).distinct()
         frames.append(tables.outputs.join(either, "number", "left_semi").select(*PLACE, "number"))
@@ -85,11 +85,11 @@ def without_excused(tables: Tables, missing: DataFrame) -> DataFrame:
     explained = outputs(tables)
     if explained is not None:
         missing = missing.join(explained.select(*KEY).distinct(), KEY, "left_anti")
-    torn = atomicity.torn(tables)
+    torn = visibility.torn(tables)
     if torn is not None:
         within = (F.col("input.partition") == F.col("p")) & F.expr("input.offset >= first AND input.offset < after")
         missing = missing.join(F.broadcast(_spans(tables, torn)), within, "left_anti")
-    lost = inputs.lost(tables)
+    lost = input_ledger.lost(tables)
     if lost is not None:
         place = (F.col("input.partition") == F.col("p")) & F.col("input.offset").eqNullSafe(F.col("o"))
         gone = lost.select(F.col("partition").alias("p"), F.col("offset").alias("o"))

@@ -14,9 +14,9 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.events import OfTransaction, Outcome
 from onceproof.harness.record.results import SAMPLES_MAX, Finding
-from onceproof.verifiers import hidden
-from onceproof.verifiers.evidence.frames import rows
+from onceproof.verifiers.evidence import hidden_records
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import rows
 
 Sample = dict[str, Any]
 _NEAR_OFFSETS = 2_000
@@ -53,7 +53,7 @@ def finding(
 def explained(tables: Tables, cls: str, samples: Sequence[Sample]) -> list[Sample]:
     """Return the samples of a finding, the first ten of them with their surroundings in the log and in the history."""
     first = _with_batches(tables, [_with_transactions(tables, sample) for sample in samples[:SAMPLES_MAX]])
-    return [*hidden.beside(tables, cls, first), *samples[SAMPLES_MAX:]]
+    return [*hidden_records.beside(tables, cls, first), *samples[SAMPLES_MAX:]]
 
 
 def place(tables: Tables, row: Any) -> Sample:

@@ -17,8 +17,8 @@ from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.frames import rows, small
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
+from onceproof.verifiers.spark.frames import rows, small
 
 # The digest of the whole record, which is the digest that the observer keeps; `digest` may cover a part of the record,
 # if the workload compares only that. (This is SQL since a Column would belong to the first Spark session of a process.)

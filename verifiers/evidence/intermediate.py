@@ -11,7 +11,7 @@ read and wrote as many records of a partition, without a gap:
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers import atomicity
+from onceproof.verifiers.evidence import visibility
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 
 
@@ -26,10 +26,10 @@ def read_of(tables: Tables, inputs: DataFrame) -> DataFrame:
     if not middle:  # speed: no manifest lists a record of it
         return places
     read = tables.transactions.selectExpr(*TRANSACTION, "explode(sources) AS (p, span)").distinct()
-    made = atomicity.told_parts(tables).where(F.col("topic") == middle).join(read, TRANSACTION)
+    made = visibility.told_parts(tables).where(F.col("topic") == middle).join(read, TRANSACTION)
     made = made.where("cast(p AS int) = partition AND records = last - first + 1 AND records = span[1] - span[0]")
     inside = F.expr("from_p = partition AND from_o >= span[0] AND from_o < span[1]")
-    there = places.join(tables.few(made), inside).select(
+    there = places.join(tables.hash_join_side(made), inside).select(
         F.lit(tables.topic(middle)).alias("from"), "from_p", F.expr("first + from_o - span[0] AS from_o")
     )
     return places.unionAll(there)

@@ -18,8 +18,7 @@ from functools import reduce
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers import atomicity
-from onceproof.verifiers.evidence import spans, suspects
+from onceproof.verifiers.evidence import spans, suspects, visibility
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.fingerprints import contiguous_ranges
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
@@ -77,13 +76,15 @@ def _pieces(tables: Tables, outputs: DataFrame, ranges: DataFrame) -> DataFrame:
         # Batches of other producers may lie in the holes of such a range, so its outputs are pieces themselves.
         alike = reduce(Column.__and__, (F.col(f"s.{name}").eqNullSafe(F.col(f"h.{name}")) for name in [*lane, "shift"]))
         shifted = outputs.selectExpr(*lane, "offset", "offset - source_offset AS shift")
-        single = shifted.alias("s").join(tables.few(holed).alias("h"), alike, "left_semi")
+        single = shifted.alias("s").join(tables.hash_join_side(holed).alias("h"), alike, "left_semi")
         pieces = pieces.unionByName(single.selectExpr(*lane, "shift", "offset AS first", "offset AS last"))
     buckets = f"explode(sequence(first div {BUCKET}, last div {BUCKET})) AS bucket"
     batches = tables.log.where("control IS NULL AND fate = 'visible'")  # speed: no output is in any other batch
-    batches = batches.join(tables.few(_owners(tables)), ["topic", "partition", "producer_id", "marker"], "left")
+    batches = batches.join(
+        tables.hash_join_side(_owners(tables)), ["topic", "partition", "producer_id", "marker"], "left"
+    )
     batches = batches.selectExpr("topic", "partition", "first AS low", "last AS high", "transactional", "tx", buckets)
-    both = pieces.selectExpr("*", buckets).join(tables.few(batches), ["topic", "partition", "bucket"])
+    both = pieces.selectExpr("*", buckets).join(tables.hash_join_side(batches), ["topic", "partition", "bucket"])
     inside = both.withColumns({"low": F.greatest("first", "low"), "high": F.least("last", "high")}).where(
         f"low <= high AND low div {BUCKET} = bucket"
     )
@@ -105,12 +106,12 @@ def _told(tables: Tables, pieces: DataFrame) -> DataFrame:
     A manifest lists the range of offsets in which its records are; the one at the first offset says in which decision.
     """
     lane = ["topic", "partition"]
-    parts = atomicity.told_parts(tables).drop("records").withColumnsRenamed({"first": "begin", "last": "until"})
+    parts = visibility.told_parts(tables).drop("records").withColumnsRenamed({"first": "begin", "last": "until"})
     bare = pieces.drop(*TRANSACTION)
     begun = bare.select(*lane, "tx", F.col("first").alias("low"), F.col("last").alias("high"))
-    of = parts.join(tables.few(begun), lane).where("begin BETWEEN low AND high").drop("low", "high")
+    of = parts.join(tables.hash_join_side(begun), lane).where("begin BETWEEN low AND high").drop("low", "high")
     whose = bare.alias("b").join(
-        tables.few(of).alias("m"),
+        tables.hash_join_side(of).alias("m"),
         F.expr("b.partition = m.partition AND b.tx = m.tx AND b.first BETWEEN begin AND until"),
         "left",
     )
@@ -127,7 +128,9 @@ def commits(tables: Tables) -> DataFrame:
     """Return `tables.all_commits` with `tx`, the number of the decision that ended their transaction."""
     owners = spans.owners(tables).where(F.col("topic") == spans.OFFSETS)
     mine = owners.selectExpr("partition AS log", "producer_id", "marker", "tx")
-    return tables.gathered(tables.all_commits.join(tables.few(mine), ["log", "producer_id", "marker"], "left"))
+    return tables.gathered(
+        tables.all_commits.join(tables.hash_join_side(mine), ["log", "producer_id", "marker"], "left")
+    )
 
 
 def setters(tables: Tables, reads: str) -> DataFrame:

@@ -16,9 +16,9 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.model.contract import Contract
 from onceproof.harness.record.tables import CONTENTS, LOAD
-from onceproof.verifiers.evidence import views
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.spark import views
 
 _FIELD = "get_json_object(value, '$.{}')"
 
@@ -43,7 +43,7 @@ def _asked(tables: Tables) -> DataFrame:
     If outputs are compared by key, the inputs are those below the committed offset: others are still to be processed.
     """
     contract = of(tables)
-    truth = tables.truth.select("number", "partition", "offset")
+    truth = tables.expected_inputs.select("number", "partition", "offset")
     if contract.compare != "each":
         truth = truth.join(F.broadcast(tables.positions_frame), "partition").where("offset < position").drop("position")
     load = tables.parquet("ledger/load-*.parquet", LOAD.spark).join(truth, "number")

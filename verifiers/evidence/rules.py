@@ -3,7 +3,7 @@
     for lane in matching.lanes(spans, decisions):
         for cls, offset, details in problems(lane, open_at): …
 
-This module knows neither Spark nor a run, so that `onceproof audit` uses it as well. `verifiers/coordinator.py`
+This module knows neither Spark nor a run, so that `onceproof audit` uses it as well. `checks/coordinator.py`
 describes the rules.
 """
 

@@ -16,8 +16,8 @@ from onceproof.harness.record.tables import STATES
 from onceproof.verifiers.evidence import decisions, matching, rules
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.decisions import Lane, Span
-from onceproof.verifiers.evidence.frames import columns, rows, small
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import columns, rows, small
 
 OFFSETS = "__consumer_offsets"
 

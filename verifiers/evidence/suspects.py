@@ -13,12 +13,12 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.model.workload import one_on_each
-from onceproof.verifiers import inputs
-from onceproof.verifiers.evidence import causes, fingerprints, modelled, views
+from onceproof.verifiers.evidence import causes, fingerprints, input_ledger, modelled
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.causes import KEY
-from onceproof.verifiers.evidence.frames import rows
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark import views
+from onceproof.verifiers.spark.frames import rows
 
 _PAYLOAD = [*KEY, "digest", "partition"]
 _NONE = -1  # the offset of an input that the ledger does not have, or of an output without a header
@@ -27,8 +27,8 @@ _NONE = -1  # the offset of an input that the ledger does not have, or of an out
 @cached
 def expected(tables: Tables) -> DataFrame:
     """Return the expected outputs of all inputs, as `outputs_of`."""
-    everything = tables.truth
-    strange = inputs.strangers(tables)
+    everything = tables.expected_inputs
+    strange = input_ledger.records_not_in_ledger(tables)
     if strange is not None:
         everything = everything.unionByName(strange.withColumn("least", F.lit(1)))
     return outputs_of(tables, everything)
@@ -37,8 +37,8 @@ def expected(tables: Tables) -> DataFrame:
 def outputs_of(tables: Tables, some: DataFrame) -> DataFrame:
     """Return one row for each expected output of these inputs: topic, partition, number, digest, input.
 
-    `some` has the columns of `tables.truth`. `input` is the partition, offset and least of the input; `least` is 1 if
-    the output must exist, 0 if it may be absent.
+    `some` has the columns of `tables.expected_inputs`. `input` is the partition, offset and least of the input;
+    `least` is 1 if the output must exist, 0 if it may be absent.
     """
     named = some.withColumn("input", F.struct("partition", "offset", "least"))
     return views.query(tables.spark, tables.workload.expected, inputs=named, **modelled.views_of(tables))
@@ -156,7 +156,7 @@ def _alike(tables: Tables) -> bool:
     """Return whether the expected outputs on each topic are copies of the acknowledged inputs in the ledger."""
     if tables.workload.expected != one_on_each(*tables.workload.compared) or tables.unplaced:
         return False
-    return tables.from_the_first and inputs.strangers(tables) is None
+    return tables.from_the_first and input_ledger.records_not_in_ledger(tables) is None
 
 
 @cached

@@ -1,10 +1,10 @@
 """Give every check a run's tables: plan, history, pinned facts, and Spark frames. No cluster is needed.
 
     tables = Tables(folder, spark, planned, events)
-    tables.truth      one row for each input: number, partition, offset, digest, least (0 or 1: outputs it must have)
-    tables.outputs    one row for each output that a read_committed reader reads when the run is at rest
-    tables.observed   one row for each output that the live observer read during the run
-    tables.batches    one row for each batch header of every replica
+    tables.expected_inputs   one row for each input: number, partition, offset, digest, least (0 or 1 outputs)
+    tables.outputs           one row for each output that a read_committed reader reads when the run is at rest
+    tables.observed          one row for each output that the live observer read during the run
+    tables.batches           one row for each batch header of every replica
 
 There are two modes. The full proof reads the input topic. Ledger mode does not, and trusts what the brokers
 acknowledged: it cannot detect an input that was lost, changed or written by another producer, and an input that the
@@ -33,10 +33,9 @@ from onceproof.harness.record.tables import (
 )
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
-from onceproof.verifiers.evidence.frames import rows, small, unless_empty
-from onceproof.verifiers.evidence.spark import adapt, in_one_process
+from onceproof.verifiers.spark.frames import rows, small, unless_empty
+from onceproof.verifiers.spark.session import SMALL, adapt, in_one_process
 
-SMALL = 500_000  # outputs; a run with this many or fewer is judged faster by few Spark tasks that are not compiled
 _OUTPUTS_OF_A_RANGE = 100  # at least, as a rule: those of a transaction in a partition
 TRANSACTION = ["worker", "incarnation", "transaction"]
 PLACE = ["topic", "partition", "offset"]
@@ -83,10 +82,10 @@ class Tables(Facts):
     @property
     @cached
     def outputs(self) -> DataFrame:
-        """Return the records of the judged topics, as `told` does, that a read_committed reader reads at rest."""
-        return self.told("tables/outputs.parquet")
+        """Return `read_outputs` of the records of the judged topics that a read_committed reader reads at rest."""
+        return self.read_outputs("tables/outputs.parquet")
 
-    def told(self, path: str) -> DataFrame:
+    def read_outputs(self, path: str) -> DataFrame:
         """Return the outputs in a file, with their provenance headers split into columns.
 
         These are source_partition, source_offset, worker, incarnation, transaction, intermediate_partition and
@@ -146,7 +145,7 @@ class Tables(Facts):
 
     @property
     @cached
-    def truth(self) -> DataFrame:
+    def expected_inputs(self) -> DataFrame:
         """Return the inputs of the run: number, partition, offset, digest, grouping, least.
 
         They come from the ledger, so they survive delete-records. If the ledger has no offset for an input, it is
@@ -231,7 +230,7 @@ class Tables(Facts):
         read the inputs behind it cannot be known.
         """
         if self.workload.claim.position == "none":
-            done = self.truth.join(self.outputs.select("number").distinct(), "number", "left_semi")
+            done = self.expected_inputs.join(self.outputs.select("number").distinct(), "number", "left_semi")
             last = done.groupBy("partition").agg(F.max("offset").alias("offset"))
             return {row["partition"]: row["offset"] + 1 for row in rows(last)}
         return {e["partition"]: e["offset"] for e in self.facts["positions"] if e["topic"] == self.input_topic}
@@ -252,7 +251,7 @@ class Tables(Facts):
         """Return the frame, kept in memory as by `gathered`; None if it has no rows."""
         return unless_empty(self.gathered(frame))
 
-    def few(self, frame: DataFrame) -> DataFrame:
+    def hash_join_side(self, frame: DataFrame) -> DataFrame:
         """Mark a frame as the side of a join, with a gathered frame, from which the hash table is built.
 
         In a large run the frame is partitioned and not broadcast, since there may be as many contiguous ranges as
@@ -271,3 +270,8 @@ class Tables(Facts):
     def at(self, name: str) -> str:
         """Return where Spark reads a file of the folder, by its name."""
         return f"{self._at}/{name}"
+
+    # The names of earlier releases.
+    told = read_outputs
+    few = hash_join_side
+    truth = expected_inputs

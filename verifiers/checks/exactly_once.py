@@ -43,13 +43,12 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.events import PositionReset
 from onceproof.harness.record.results import Finding, Reason, ReasonKind
-from onceproof.verifiers import completeness, inputs
-from onceproof.verifiers.evidence import causes, partly, suspects
+from onceproof.verifiers.evidence import causes, incomplete_partitions, input_ledger, suspects, unacknowledged_inputs
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.check import IDENTITY, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, told
-from onceproof.verifiers.evidence.frames import rows
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import rows
 
 CLAIM = "every input below the committed offset has exactly the outputs that it should have, and no other output exists"
 _SAYS = {
@@ -75,7 +74,7 @@ _BY_ABSENCE = ("lost", "reset-skip")
 
 def _judge(tables: Tables) -> Judged:
     compared, suspected = tables.sizes("inputs", "outputs"), suspects.suspects(tables)
-    reasons = partly.reasons(tables)
+    reasons = unacknowledged_inputs.reasons(tables)
     if suspected is None:
         return Judged(compared=compared, reasons=reasons)
     due = tables.gathered(_due(tables, suspected))
@@ -147,7 +146,7 @@ def _there(tables: Tables, suspected: DataFrame, due: DataFrame) -> DataFrame:
     """Return the suspects' actual outputs, each with what is due for its number.
 
     `intact` says whether the output's payload is one that is due, `unread` whether its header names an input that
-    nobody knows (`inputs.named_unread`).
+    nobody knows (`input_ledger.named_unread`).
     """
     same = F.expr("o.topic = s.topic AND o.number <=> s.number")
     there = causes.standing(tables).alias("o").join(suspected.alias("s"), same, "left_semi")
@@ -158,7 +157,7 @@ def _there(tables: Tables, suspected: DataFrame, due: DataFrame) -> DataFrame:
         .join(of_number, KEY, "left")
         .withColumn("input", F.coalesce("input", "of_number"))
     )
-    return inputs.named_unread(tables, looked.withColumn("lane", F.expr(tables.lane)))
+    return input_ledger.named_unread(tables, looked.withColumn("lane", F.expr(tables.lane)))
 
 
 def _intact(there: DataFrame) -> DataFrame:
@@ -194,7 +193,7 @@ def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
     claimed = broken.select("topic", F.col("source_partition").alias("p"), F.col("source_offset").alias("o")).distinct()
     of_missing = F.expr("m.topic = c.topic AND m.input.partition = c.p AND m.input.offset = c.o")
     missing = missing.alias("m").join(claimed.alias("c"), of_missing, "left_anti")
-    holes = completeness.frame(tables)
+    holes = incomplete_partitions.frame(tables)
     to = holes.groupBy("topic").agg(F.collect_set("partition").alias("holes"))
     source = holes.where("topic = 'input'").selectExpr("partition AS from_partition", "hole AS from_hole")
     placed = (

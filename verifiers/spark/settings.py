@@ -15,9 +15,8 @@ from contextlib import contextmanager
 import pyspark
 
 from onceproof.harness.artifacts import jars
-from onceproof.verifiers.collect import sources
-from onceproof.verifiers.evidence import master as masters
-from onceproof.verifiers.evidence import spark_jvm
+from onceproof.verifiers.spark import jvm, sources
+from onceproof.verifiers.spark import master as masters
 
 _MEMORY = "768m"
 _LOOPBACK = "127.0.0.1"
@@ -25,7 +24,7 @@ _VARIABLE, _ADDRESS = "SPARK_LOCAL_IP", "spark.driver.host"
 
 
 def settings(master: str, *, few: bool = True) -> dict[str, str]:
-    """Return the settings of a session with this master. `few` is as for `spark_jvm.options`.
+    """Return the settings of a session with this master. `few` is as for `jvm.options`.
 
     Raises HarnessError when jars are missing and cannot be made.
     """
@@ -64,8 +63,8 @@ def _everywhere(few: bool) -> dict[str, str]:
     return {
         "spark.jars": ",".join(map(str, [*sources.jars(), *jars.jdbc()])),
         "spark.driver.memory": _MEMORY,
-        "spark.driver.extraJavaOptions": spark_jvm.options(few=few),
-        "spark.local.dir": str(spark_jvm.folder()),
+        "spark.driver.extraJavaOptions": jvm.options(few=few),
+        "spark.local.dir": str(jvm.folder()),
         "spark.ui.enabled": "false",
         "spark.ui.showConsoleProgress": "false",
         # Spark keeps each query with its plan for its user interface, even if the user interface is disabled; a session
@@ -77,7 +76,7 @@ def _everywhere(few: bool) -> dict[str, str]:
         "spark.executor.heartbeatInterval": "2s",  # how far tasks are is known from heartbeats (`reading`)
         "spark.sql.shuffle.partitions": "2",
         "spark.buffer.pageSize": "1m",  # else 4 to 16 MiB for each hash table, however small, until the JVM collects it
-        "spark.sql.codegen.wholeStage": str(not few).lower(),  # and `spark.adapt` for each run
+        "spark.sql.codegen.wholeStage": str(not few).lower(),  # and `session.adapt` for each run
         "spark.sql.codegen.cache.maxEntries": "1000",  # a verdict compiles 200 to 300 classes; the next one reuses them
         "spark.sql.session.timeZone": "UTC",
         "spark.python.sql.dataFrameDebugging.enabled": "false",  # else each call makes three more calls to the JVM

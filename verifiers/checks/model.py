@@ -23,12 +23,11 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Finding, Reason, ReasonKind
-from onceproof.verifiers import completeness, inputs
-from onceproof.verifiers.evidence import causes, modelled, suspects
+from onceproof.verifiers.evidence import causes, incomplete_partitions, input_ledger, modelled, suspects
 from onceproof.verifiers.evidence.check import LOG, MODEL, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, told
-from onceproof.verifiers.evidence.frames import rows
 from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.spark.frames import rows
 
 CLAIM = "the outputs are what the model gives for the inputs"
 _EACH = "outputs are none of those that the model gives for their input"
@@ -44,7 +43,7 @@ _LEFT: tuple[tuple[ReasonKind, str], ...] = (
 def _judge(tables: Tables) -> Judged:
     if modelled.of(tables).compare == "each":
         return Judged(compared=tables.sizes("outputs"), findings=_each(tables))
-    if inputs.lost(tables) is not None or inputs.strangers(tables) is not None:
+    if input_ledger.lost(tables) is not None or input_ledger.records_not_in_ledger(tables) is not None:
         return Judged(compared={})
     should, there = (_but_explained(tables, frame) for frame in (modelled.rows(tables), modelled.outputs(tables)))
     counted = {"keys": should.select(*_KEY).distinct().count(), **tables.sizes("outputs")}
@@ -56,7 +55,7 @@ def _judge(tables: Tables) -> Judged:
 
 def _left(tables: Tables) -> list[Reason]:
     """Return reasons if inputs are at or above the committed offset, or if it is not known whether they are."""
-    placed = tables.truth.join(F.broadcast(tables.positions_frame), "partition", "left")
+    placed = tables.expected_inputs.join(F.broadcast(tables.positions_frame), "partition", "left")
     # In ledger mode, an input that was not acknowledged may be in the log.
     nowhere = "offset IS NULL" + (" AND least = 1" if tables.full else "")
     counts = F.expr("count_if(offset >= coalesce(position, 0))"), F.expr(f"count_if({nowhere})")
@@ -103,7 +102,7 @@ def _final(tables: Tables, there: DataFrame) -> DataFrame:
 
 def _different(tables: Tables, should: DataFrame, there: DataFrame) -> list[Finding]:
     """Return the finding of outputs by key that differ from the model, and of those that are missing."""
-    holes = completeness.frame(tables).where("topic != 'input'").select("topic").distinct()
+    holes = incomplete_partitions.frame(tables).where("topic != 'input'").select("topic").distinct()
     on = [*_KEY, "nth"]
     right = should.select(*(F.col(each).alias(f"its_{each}") for each in on), F.col("result").alias("should"))
     alike = [F.col(each).eqNullSafe(F.col(f"its_{each}")) for each in on]

@@ -108,7 +108,7 @@ def _cause(error: Exception) -> str:
 
 def check_reads(spark: SparkSession, folder: Path) -> None:
     """Raise HarnessError unless executors can read a folder that is here, at the same path."""
-    tasks, own = _tasks(spark), spark.newSession()  # a verdict removes java_method from its session (`model_sql`)
+    tasks, own = _tasks(spark), spark.newSession()  # a verdict removes java_method from its session (`sql_guard`)
     told = own.range(0, tasks, 1, tasks).withColumn("path", F.lit(str(folder.resolve())))
     if _answers(told.selectExpr("java_method('onceproof.SegmentSource', 'readable', path)")) != {"true"}:
         raise HarnessError(

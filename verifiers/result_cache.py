@@ -32,7 +32,7 @@ _DOCUMENTS = ("plan.json", "workload.json", "history.jsonl")
 _FOLDERS = ("ledger", "tables")
 _WEEK_S = 7 * 86_400
 _CODE = Path(__file__).parents[1]
-_OURS = f"{__name__.rpartition('.')[0]}."
+_OURS = f"{__name__.rpartition('.')[0]}.checks."
 _RESULT = TypeAdapter(CheckResult)
 
 

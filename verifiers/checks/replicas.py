@@ -13,19 +13,17 @@ outside of the ISR may lag, so it is not compared, and the verdict is `unknown` 
 from collections.abc import Mapping
 from typing import Any
 
-from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
-from onceproof.verifiers.evidence import fingerprints
+from onceproof.verifiers.evidence import fingerprints, replica_divergence
 from onceproof.verifiers.evidence.check import LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding
+from onceproof.verifiers.evidence.findings import finding
 from onceproof.verifiers.evidence.fingerprints import Fingerprint
-from onceproof.verifiers.evidence.frames import small
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import small
 
 CLAIM = "all replicas of a judged partition hold the same batches below the high watermark"
-SAYS = "batches are not the same on all replicas of their partition"
 
 
 def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: Mapping[str, Any]) -> set[Fingerprint]:
@@ -55,42 +53,16 @@ def _judge(tables: Tables) -> Judged:
         "topic string, partition int, broker string, start bigint, high bigint, replicas int",
     )
     held = tables.batches.join(F.broadcast(judged), ["topic", "partition", "broker"])
-    wrong = different(held.where("last >= start AND first < high"))
+    wrong = replica_divergence.different(held.where("last >= start AND first < high"))
     findings = finding(
         tables,
         "replica-divergence",
-        SAYS,
+        replica_divergence.SAYS,
         wrong,
-        sample,
+        replica_divergence.sample,
         order=("topic", "partition", "first"),
     )
     return Judged(compared=compared, findings=findings, reasons=reasons)
-
-
-def different(held: DataFrame) -> DataFrame:
-    """Return the batches that not all replicas of their partition hold, with the brokers that do (`held_by`).
-
-    `held` has the compared batches of each replica, and the number of `replicas` of their partition.
-    """
-    same = ["topic", "partition", "first", "last", "producer_id", "producer_epoch", "sequence", "crc", "intact"]
-    return (
-        held.withColumn("intact", F.expr("coalesce(intact, true)"))
-        .groupBy(*same, "replicas")
-        .agg(F.sort_array(F.collect_set("broker")).alias("held_by"))
-        .where("size(held_by) != replicas")
-    )
-
-
-def sample(row: Any) -> Sample:
-    """Return what a row of `different` says."""
-    return {
-        "topic": row["topic"],
-        "partition": row["partition"],
-        "offset": row["first"],
-        "crc": row["crc"],
-        "intact": row["intact"],
-        "held_by": list(row["held_by"]),
-    }
 
 
 CHECK = Check(name="replicas", claim=CLAIM, run=_judge, needs=(LOG,))

@@ -21,7 +21,7 @@ from typing import Any, TypeVar
 from py4j.protocol import Py4JError, Py4JJavaError
 
 from onceproof.harness.base.errors import BadInput, HarnessError, in_a_line
-from onceproof.verifiers.evidence import spark
+from onceproof.verifiers.spark import session as spark
 
 _ANSWER_DEADLINE_S = 60.0
 _BYTES_PER_S = 1_000_000  # the slowest copy that is waited for

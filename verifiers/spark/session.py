@@ -24,9 +24,12 @@ from pyspark.java_gateway import launch_gateway
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import HarnessError, in_a_line
-from onceproof.verifiers.evidence import executors, spark_jvm, spark_settings
-from onceproof.verifiers.evidence import master as masters
+from onceproof.verifiers.spark import executors
+from onceproof.verifiers.spark import jvm as spark_jvm
+from onceproof.verifiers.spark import master as masters
+from onceproof.verifiers.spark import settings as spark_settings
 
+SMALL = 500_000  # outputs; a run with this many or fewer is judged faster by few Spark tasks that are not compiled
 _STOP_DEADLINE_S = 20
 _START_DEADLINE_S = 90.0  # Spark itself gives up a standalone master that does not answer after a minute
 _ROWS_OF_A_TASK = 100_000  # of a hash table, which take some 10 MB
@@ -49,7 +52,7 @@ GatewayConnection.shutdown_socket = lambda connection, *_: connection.close()
 def session(master: str = "local[2]", *, records: int = 0) -> SparkSession:
     """Return the session of this process. The first call starts it; later calls return it and ignore `master`.
 
-    `records` is how many are going to be read or judged. A JVM that was started for few of them (`spark_jvm.FEW`) is
+    `records` is how many are going to be read or judged. A JVM that was started for few of them (`jvm.FEW`) is
     replaced by one that compiles for many; no frame of the session may be in use then.
 
     Raises BadInput for a master that is none or refuses connections, and HarnessError when the JVM does not come up, or

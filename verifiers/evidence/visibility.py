@@ -1,46 +1,22 @@
-"""Check that each transaction is all or nothing.
+"""Say what is visible of each transaction: outputs that were read although it was aborted, and torn transactions.
 
-    aborted-read        a read_committed reader reads an output of a transaction that was aborted (Adya's G1a): the
-                        output is in a batch that the log shows as aborted or open; or it was made from a record of the
-                        intermediate topic that is, or from an input that the generator aborted on purpose; or its
-                        worker never called commit; or the live observer read it before its worker called commit
-    torn-transaction    some of a transaction's outputs are visible and some are not, within a topic or across topics
-
-A transaction's manifest lists the offsets that the brokers acknowledged, in each partition. The log shows to whom they
-belong and what became of them: the batch at the first of these offsets names the producer, and the batches of that
-producer in the range are visible, aborted, open or absent.
-
-    transaction 7 of worker-1: stock/2 offsets 10..19, payment/4 offsets 30..39
-      both visible, or both aborted                       no anomaly
-      stock/2 visible, payment/4 aborted                  torn-transaction: payment/4 offset 30
-      both visible, commit was never called               aborted-read: all of them; also if the worker was killed
-                                                          while it waited at the phase before-commit
-      both visible, read 20 ms before commit was called   aborted-read: those that were read
-      commit was called and failed (`info`), all visible  no anomaly: the commit took effect, its response was lost
-
-`info` excuses an aborted-read if commit was called; it does not excuse a torn transaction. A part of a transaction is
-not judged if its partition is incomplete, if it is below the log start, or if the worker did not learn its offsets.
+`checks/atomicity.py` has the rules, with examples.
 """
 
-from functools import partial, reduce
-from typing import Any
+from functools import reduce
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.model.contract import BAIT
 from onceproof.harness.record.events import AtPhase, WentOn
-from onceproof.harness.record.results import Finding
-from onceproof.verifiers import completeness
-from onceproof.verifiers.evidence import bare, fingerprints
+from onceproof.verifiers.evidence import fingerprints, incomplete_partitions, non_transactional
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, told
+from onceproof.verifiers.evidence.check import COORDINATOR_LOG
 from onceproof.verifiers.evidence.fingerprints import SPAN
-from onceproof.verifiers.evidence.frames import small
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
+from onceproof.verifiers.spark.frames import small
 
-CLAIM = "the outputs of each transaction are all visible or all hidden, and no output of an aborted one is visible"
 # Batches and manifests are joined by buckets of this many offsets, so that a join on a range is one on equal buckets.
 _BUCKET = 4096
 _CALLED = {"worker": "int", "incarnation": "int", "transaction": "bigint", "called": "double"}
@@ -66,7 +42,8 @@ def aborted(tables: Tables) -> DataFrame | None:
         found += _never_committed(tables)
     seen = [each.select(*PLACE, "number") for each in found]
     everything = reduce(DataFrame.unionAll, seen).distinct() if seen else None
-    outside = bare.outputs(tables) if COORDINATOR_LOG.met(tables) else None  # or `protection` would not report them
+    # Without the coordinators' log, the check `protection` would not report them.
+    outside = non_transactional.outputs(tables) if COORDINATOR_LOG.met(tables) else None
     if everything is not None and outside is not None:  # outputs that are in no transaction were not aborted
         everything = everything.join(outside.select(*PLACE), PLACE, "left_anti")
     return None if everything is None else tables.unless_empty(everything)
@@ -84,7 +61,7 @@ def _seen_too_soon(tables: Tables, hidden: DataFrame) -> list[DataFrame]:
     spans = hidden.selectExpr("*", *(f"cast(NULL AS {kind}) AS {name}" for name, kind in _CALLED.items()))
     if tables.workload.claim.transactional:
         called = tables.transactions.where("event = 'invoke'").groupBy(*TRANSACTION).agg(F.expr("min(t) AS called"))
-        own = told_parts(tables).join(tables.few(called), TRANSACTION)
+        own = told_parts(tables).join(tables.hash_join_side(called), TRANSACTION)
         spans = spans.unionByName(own.drop("records"))
     seen = tables.unless_empty(_sighted(tables, spans).where(f"called IS NULL OR at + {_CLOCK_S} < called"))
     if seen is None:
@@ -106,7 +83,7 @@ def _sighted(tables: Tables, spans: DataFrame) -> DataFrame:
         f"cast(least(last - span * {SPAN}, {SPAN - 1}) AS int) AS high",
     )
     asked = cut.selectExpr("*", f"shiftleft(shiftrightunsigned(-1L, {SPAN - 1} - high + low), low) AS asked")
-    both = seen.join(tables.few(asked), ["topic", "partition", "span"])
+    both = seen.join(tables.hash_join_side(asked), ["topic", "partition", "span"])
     bits = f"filter(sequence(0, {SPAN - 1}), bit -> getbit(seen & asked, bit) = 1)"
     return both.selectExpr("*", f"explode(transform({bits}, bit -> bit + span * {SPAN})) AS offset")
 
@@ -125,14 +102,15 @@ def _near_hidden(tables: Tables, hidden: DataFrame) -> bool:
     contiguous_ranges = fingerprints.output_ranges(tables).selectExpr(
         "topic", "partition", "first", "last", _buckets("first", "last")
     )
-    near = contiguous_ranges.join(tables.few(spans), ["topic", "partition", "bucket"])
+    near = contiguous_ranges.join(tables.hash_join_side(spans), ["topic", "partition", "bucket"])
     return not near.where("h_first <= last AND first <= h_last").isEmpty()  # speed: the answer may be yes too often
 
 
 def _never_committed(tables: Tables) -> list[DataFrame]:
     """Return visible outputs of transactions whose worker never called commit."""
     wrong = given_up(tables)
-    if fingerprints.output_ranges(tables).join(tables.few(wrong), TRANSACTION, "left_semi").isEmpty():  # speed
+    ranges = fingerprints.output_ranges(tables)
+    if ranges.join(tables.hash_join_side(wrong), TRANSACTION, "left_semi").isEmpty():  # speed
         return []
     return [tables.outputs.join(F.broadcast(wrong), TRANSACTION, "left_semi")]
 
@@ -206,7 +184,7 @@ def _parts_in_log(tables: Tables) -> DataFrame:
     there = f"least(last, b_last, (bucket + 1) * {_BUCKET} - 1) - greatest(first, b_first, bucket * {_BUCKET}) + 1"
     part = [*TRANSACTION, "topic", "partition"]
     visible = (
-        tables.few(parts.selectExpr("*", _buckets("first", "last")))
+        tables.hash_join_side(parts.selectExpr("*", _buckets("first", "last")))
         .join(in_log, ["topic", "partition", "bucket"])
         .where("b_first <= last AND first <= b_last")
         .groupBy(*part, "producer_id")
@@ -217,7 +195,7 @@ def _parts_in_log(tables: Tables) -> DataFrame:
         .where("its_own")
         .drop("its_own", "producer_id")
     )
-    judged = parts.join(tables.few(visible), part, "left").selectExpr(
+    judged = parts.join(tables.hash_join_side(visible), part, "left").selectExpr(
         "* EXCEPT (visible)", "coalesce(visible, 0L) AS visible"
     )
     together = f"OVER (PARTITION BY {', '.join(TRANSACTION)})"
@@ -240,8 +218,12 @@ def told_parts(tables: Tables) -> DataFrame:
         F.expr("span[1] AS first"),
         F.expr("span[2] AS last"),
     ).distinct()
-    known = parts.join(tables.few(tables.starts), ["topic", "partition"]).where("first >= start").drop("start")
-    return tables.gathered(known.join(tables.few(completeness.frame(tables)), ["topic", "partition"], "left_anti"))
+    known = (
+        parts.join(tables.hash_join_side(tables.starts), ["topic", "partition"]).where("first >= start").drop("start")
+    )
+    return tables.gathered(
+        known.join(tables.hash_join_side(incomplete_partitions.frame(tables)), ["topic", "partition"], "left_anti")
+    )
 
 
 def _buckets(first: str, last: str, size: int = _BUCKET, name: str = "bucket") -> str:
@@ -255,50 +237,3 @@ def torn_outputs(tables: Tables) -> DataFrame | None:
     if parts is None:
         return None
     return tables.outputs.join(parts.select(*TRANSACTION).distinct(), TRANSACTION, "left_semi")
-
-
-def _judge(tables: Tables) -> Judged:
-    findings: list[Finding] = []
-    seen = aborted(tables)
-    if seen is not None:
-        header = tables.outputs.select(*PLACE, "source_partition", "source_offset", *TRANSACTION)
-        findings += finding(
-            tables,
-            "aborted-read",
-            "outputs were read although the log shows them as aborted or open, or their worker had not called commit, "
-            "or outputs were made from aborted inputs",
-            seen.groupBy(*PLACE).agg(F.max("number").alias("number")).join(header, PLACE, "left"),
-            partial(_seen, tables),
-        )
-    parts = torn(tables)
-    if parts is not None:
-        hidden = parts.where("visible < records").withColumn("offset", F.col("first"))
-        findings += finding(
-            tables,
-            "torn-transaction",
-            "parts of transactions are not visible although other parts of the same transactions are",
-            hidden,
-            partial(_part, tables),
-        )
-    return Judged(compared=tables.sizes("transactions", "outputs", "batches"), findings=findings)
-
-
-def _seen(tables: Tables, row: Any) -> Sample:
-    return {**place(tables, row), "number": row["number"], "header": told(row)}
-
-
-def _part(tables: Tables, row: Any) -> Sample:
-    return {
-        "topic": tables.topic(row["topic"]),
-        "partition": row["partition"],
-        "offset": row["first"],
-        "last": row["last"],
-        "worker": row["worker"],
-        "incarnation": row["incarnation"],
-        "transaction": row["transaction"],
-        "acknowledged": row["records"],
-        "visible": row["visible"],
-    }
-
-
-CHECK = Check(name="atomicity", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))

@@ -27,14 +27,23 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Finding, Reason
-from onceproof.verifiers import atomicity, inputs, protection, zombies
-from onceproof.verifiers.evidence import causes, fingerprints, intermediate, membership, suspects
+from onceproof.verifiers.evidence import (
+    causes,
+    fingerprints,
+    input_ledger,
+    intermediate,
+    membership,
+    suspects,
+    unprotected_writes,
+    visibility,
+    zombie_writes,
+)
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.check import COMMITTED, COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position
-from onceproof.verifiers.evidence.frames import rows
 from onceproof.verifiers.evidence.membership import BUCKET
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
+from onceproof.verifiers.spark.frames import rows
 
 CLAIM = "committed offsets and visible outputs cover the same inputs, for each transaction and at rest"
 _CLASS = "offset-divergence"
@@ -74,7 +83,9 @@ def _above(tables: Tables) -> list[Finding]:
     suspected = suspects.suspects(tables)
     if suspected is None:
         return []
-    wrong = suspected.where("from_o >= coalesce(position, 0)").where(~F.col("from_p").isin(*zombies.moved(tables)))
+    wrong = suspected.where("from_o >= coalesce(position, 0)").where(
+        ~F.col("from_p").isin(*zombie_writes.moved(tables))
+    )
     due = wrong.select(*causes.KEY, F.col("from_p").alias("p"), F.col("from_o").alias("o"), "position")
     # In a chain another service wrote the output, so an open commit of any transaction may cover the input.
     whose = ["source_partition"] if tables.workload.intermediate_topic else _OWN
@@ -95,9 +106,9 @@ def _apart(tables: Tables) -> list[Finding]:
     found = []
     for stage in membership.stages(tables):
         pieces, setters = stage.pieces, _unexplained(tables, membership.setters(tables, stage.reads))
-        strays = protection.strays(tables)
-        if strays is not None:
-            pieces = pieces.join(strays, [*TRANSACTION, "tx"], "left_anti")
+        misplaced = unprotected_writes.in_wrong_transaction(tables)
+        if misplaced is not None:
+            pieces = pieces.join(misplaced, [*TRANSACTION, "tx"], "left_anti")
         wrong = _mismatched(tables, pieces, tables.gathered(setters)).select(*_PART)
         if stage.reads != tables.input_topic:  # those of the input are suspects
             wrong = wrong.unionAll(_uncovered(tables, stage).select(*_PART))
@@ -115,18 +126,22 @@ def _apart_by_metadata(tables: Tables) -> list[Finding]:
     if tables.workload.intermediate_topic:
         return []
     own = _positions(tables, "fate IN ('visible', 'open')").groupBy(*_OWN).agg(F.max("position").alias("position"))
-    wrong = suspects.fitting(tables).join(tables.few(own), _OWN, "left").where("source_offset >= coalesce(position, 0)")
+    wrong = (
+        suspects.fitting(tables)
+        .join(tables.hash_join_side(own), _OWN, "left")
+        .where("source_offset >= coalesce(position, 0)")
+    )
     named = wrong.withColumnsRenamed({"source_partition": "p", "source_offset": "o"})
     return finding(tables, _CLASS, _SAYS, named, partial(_output, tables))
 
 
 def _unexplained(tables: Tables, commits: DataFrame) -> DataFrame:
     """Return the commits that no other finding names: theirs are not the transactions that outputs should be in."""
-    unprotected = protection.offsets(tables) if COORDINATOR_LOG.met(tables) else None
-    for found in (unprotected, zombies.late_offsets(tables), _alone(tables)):
+    unprotected = unprotected_writes.offsets(tables) if COORDINATOR_LOG.met(tables) else None
+    for found in (unprotected, zombie_writes.late_offsets(tables), _alone(tables)):
         if found is not None:
             commits = commits.join(found.select("log", "offset"), ["log", "offset"], "left_anti")
-    torn = atomicity.torn(tables)
+    torn = visibility.torn(tables)
     return commits if torn is None else commits.join(torn.select(*TRANSACTION).distinct(), TRANSACTION, "left_anti")
 
 
@@ -141,7 +156,7 @@ def _mismatched(tables: Tables, pieces: DataFrame, setters: DataFrame) -> DataFr
     told = setters.selectExpr(
         "source_partition", "before", "position", "tx AS set_by", spread.format("before", "(position - 1)")
     )
-    both = cut.join(tables.few(told), ["source_partition", "bucket"]).where(
+    both = cut.join(tables.hash_join_side(told), ["source_partition", "bucket"]).where(
         "source_first < position AND before <= source_last AND set_by != tx"
     )
     return both.where(f"greatest(source_first, before) div {BUCKET} = bucket").drop("bucket")
@@ -158,7 +173,7 @@ def _uncovered(tables: Tables, stage: membership.Stage) -> DataFrame:
     reached = reached.groupBy(F.col("partition").alias("source_partition")).agg(
         F.expr(f"greatest({last}, {coming}) AS reach")
     )
-    both = stage.pieces.join(tables.few(reached), "source_partition", "left")
+    both = stage.pieces.join(tables.hash_join_side(reached), "source_partition", "left")
     return both.where("source_last >= coalesce(reach, 0)").selectExpr(
         "*", "coalesce(reach, 0L) AS before", "source_last + 1 AS position"
     )
@@ -196,12 +211,12 @@ def _alone(tables: Tables) -> DataFrame | None:
     were given up, and no header names them. Where inputs of theirs have no output at the end, those inputs are `lost`,
     and there is no finding here.
     """
-    had = atomicity.told_parts(tables).select(*TRANSACTION)
-    without = had.join(tables.few(atomicity.seen(tables)), TRANSACTION, "left_anti")
+    had = visibility.told_parts(tables).select(*TRANSACTION)
+    without = had.join(tables.hash_join_side(visibility.seen(tables)), TRANSACTION, "left_anti")
     headers = fingerprints.output_ranges(tables).select(*TRANSACTION)
-    given_up = atomicity.given_up(tables).join(tables.few(headers.distinct()), TRANSACTION, "left_anti")
+    given_up = visibility.given_up(tables).join(tables.hash_join_side(headers.distinct()), TRANSACTION, "left_anti")
     visible = tables.all_commits.where("fate = 'visible'")
-    wrong = visible.join(tables.few(without.unionAll(given_up)), TRANSACTION, "left_semi")
+    wrong = visible.join(tables.hash_join_side(without.unionAll(given_up)), TRANSACTION, "left_semi")
     wrong, suspected = _but_zombies(tables, wrong), suspects.suspects(tables)
     if suspected is not None:
         mine = ["topic", "partition", *TRANSACTION]
@@ -236,7 +251,7 @@ def _back(tables: Tables) -> list[Finding]:
 
 def _but_zombies(tables: Tables, wrong: DataFrame) -> DataFrame:
     """Return the committed offsets in `wrong` that no zombie committed."""
-    late = zombies.late_offsets(tables)
+    late = zombie_writes.late_offsets(tables)
     return wrong if late is None else wrong.join(late, ["log", "offset"], "left_anti")
 
 
@@ -252,7 +267,7 @@ def _output(tables: Tables, row: Any) -> Sample:
 def _beyond_end(tables: Tables) -> list[Sample]:
     """Return the partitions whose committed offset is beyond the end of the log, unless the log lost its end."""
     ends = {(each["topic"], each["partition"]): each["high_watermark"] for each in tables.pinned}
-    lost = inputs.lost(tables)
+    lost = input_ledger.lost(tables)
     partitions = [] if lost is None else rows(lost.select("partition").distinct())
     short = {(tables.input_topic, row["partition"]) for row in partitions}
     committed = sorted((each["topic"], each["partition"], each["offset"]) for each in tables.facts["positions"])

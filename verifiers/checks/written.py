@@ -26,7 +26,7 @@ import pyarrow.parquet as pq
 
 from onceproof.harness.record.results import Finding
 from onceproof.harness.record.tables import REQUESTS
-from onceproof.verifiers import completeness
+from onceproof.verifiers.evidence import incomplete_partitions
 from onceproof.verifiers.evidence.check import DECODED_REQUESTS, LOG, Check, Judged
 from onceproof.verifiers.evidence.check import REQUESTS as RECORDED
 from onceproof.verifiers.evidence.findings import Sample, explained
@@ -101,7 +101,8 @@ def _log(tables: Tables) -> dict[Partition, dict[Key, int]]:
     whole = {
         (each["topic"], each["partition"]): each["leader"]
         for each in tables.pinned
-        if not each["start"] and (tables.role(each["topic"]), each["partition"]) not in completeness.incomplete(tables)
+        if not each["start"]
+        and (tables.role(each["topic"]), each["partition"]) not in incomplete_partitions.incomplete(tables)
     }
     found: dict[Partition, dict[Key, int]] = {place: {} for place in whole}
     columns = ["topic", "partition", "broker", "producer_id", "producer_epoch", "sequence", "control", "crc"]

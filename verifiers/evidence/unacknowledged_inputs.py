@@ -20,12 +20,16 @@ def reasons(tables: Tables) -> list[Reason]:
     """Return a reason with their number. Those that the log has are not among them, since they are due like others."""
     if not tables.unplaced:  # speed: what follows finds none
         return []
-    maybe = tables.gathered(tables.truth.where("offset IS NULL AND least = 0"))
+    maybe = tables.gathered(tables.expected_inputs.where("offset IS NULL AND least = 0"))
     if maybe.isEmpty():  # speed
         return []
     must = suspects.outputs_of(tables, maybe.withColumn("least", F.lit(1))).where("input.least > 0")
     needed = must.groupBy(*KEY).agg(F.count("*").alias("needed"))
-    there = tables.outputs.join(tables.few(maybe), "number", "left_semi").groupBy(*KEY).agg(F.count("*").alias("there"))
+    there = (
+        tables.outputs.join(tables.hash_join_side(maybe), "number", "left_semi")
+        .groupBy(*KEY)
+        .agg(F.count("*").alias("there"))
+    )
     both = needed.join(there, KEY, "full").groupBy("number")
     counted = both.agg(F.expr("count(there) > 0 AND max(coalesce(there, 0) < coalesce(needed, 0)) AS partly"))
     count = counted.where("partly").count()

@@ -18,8 +18,8 @@ from onceproof.harness.record.events import Began, Exited, Outcome, Started
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import fingerprints
 from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, NUMBERED_EVENTS, Check, Judged
-from onceproof.verifiers.evidence.frames import columns
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
+from onceproof.verifiers.spark.frames import columns
 
 CLAIM = "the history tells of every transaction that the log shows, and no event of it is missing"
 _SHOWN = 5

@@ -24,7 +24,7 @@ from typing import Any, TypeVar
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.verifiers.evidence.spark import kill
+from onceproof.verifiers.spark.session import kill
 
 VARIABLE = "ONCEPROOF_CHECK_LIMIT_S"
 _LEAST_S = 300.0  # a machine that others use as well may take a minute for a small run

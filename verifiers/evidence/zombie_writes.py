@@ -1,39 +1,23 @@
-"""Check that no producer and no group member writes after its successor has taken over.
+"""Find the batches, committed offsets and outputs of producers and group members that had a successor.
 
-    zombie-write    by epoch: a committed batch, or a committed offset, that comes after a batch or marker of a higher
-                    epoch of the same producer id in its partition (KIP-98); by group: an offset that an incarnation
-                    commits after its successor has committed, with no assignment back in between (KIP-447)
-
-By epoch, the log alone decides. By group, the log gives the order of the committed offsets, and the workers reported
-the order of the assignments when they happened:
-
-    input/3 assigned to              worker-0.1, then worker-1.1
-    committed offsets in the log     worker-0.1: 500   worker-1.1: 1000   worker-0.1: 1000      the third is a zombie's
-    if input/3 had been assigned to worker-0.1 again after worker-1.1, there would be no zombie
-
-A zombie's outputs are not reported as anything else: the inputs that its successor processed too are not `duplicate`.
+`checks/zombies.py` has the rules, with examples.
 """
 
 import math
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
-from functools import partial, reduce
+from functools import reduce
 from itertools import chain
-from typing import Any
 
 from pyspark.sql import DataFrame, Window
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.events import Assigned, Began, Invoked
-from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, position
-from onceproof.verifiers.evidence.frames import rows, small
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
+from onceproof.verifiers.spark.frames import rows, small
 
-CLAIM = "no producer epoch and no group member committed anything after its successor had taken over"
-_OWNER = ["worker", "incarnation"]
+OWNER = ["worker", "incarnation"]
 
 
 @cached
@@ -75,7 +59,7 @@ def _by_epoch_of_offsets(tables: Tables) -> DataFrame | None:
 def _by_group(tables: Tables) -> DataFrame | None:
     """Return visible commits of members that had a successor; None if there are none."""
     order = Window.partitionBy("partition").orderBy("offset")
-    owner = F.struct(*_OWNER)
+    owner = F.struct(*OWNER)
     seen = tables.commits.where("fate = 'visible' AND worker IS NOT NULL")
     if tables.workload.wiring.assignment != "group":
         return _by_incarnation(tables, seen)
@@ -83,7 +67,7 @@ def _by_group(tables: Tables) -> DataFrame | None:
     turns = following.where(~F.col("before").eqNullSafe(owner))  # speed: further commits of one owner are no new turn
     late: list[tuple[int, int, int | None]] = []
     runs: dict[int, list[Turn]] = {}
-    told = {(partition, *owner) for partition, each in _assigned(tables).items() for _, owner in each}
+    told = {(partition, *owner) for partition, each in assignments(tables).items() for _, owner in each}
     judged = [
         row
         for row in rows(turns.select("partition", "offset", *TRANSACTION).orderBy("partition", "offset"))
@@ -98,8 +82,8 @@ def _by_group(tables: Tables) -> DataFrame | None:
         turn = Turn(offset=row["offset"], owner=transaction[:2], read=read.get(transaction, math.inf))
         runs.setdefault(row["partition"], []).append(turn)
     for partition, taken in runs.items():
-        if partition in _assigned(tables):  # otherwise no worker reported an assignment of it
-            late += [(partition, *span) for span in _late(taken, _assigned(tables)[partition])]
+        if partition in assignments(tables):  # otherwise no worker reported an assignment of it
+            late += [(partition, *span) for span in _late(taken, assignments(tables)[partition])]
     if not late:  # speed: what follows finds nothing then
         return None
     spans = small(tables.spark, late, "partition int, from bigint, until bigint")
@@ -157,7 +141,7 @@ def _read_at(tables: Tables, wanted: Set[tuple[int, int, int]]) -> dict[tuple[in
 
 
 @cached
-def _assigned(tables: Tables) -> dict[int, list[tuple[float, tuple[int, int]]]]:
+def assignments(tables: Tables) -> dict[int, list[tuple[float, tuple[int, int]]]]:
     """Return when each input partition was assigned to which member (worker, incarnation), as the member learned it."""
     found: dict[int, list[tuple[float, tuple[int, int]]]] = {}
     for event in sorted(tables.events.of(Assigned), key=lambda each: each.t):
@@ -185,49 +169,3 @@ def moved(tables: Tables) -> set[int]:
         return set()
     last = tables.commits.where("fate = 'visible'").groupBy("partition").agg(F.max("offset").alias("offset"))
     return {row["partition"] for row in rows(positions.join(last, ["partition", "offset"]).select("partition"))}
-
-
-def _judge(tables: Tables) -> Judged:
-    findings = []
-    late, positions = by_epoch(tables), late_offsets(tables)
-    if late is not None:
-        says = "committed batches come after a batch or marker of a higher epoch of the same producer id"
-        findings += finding(tables, "zombie-write", says, late, partial(_batch, tables))
-    if positions is not None:
-        says = (
-            "offsets were committed by a producer of an older epoch, or by a group member after its successor had "
-            "committed, with no assignment back"
-        )
-        findings += finding(
-            tables, "zombie-write", says, positions, partial(position, tables), order=("partition", "offset")
-        )
-    return Judged(compared=tables.sizes("batches", "commits"), findings=findings, reasons=_unassigned(tables))
-
-
-def _unassigned(tables: Tables) -> list[Reason]:
-    """Return a reason if workers committed offsets of a partition that no worker was assigned, by the history."""
-    if tables.workload.wiring.assignment != "group":
-        return []
-    committed = {row["partition"] for row in rows(tables.commits.select("partition").distinct())}
-    owners = tables.commits.where("worker IS NOT NULL").select("partition", *_OWNER).distinct()
-    told = {(partition, *owner) for partition, each in _assigned(tables).items() for _, owner in each}
-    if missing := sorted(committed - _assigned(tables).keys()):
-        says = f"no worker reported that the group assigned it partition {', '.join(map(str, missing))} of the input"
-    elif silent := sorted({(row["partition"], row["worker"], row["incarnation"]) for row in rows(owners)} - told):
-        names = ", ".join(f"worker-{worker}.{incarnation} (partition {of})" for of, worker, incarnation in silent)
-        says = f"{names} committed offsets without having reported an assignment of the partition"
-    else:
-        return []
-    return [Reason(kind="indeterminate", says=f"{says}, so commits of members without a partition are not known")]
-
-
-def _batch(tables: Tables, row: Any) -> Sample:
-    return {
-        **place(tables, row),
-        "producer_id": row["producer_id"],
-        "producer_epoch": row["producer_epoch"],
-        "highest_epoch_before": row["highest"],
-    }
-
-
-CHECK = Check(name="zombies", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))

@@ -14,46 +14,17 @@ complete, which it is not if its records were deleted.
 from functools import partial
 from typing import Any
 
-from pyspark.sql import DataFrame
-from pyspark.sql import functions as F
-
 from onceproof.harness.record.results import Reason
-from onceproof.verifiers import atomicity, completeness
-from onceproof.verifiers.evidence import fingerprints
-from onceproof.verifiers.evidence.cached import cached
+from onceproof.verifiers.evidence import fingerprints, inconsistent_reads
 from onceproof.verifiers.evidence.check import LOG, OBSERVER, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place
-from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.evidence.tables import Tables
 
 CLAIM = "every record that the live observer read is unchanged at its offset when the run is at rest"
 
 
-@cached
-def inconsistent(tables: Tables) -> DataFrame | None:
-    """Return the places at which the two readers differ; None if there are none, or if there was no observer.
-
-    Columns: topic, partition, offset, number and digest (of the observer), number_at_rest and digest_at_rest (of
-    collect; null if the record is missing).
-    """
-    if tables.observed is None:
-        return None
-    if fingerprints.same(tables, "observed", "at rest"):  # speed: what follows finds nothing then
-        return None
-    at_rest = tables.outputs.select(
-        *PLACE, F.col("number").alias("number_at_rest"), F.expr(fingerprints.ALL_OF_IT).alias("digest_at_rest")
-    )
-    lane = ["topic", "partition"]
-    differ = tables.observed.join(at_rest, PLACE, "left").where("digest_at_rest IS NULL OR digest != digest_at_rest")
-    differ = differ.join(F.broadcast(completeness.frame(tables)), lane, "left")
-    differ = differ.where("digest_at_rest IS NOT NULL OR hole IS NULL")
-    hidden = atomicity.aborted(tables)
-    if hidden is not None:
-        differ = differ.join(hidden, PLACE, "left_anti")
-    return tables.unless_empty(differ.drop("hole", "at").dropDuplicates())
-
-
 def _judge(tables: Tables) -> Judged:
-    wrong, findings = inconsistent(tables), []
+    wrong, findings = inconsistent_reads.inconsistent(tables), []
     if wrong is not None:
         says = "records that the live observer read are different at rest, or missing"
         findings = finding(tables, "inconsistent-read", says, wrong, partial(_sample, tables))

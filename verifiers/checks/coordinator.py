@@ -20,32 +20,31 @@ that the coordinator obeys (KAFKA-17754): the log is consistent then.
 from functools import partial
 from typing import Any
 
-from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Finding, Reason
-from onceproof.verifiers import completeness, zombies
-from onceproof.verifiers.evidence import decisions, rules, spans, suspects
+from onceproof.verifiers.evidence import (
+    decisions,
+    incomplete_partitions,
+    rules,
+    sequence_numbers,
+    spans,
+    suspects,
+    zombie_writes,
+)
 from onceproof.verifiers.evidence.check import COORDINATOR_LOG, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import explained, finding, place
 from onceproof.verifiers.evidence.rules import Sample
 from onceproof.verifiers.evidence.tables import PLACE, Tables
 
 CLAIM = "each marker in a partition is that of its coordinator's decision, and each decision has its markers"
-# What stands for `known` of `out_of_sequence` in a run: its producers give no batch up but in a transaction that is
-# aborted. There a batch may overtake a refused one, and the client then gives its transaction up.
-FROM_THE_FIRST = "start = 0 AND fate != 'aborted'"
-SEQUENCES = {
-    "lost": "batches are missing: the sequence numbers of a producer have a gap",
-    "duplicate": "batches were appended twice: the sequence numbers of a producer repeat",
-}
 
 
 def _judge(tables: Tables) -> Judged:
     log, open_at = spans.matched(tables), decisions.ongoing(spans.states(tables))
     told = {(each["topic"], each["partition"]) for each in tables.facts["open_transactions"] or ()}
     found: dict[str, list[Sample]] = {}
-    incomplete = {(tables.topic(topic), partition) for topic, partition in completeness.incomplete(tables)}
+    incomplete = {(tables.topic(topic), partition) for topic, partition in incomplete_partitions.incomplete(tables)}
     for lane in log.lanes:
         topic, _, partition = lane.place.rpartition("/")
         for cls, offset, details in rules.problems(lane, open_at, whole=(topic, int(partition)) not in incomplete):
@@ -86,13 +85,15 @@ def _sequences(tables: Tables) -> list[Finding]:
     is a zombie's by its epoch.
     """
     data = tables.log.where("producer_id >= 0 AND control IS NULL").join(
-        F.broadcast(completeness.frame(tables)), ["topic", "partition"], "left_anti"
+        F.broadcast(incomplete_partitions.frame(tables)), ["topic", "partition"], "left_anti"
     )
     data = data.join(F.broadcast(tables.starts), ["topic", "partition"]).where("first >= start")
-    wrong = tables.unless_empty(out_of_sequence(data.withColumn("known", F.expr(FROM_THE_FIRST))))
+    wrong = tables.unless_empty(
+        sequence_numbers.out_of_sequence(data.withColumn("known", F.expr(sequence_numbers.FROM_THE_FIRST)))
+    )
     if wrong is None:  # speed
         return []
-    late = zombies.by_epoch(tables)
+    late = zombie_writes.by_epoch(tables)
     if late is not None:
         wrong = wrong.join(F.broadcast(late.select(*PLACE)), PLACE, "left_anti")
     suspected = suspects.suspects(tables)
@@ -105,41 +106,13 @@ def _sequences(tables: Tables) -> list[Finding]:
         wrong = wrong.join(F.broadcast(lanes), ["topic", "partition"], "left_anti")
     return [
         each
-        for cls, says in SEQUENCES.items()
+        for cls, says in sequence_numbers.SEQUENCES.items()
         for each in finding(tables, cls, says, wrong.where(F.col("cls") == cls), partial(_sequence, tables))
     ]
 
 
-def out_of_sequence(data: DataFrame) -> DataFrame:
-    """Return the batches whose sequence number is not the next one of their producer id and epoch in their partition.
-
-    `data` has the batches of idempotent producers in one replica of each partition, without markers, and `known`:
-    whether the broker knew the producer, so that the first batch of an epoch must have the number 0. Without that, it
-    takes any number. Added columns: offset, expected (null for the first batch), and cls ("lost" for a gap, "duplicate"
-    for a repetition). Sequence numbers start again from 0 after 2^31 - 1.
-    """
-    lane = "OVER (PARTITION BY topic, partition, producer_id, producer_epoch ORDER BY first)"
-    next_one = "pmod(sequence + last - first + 1, 2147483648)"
-    behind = "pmod(expected - sequence, 2147483648) < 1073741824"
-    return (
-        data.selectExpr("*", f"lag({next_one}) {lane} AS expected")
-        .where("sequence != expected OR expected IS NULL AND sequence != 0 AND known")
-        .selectExpr("*", f"IF({behind}, 'duplicate', 'lost') AS cls", "first AS offset")
-    )
-
-
 def _sequence(tables: Tables, row: Any) -> Sample:
-    return {**place(tables, row), **of_sequence(row)}
-
-
-def of_sequence(row: Any) -> Sample:
-    """Return what a row of `out_of_sequence` says of the producer and of its sequence numbers."""
-    return {
-        "producer_id": row["producer_id"],
-        "producer_epoch": row["producer_epoch"],
-        "sequence": row["sequence"],
-        "expected_sequence": row["expected"] or 0,
-    }
+    return {**place(tables, row), **sequence_numbers.of_sequence(row)}
 
 
 CHECK = Check(name="coordinator", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG))

@@ -18,8 +18,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Finding
-from onceproof.verifiers import atomicity
-from onceproof.verifiers.evidence import membership, suspects
+from onceproof.verifiers.evidence import membership, suspects, visibility
 from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
@@ -30,11 +29,11 @@ _SHARED = "one decision of a coordinator ended the outputs of several acknowledg
 
 
 def _vanished(tables: Tables, succeeded: DataFrame) -> DataFrame:
-    """Return the first part of each acknowledged transaction of which nothing is visible (`atomicity.told_parts`)."""
+    """Return the first part of each acknowledged transaction of which nothing is visible (`visibility.told_parts`)."""
     committed = tables.all_commits.where("fate IN ('visible', 'open')").select(*TRANSACTION)
-    seen = atomicity.seen(tables).unionAll(committed).distinct()
-    parts = atomicity.told_parts(tables).join(tables.few(succeeded), TRANSACTION, "left_semi")
-    gone = parts.join(tables.few(seen), TRANSACTION, "left_anti")
+    seen = visibility.seen(tables).unionAll(committed).distinct()
+    parts = visibility.told_parts(tables).join(tables.hash_join_side(succeeded), TRANSACTION, "left_semi")
+    gone = parts.join(tables.hash_join_side(seen), TRANSACTION, "left_anti")
     suspected = suspects.suspects(tables)
     if suspected is not None:
         spans = tables.transactions.select(*TRANSACTION, F.explode("sources").alias("p", "span"))
@@ -48,7 +47,7 @@ def _vanished(tables: Tables, succeeded: DataFrame) -> DataFrame:
 def _shared(tables: Tables, succeeded: DataFrame) -> DataFrame:
     """Return the first piece of each acknowledged transaction but the first of those that share a decision."""
     pieces = membership.pieces(tables).where("tx IS NOT NULL")
-    mine = pieces.join(tables.few(succeeded), TRANSACTION, "left_semi")
+    mine = pieces.join(tables.hash_join_side(succeeded), TRANSACTION, "left_semi")
     first = F.min(F.struct("topic", "partition", "first", "last")).alias("part")
     alone = F.expr(f"count(*) OVER (PARTITION BY {', '.join(TRANSACTION)}) AS decisions")
     each = mine.groupBy("tx", *TRANSACTION).agg(first).select("*", alone).where("decisions = 1")

@@ -25,8 +25,7 @@ from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.model.workload import Aggregate
-from onceproof.verifiers import completeness
-from onceproof.verifiers.evidence import causes, suspects
+from onceproof.verifiers.evidence import causes, incomplete_partitions, suspects
 from onceproof.verifiers.evidence.check import AGGREGATE, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, told
 from onceproof.verifiers.evidence.tables import PLACE, Tables
@@ -39,7 +38,7 @@ CLAIM = "each total is the previous total of its key plus the amount of its own 
 def _judge(tables: Tables) -> Judged:
     right = tables.workload.aggregate
     assert right is not None  # the need AGGREGATE makes sure of it
-    incomplete = completeness.frame(tables).withColumn("over", F.expr(right.over)).select("over", "partition")
+    incomplete = incomplete_partitions.frame(tables).withColumn("over", F.expr(right.over)).select("over", "partition")
     wrong = _wrong_steps(tables, right).join(F.broadcast(incomplete), ["over", "partition"], "left_anti")
     says = "totals are not the previous total of their key plus the amount of their own input"
     findings = finding(tables, _CLASS, says, wrong, partial(_sample, tables))

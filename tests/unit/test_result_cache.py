@@ -12,9 +12,10 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.base import paths
 from onceproof.harness.record.results import CheckResult, Finding
-from onceproof.verifiers import completeness, kept
+from onceproof.verifiers import result_cache
+from onceproof.verifiers.checks import completeness
 from onceproof.verifiers.evidence.check import Check, Judged
-from onceproof.verifiers.kept import Kept
+from onceproof.verifiers.result_cache import Kept
 from onceproof.verifiers.verify import verify
 from tests.unit.good_run import GoodRun
 
@@ -83,7 +84,7 @@ def test_what_a_check_depends_on(good_run: GoodRun, tmp_path: Path) -> None:
     (code / "verifiers").mkdir(parents=True)
     (code / "verifiers" / "check.py").write_text("")
     with pytest.MonkeyPatch.context() as patched:
-        patched.setattr(kept, "_CODE", code)
+        patched.setattr(result_cache, "_CODE", code)
         assert Kept(folder).of(completeness.CHECK) is None
     assert Kept(folder).of(completeness.CHECK) == _ONE
 

@@ -1,0 +1,1 @@
+"""The checks: one question a file. They share frames through `evidence`, and do not import each other."""

@@ -1,0 +1,69 @@
+"""Check that the log still holds every input that the brokers acknowledged.
+
+    input-lost    an acknowledged input that no fault deleted is absent at its offset, or different
+
+    ledger: number 17 acknowledged at input/2 offset 9      log: input/2 offset 9 holds number 18, or nothing
+
+Such a finding is a failure of the brokers, not of the pipeline.
+
+An input that was acknowledged without its offset (the broker already had its batch) is looked up by its number. If it
+is not found, in a partition from which nothing was deleted, it is reported at the end of the partition.
+
+A record that the ledger does not have is an input too. The run is then `unknown` at best, since another producer wrote
+to the topic, or since an input was stored twice. Ledger mode does not read the input topic, so this check is not
+judged there.
+"""
+
+from functools import partial
+from typing import Any
+
+from onceproof.harness.record.results import Reason
+from onceproof.verifiers.evidence import input_ledger
+from onceproof.verifiers.evidence.check import INPUT_TOPIC, LOG, Check, Judged
+from onceproof.verifiers.evidence.findings import Sample, finding
+from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import rows
+
+CLAIM = "every acknowledged input that no fault deleted is unchanged at its offset"
+
+
+def _judge(tables: Tables) -> Judged:
+    findings = []
+    wrong = input_ledger.lost(tables)
+    if wrong is not None:
+        findings = finding(
+            tables,
+            "input-lost",
+            "acknowledged inputs are absent from the log, or the log holds another record at their offset",
+            wrong,
+            partial(_sample, tables),
+            order=("partition", "offset"),
+        )
+    return Judged(compared=tables.sizes("inputs"), findings=findings, reasons=_strange(tables))
+
+
+def _sample(tables: Tables, row: Any) -> Sample:
+    offset = tables.input_ends[row["partition"]] if row["offset"] is None else row["offset"]
+    return {
+        "topic": tables.input_topic,
+        "partition": row["partition"],
+        "offset": offset,
+        "number": row["number"],
+        "found": row["found"],
+    }
+
+
+def _strange(tables: Tables) -> list[Reason]:
+    """Return a reason if the input topic has records that are not in the ledger."""
+    strange = input_ledger.records_not_in_ledger(tables)
+    if strange is None:
+        return []
+    [row] = rows(strange.orderBy("partition", "offset").limit(1))
+    says = (
+        f"{strange.count()} records of {tables.input_topic} are not in the ledger, the first at partition "
+        f"{row['partition']} offset {row['offset']}"
+    )
+    return [Reason(kind="indeterminate", says=says)]
+
+
+CHECK = Check(name="inputs", claim=CLAIM, run=_judge, needs=(LOG, INPUT_TOPIC))

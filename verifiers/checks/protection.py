@@ -1,0 +1,70 @@
+"""Check that outputs and committed offsets are in the transactions in which the pipeline claims to put them.
+
+    unprotected    an output, or a committed offset, is outside of the transaction in which the claim puts it
+
+    the claim: outputs and committed offsets are in one transaction
+      output/3 offset 41 is in a batch that is not transactional                                  unprotected
+      the offset 44 of input/3 was committed by the consumer, without a transaction               unprotected
+      worker 0 put the outputs of its transaction 7 and the offset 44 into two transactions       unprotected
+
+The log alone says what is in a transaction: the flag of a batch, its producer and its marker. That outputs and offsets
+belong together, the headers and metadata of the workers say. Nothing has to break for such a finding: it names the
+outputs and offsets that a failure at the wrong moment duplicates or loses.
+"""
+
+from functools import partial
+from typing import Any
+
+from pyspark.sql import DataFrame
+
+from onceproof.harness.record.results import Finding
+from onceproof.verifiers.evidence import membership, non_transactional, unprotected_writes
+from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
+from onceproof.verifiers.evidence.findings import Sample, finding, place, position, told
+from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
+
+CLAIM = "every output and every committed offset is in the transaction in which the pipeline claims to put it"
+_SAYS_OUTPUTS = "outputs are outside of the transaction in which the pipeline claims to put them"
+_SAYS_OFFSETS = "offsets were committed outside of the transaction in which the pipeline claims to put them"
+
+
+def _in_wrong_transaction(tables: Tables) -> DataFrame | None:
+    """Return the records that are in the wrong transaction; None without any.
+
+    Columns: `PLACE` and, of outputs, those of `tables.outputs`.
+    """
+    wrong = unprotected_writes.in_wrong_transaction(tables)
+    if wrong is None:
+        return None
+    places = non_transactional.offsets(membership.pieces(tables).join(wrong, [*TRANSACTION, "tx"], "left_semi"))
+    return places.join(tables.outputs, PLACE, "left")
+
+
+def _judge(tables: Tables) -> Judged:
+    findings: list[Finding] = []
+    for frame, sample in (
+        (non_transactional.outputs(tables), _output),
+        (non_transactional.between(tables), place),
+        (_in_wrong_transaction(tables), _output),
+    ):
+        if frame is not None:
+            findings += finding(tables, "unprotected", _SAYS_OUTPUTS, frame, partial(sample, tables))
+    wrong = unprotected_writes.offsets(tables)
+    if wrong is not None:
+        order = ("topic", "partition", "position", "offset")
+        findings += finding(tables, "unprotected", _SAYS_OFFSETS, wrong, partial(_offset, tables), order=order)
+    return Judged(compared=tables.sizes("outputs", "batches", "commits"), findings=findings)
+
+
+def _output(tables: Tables, row: Any) -> Sample:
+    known = {} if row["number"] is None else {"number": row["number"], "header": told(row)}
+    return {**place(tables, row), **known}
+
+
+def _offset(tables: Tables, row: Any) -> Sample:
+    return {**position(tables, row), "topic": row["topic"], "producer_id": row["producer_id"]}
+
+
+CHECK = Check(
+    name="protection", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS)
+)

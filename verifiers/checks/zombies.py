@@ -1,0 +1,73 @@
+"""Check that no producer and no group member writes after its successor has taken over.
+
+    zombie-write    by epoch: a committed batch, or a committed offset, that comes after a batch or marker of a higher
+                    epoch of the same producer id in its partition (KIP-98); by group: an offset that an incarnation
+                    commits after its successor has committed, with no assignment back in between (KIP-447)
+
+By epoch, the log alone decides. By group, the log gives the order of the committed offsets, and the workers reported
+the order of the assignments when they happened:
+
+    input/3 assigned to              worker-0.1, then worker-1.1
+    committed offsets in the log     worker-0.1: 500   worker-1.1: 1000   worker-0.1: 1000      the third is a zombie's
+    if input/3 had been assigned to worker-0.1 again after worker-1.1, there would be no zombie
+
+A zombie's outputs are not reported as anything else: the inputs that its successor processed too are not `duplicate`.
+"""
+
+from functools import partial
+from typing import Any
+
+from onceproof.harness.record.results import Reason
+from onceproof.verifiers.evidence import zombie_writes
+from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, LOG, Check, Judged
+from onceproof.verifiers.evidence.findings import Sample, finding, place, position
+from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import rows
+
+CLAIM = "no producer epoch and no group member committed anything after its successor had taken over"
+
+
+def _judge(tables: Tables) -> Judged:
+    findings = []
+    late, positions = zombie_writes.by_epoch(tables), zombie_writes.late_offsets(tables)
+    if late is not None:
+        says = "committed batches come after a batch or marker of a higher epoch of the same producer id"
+        findings += finding(tables, "zombie-write", says, late, partial(_batch, tables))
+    if positions is not None:
+        says = (
+            "offsets were committed by a producer of an older epoch, or by a group member after its successor had "
+            "committed, with no assignment back"
+        )
+        findings += finding(
+            tables, "zombie-write", says, positions, partial(position, tables), order=("partition", "offset")
+        )
+    return Judged(compared=tables.sizes("batches", "commits"), findings=findings, reasons=_unassigned(tables))
+
+
+def _unassigned(tables: Tables) -> list[Reason]:
+    """Return a reason if workers committed offsets of a partition that no worker was assigned, by the history."""
+    if tables.workload.wiring.assignment != "group":
+        return []
+    committed = {row["partition"] for row in rows(tables.commits.select("partition").distinct())}
+    owners = tables.commits.where("worker IS NOT NULL").select("partition", *zombie_writes.OWNER).distinct()
+    told = {(partition, *owner) for partition, each in zombie_writes.assignments(tables).items() for _, owner in each}
+    if missing := sorted(committed - zombie_writes.assignments(tables).keys()):
+        says = f"no worker reported that the group assigned it partition {', '.join(map(str, missing))} of the input"
+    elif silent := sorted({(row["partition"], row["worker"], row["incarnation"]) for row in rows(owners)} - told):
+        names = ", ".join(f"worker-{worker}.{incarnation} (partition {of})" for of, worker, incarnation in silent)
+        says = f"{names} committed offsets without having reported an assignment of the partition"
+    else:
+        return []
+    return [Reason(kind="indeterminate", says=f"{says}, so commits of members without a partition are not known")]
+
+
+def _batch(tables: Tables, row: Any) -> Sample:
+    return {
+        **place(tables, row),
+        "producer_id": row["producer_id"],
+        "producer_epoch": row["producer_epoch"],
+        "highest_epoch_before": row["highest"],
+    }
+
+
+CHECK = Check(name="zombies", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))

@@ -1,0 +1,58 @@
+"""Find the partitions that the tables do not hold completely; there a missing record proves nothing.
+
+`checks/completeness.py` has the rules, with examples.
+"""
+
+from typing import Any
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.verifiers.evidence import fingerprints
+from onceproof.verifiers.evidence.cached import cached
+from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import small
+
+
+@cached
+def incomplete(tables: Tables) -> dict[tuple[str, int], str]:
+    """Return the incomplete partitions: (the workload's own name of the topic, partition) → the problem, in words."""
+    found = {}
+    for each in tables.pinned:
+        problem = _problem(tables, each)
+        if problem:
+            found[tables.role(each["topic"]), each["partition"]] = f"{each['topic']}/{each['partition']}: {problem}"
+    return found
+
+
+def _problem(tables: Tables, each: dict[str, Any]) -> str | None:
+    """Return why the tables do not hold a pinned partition completely; None if they do."""
+    role, partition = tables.role(each["topic"]), each["partition"]
+    length = each["end"] - each["start"]
+    log = fingerprints.logs(tables).get((each["topic"], partition, each["leader"]))
+    offsets = log.offsets if log else dict.fromkeys(fingerprints.FATES, 0)
+    between = role == tables.workload.intermediate_topic
+    if role != "input" and each["start"] > (deleted_to(tables, role, partition) if between else 0):
+        return f"it starts at {each['start']}: somebody deleted records that no fault deleted"
+    if each["end"] != each["high_watermark"]:
+        return f"the LSO {each['end']} is below the high watermark {each['high_watermark']}"
+    if sum(offsets.values()) != length:
+        return f"{length} offsets, the log's batches account for {sum(offsets.values())}"
+    if between or (role == "input" and not tables.full):
+        return None  # the topic was not read, so there is no count of records to compare
+    kind = "inputs" if role == "input" else "outputs"
+    seen = fingerprints.contents(tables).get((kind, role, partition), fingerprints.NOTHING).rows
+    if seen != offsets["visible"]:
+        return f"{offsets['visible']} visible in the log, the reader saw {seen} records"
+    return None
+
+
+def deleted_to(tables: Tables, role: str, partition: int) -> int:
+    """Return the highest low watermark that a fault's delete-records returned; 0 if no fault deleted any record."""
+    marks = tables.deletes_of(role)
+    return max((mark.low_watermark for mark in marks if mark.partition == partition), default=0)
+
+
+def frame(tables: Tables) -> DataFrame:
+    """Return the incomplete partitions as a frame: topic, partition, and `hole`, which is true in every row."""
+    return small(tables.spark, list(incomplete(tables)), "topic string, partition int").withColumn("hole", F.lit(True))
