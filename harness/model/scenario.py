@@ -24,6 +24,7 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, ValidationError, model_validator
 
 from onceproof.harness.artifacts import versions
+from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import agreement, problems, registry
@@ -186,7 +187,7 @@ def load(path: Path) -> Scenario:
             raise BadInput(f"{path}: not a file")
         if path.stat().st_size > _BYTES_MAX:
             raise BadInput(f"{path}: {path.stat().st_size} bytes; allowed: a scenario of at most {_BYTES_MAX} bytes")
-        text = path.read_text(encoding="utf-8")
+        text = decoded(path.read_bytes())
     except (OSError, ValueError) as error:  # a ValueError: not UTF-8, or a null character in the name
         raise BadInput(f"{path}: cannot be read: {error.strerror if isinstance(error, OSError) else error}") from None
     try:

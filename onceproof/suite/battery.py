@@ -15,6 +15,7 @@ from pathlib import Path
 from types import MappingProxyType
 
 from onceproof.harness.base import files
+from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
@@ -171,7 +172,7 @@ def text(file: Path, plan: str) -> str:
     if plan not in PLANS:
         raise BadInput(f"{plan}: no such plan{suggestion(plan, PLANS)}; allowed: {', '.join(PLANS)}")
     loaded = scenario.load(file)
-    whole = file.read_text(encoding="utf-8")
+    whole = decoded(file.read_bytes())
     own = tomllib.loads(whole)
     for key in _BROUGHT:
         if key in own:

@@ -291,7 +291,7 @@ def _texts() -> Iterator[tuple[str, str, str]]:
     yield "an integer of 5,000 digits", work(f"records = {'9' * 5000}"), "not TOML: "
     yield "not closed", GOOD.replace("[workload]", "[workload"), "not TOML: "
     yield "a key twice", work('name = "copy"'), "not TOML: Cannot overwrite a value"
-    yield "a byte order mark", f"\ufeff{GOOD}", "not TOML: "
+    yield "a byte order mark at the end", f"{GOOD}\ufeff", "not TOML: "
     yield "JSON", '{ "name": "x" }', "not TOML: "
     yield "a null character", GOOD.replace("a test", "a\0test"), "not TOML: "
     yield "two megabytes", f"# {'x' * 2_000_000}\n{GOOD}", "allowed: a scenario of at most 1000000 bytes"
