@@ -1,0 +1,77 @@
+"""The rows of a CSV or TSV file with a header row, each as an object of text fields."""
+
+import csv
+import itertools
+import re
+from collections import Counter
+from collections.abc import Generator, Iterator
+from pathlib import Path
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.workloads.load_files import fields, text_file
+from onceproof.workloads.load_files.fields import Row
+from onceproof.workloads.load_files.text_file import ROW_CHARACTERS_MAX, TOO_LONG, TextFile
+
+_DELIMITERS = ",;|"
+_EXCEL_DELIMITER = re.compile(r"sep=([^\"\r\n])[\r\n]*")
+_QUOTED = re.compile(r'"[^"]*"')
+
+
+def of_file(path: Path, *, default_delimiter: str) -> Generator[Row, None, None]:
+    """Yield each row that has a field that is not empty. Raises BadInput with the line on which a broken row begins.
+
+    The delimiter is the one that a first line such as `sep=;` names. Otherwise the header row decides: a tab if it has
+    one, or else the most frequent of comma, semicolon and bar.
+    """
+    with text_file.opened(path) as file:
+        rows = _split(file, default_delimiter)
+        where, header = next(rows, ("", []))
+        names = [name.strip() for name in header]
+        for name, times in Counter(filter(None, names)).items():
+            if times > 1:
+                allowed = "a header row with a different name for each column"
+                raise BadInput(f"{where}: {times} columns are named {fields.shortened(name)!r}; allowed: {allowed}")
+        for where, cells in rows:
+            if len(cells) != len(names):
+                raise BadInput(
+                    f"{where}: {len(cells)} fields, but the header row ({fields.shortened(', '.join(names))}) has "
+                    f"{len(names)}; allowed: a field for each column, in double quotes if it contains the delimiter"
+                )
+            # A delimiter at the end of each line makes a column with neither name nor content.
+            yield Row(where, tuple((name, cell) for name, cell in zip(names, cells, strict=True) if name or cell))
+
+
+def _split(file: TextFile, default_delimiter: str) -> Iterator[tuple[str, list[str]]]:
+    """Yield place and fields of each row that is not empty, the header row first."""
+    lines, skipped, delimiter = file.lines(), 0, ""
+    for first in lines:
+        if named := _EXCEL_DELIMITER.fullmatch(first):
+            delimiter = named[1]
+        elif first.strip():
+            break
+        skipped += 1
+    else:
+        return
+    bare = _QUOTED.sub("", first)
+    delimiter = delimiter or ("\t" if "\t" in bare else max(default_delimiter + _DELIMITERS, key=bare.count))
+    padded = bare.count(delimiter) == bare.count(f"{delimiter} ") > 0
+    line, characters = skipped + 1, 0
+
+    def bounded() -> Iterator[str]:
+        nonlocal characters
+        for each in itertools.chain([first], lines):
+            characters += len(each)
+            if characters > ROW_CHARACTERS_MAX:
+                raise BadInput(f"{file.where(line)}: a row, or a quote that is not closed, of {TOO_LONG}")
+            yield each
+
+    csv.field_size_limit(max(csv.field_size_limit(), ROW_CHARACTERS_MAX))  # one limit for the process; 128 KiB at first
+    reader = csv.reader(bounded(), delimiter=delimiter, skipinitialspace=padded, strict=True)
+    try:
+        for cells in reader:
+            if any(cells) and not (len(cells) == 1 and cells[0].isspace()):
+                yield file.where(line), cells
+            line, characters = skipped + reader.line_num + 1, 0
+    except csv.Error as error:
+        allowed = 'a quoted field ends with a quote, and has "" for each quote in it'
+        raise BadInput(f"{file.where(line)}: not CSV: {error}; allowed: {allowed}") from None
