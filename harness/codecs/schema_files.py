@@ -1,0 +1,92 @@
+"""Read the schema file that a scenario names into a codec."""
+
+import json
+from pathlib import Path
+from typing import get_args
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.codecs import avro_schemas
+from onceproof.harness.codecs.codec import Codec, Format
+
+_Stamps = dict[Path, tuple[int, int] | None]
+_cache: dict[tuple[Format, Path, str, bool], tuple[_Stamps, Codec]] = {}
+
+
+def load(format: Format, path: Path | None, message: str, registry: bool) -> Codec:
+    """Return the codec for a format and its schema: an .avsc file, a .proto file, or a descriptor set.
+
+    `message` may lack the package, and may be empty if the file has one top-level message. Avro and Protobuf without a
+    file need `registry`, and can then only be decoded. A file is read again when it or one of its imports has changed.
+    Raises BadInput.
+    """
+    if format not in get_args(Format):
+        raise BadInput(f"unknown format {format}; allowed: {', '.join(get_args(Format))}")
+    if registry and format not in ("avro", "protobuf", "json"):
+        raise BadInput(f"format {format} cannot be used with a schema registry; allowed: avro, protobuf, json")
+    if message and format != "protobuf":
+        raise BadInput(f"format {format} has no message name; allowed only with protobuf")
+    if path is None:
+        if format in ("avro", "protobuf") and not registry:
+            raise BadInput(f"format {format} needs a schema file or a schema registry")
+        return Codec(format=format, message=message, registry=registry)
+    if format not in ("avro", "protobuf"):
+        raise BadInput(f"{path}: format {format} takes no schema file; allowed only with avro, protobuf")
+    key = (format, path.absolute(), message, registry)
+    if key in _cache and all(_stamp(source) == stamp for source, stamp in _cache[key][0].items()):
+        return _cache[key][1]
+    stamps = {path.absolute(): _stamp(path)}
+    try:
+        schema, name = (_avro(path), "") if format == "avro" else _protobuf(path, message, stamps)
+    except OSError as error:
+        raise BadInput(f"{path}: cannot read the schema: {error.strerror}") from None
+    except ValueError as error:
+        raise BadInput(f"{path}: {error}") from None
+    _cache[key] = stamps, Codec(format=format, schema=schema, message=name, registry=registry)
+    return _cache[key][1]
+
+
+def _stamp(path: Path) -> tuple[int, int] | None:
+    try:
+        status = path.stat()
+    except OSError:
+        return None
+    return status.st_mtime_ns, status.st_size
+
+
+def _avro(path: Path) -> str:
+    text = path.read_text(encoding="utf-8-sig")
+    avro_schemas.parse(text)
+    return json.dumps(json.loads(text), separators=(",", ":"))
+
+
+def _protobuf(path: Path, message: str, stamps: _Stamps) -> tuple[str, str]:
+    """Return the schema and the full name of the message, and add the imported files to `stamps`."""
+    from onceproof.harness.codecs import descriptors
+
+    data = path.read_bytes()
+    if path.suffix == ".proto":
+        files = descriptors.compile_file(path)
+        stamps |= {source: _stamp(source) for name in files if (source := path.absolute().parent / name) not in stamps}
+    else:
+        files = descriptors.read_set(data)
+    imported = {name for file in files.values() for name in file.dependency}
+    declared = {
+        name: (file, indexes)
+        for file in files.values()
+        for name, indexes, descriptor in descriptors.messages(file)
+        if not descriptor.options.map_entry
+    }
+    own = [name for name, (file, _) in declared.items() if file.name not in imported]
+    wanted = message.removeprefix(".")
+    if not wanted:
+        found = [name for name in own if len(declared[name][1]) == 1]
+    elif wanted in declared:
+        found = [wanted]
+    else:
+        found = [name for name in declared if name.endswith(f".{wanted}")]
+        found = [name for name in found if name == f"{declared[name][0].package}.{wanted}"] or found
+        found = [name for name in found if name in own] or found
+    if len(found) != 1:
+        problem = f"message {message} is {'ambiguous' if found else 'not defined'}" if wanted else "name the message"
+        raise ValueError(f"{problem}; allowed: {', '.join(found or own)}" if found or own else "defines no message")
+    return descriptors.schema_of(declared[found[0]][0].name, files), found[0]
