@@ -1,0 +1,169 @@
+"""A schema registry for one run: the part of Confluent's REST API that serializers and deserializers use.
+
+It needs no broker, so faults do not reach it. Every schema is compatible, whatever level is configured. A Protobuf
+schema is returned in the form in which it was first registered, or with `format=serialized` as a descriptor. Any other
+path is a 404, from which clients conclude that a topic has no associated subject.
+"""
+
+import json
+import logging
+import socketserver
+import sys
+import threading
+from http.server import BaseHTTPRequestHandler
+from typing import Any
+from urllib.parse import parse_qsl, unquote
+
+from onceproof.harness.base.errors import in_a_line
+from onceproof.harness.codecs.schema_store import TYPES, RegistryError, SchemaStore
+
+_LEVELS = ("NONE", *(f"{way}{reach}" for way in ("BACKWARD", "FORWARD", "FULL") for reach in ("", "_TRANSITIVE")))
+_BODY_BYTES_MAX = 16 << 20
+_POLL_S = 0.05
+_log = logging.getLogger(__name__)
+
+
+class EmbeddedRegistry:
+    """Serves at `url`, on a free port of 127.0.0.1, until it is closed."""
+
+    def __init__(self) -> None:
+        self._server = _Server(("127.0.0.1", 0), _Handler)
+        self._server.api = _Api()
+        self.url = f"http://127.0.0.1:{self._server.server_address[1]}"
+        threading.Thread(
+            target=self._server.serve_forever, args=(_POLL_S,), name="schema registry", daemon=True
+        ).start()
+
+    def close(self) -> None:
+        """Stop serving and free the port. Closing twice is harmless."""
+        self._server.shutdown()
+        self._server.server_close()
+
+
+class _Api:
+    def __init__(self) -> None:
+        self._store = SchemaStore()
+        self._levels = {"": "NONE"}
+
+    def answer(self, method: str, path: list[str], query: dict[str, str], body: dict[str, Any]) -> object:
+        store = self._store
+        match [method, *path]:
+            case ["GET"]:
+                return {}
+            case ["GET", "schemas", *rest]:
+                return self._schemas(rest, query)
+            case ["GET", "subjects"]:
+                return [name for name in store.subjects() if name.startswith(query.get("subjectPrefix", ""))]
+            case ["GET", "subjects", subject, "versions"]:
+                return list(range(1, len(store.ids(subject)) + 1))
+            case ["GET", "subjects", subject, "versions", version]:
+                return self._version(subject, version, query)
+            case ["GET", "subjects", subject, "versions", version, "schema"]:
+                return str(self._version(subject, version, query)["schema"]).encode()
+            case ["POST", "subjects", subject, "versions"]:
+                # Without the schema in the answer, a serializer keeps its own spelling of it.
+                entry = self._version(subject, str(store.register(subject, body)), query)
+                return {key: entry[key] for key in ("id", "guid", "version")}
+            case ["POST", "subjects", subject]:
+                return self._version(subject, str(store.lookup(subject, body)), query)
+            case ["POST", "compatibility", "subjects", subject, "versions", *given] if len(given) < 2:
+                store.parse(body)
+                if given not in ([], ["latest"]):
+                    store.version(subject, given[0])
+                return {"is_compatible": True, "messages": []}
+            case ["GET" | "PUT", "config", *given] if len(given) < 2:
+                return self._config(method, "".join(given), query, body)
+            case ["GET", "mode"] | ["GET", "mode", _]:
+                return {"mode": "READWRITE"}
+        raise RegistryError(404, f"the embedded registry does not implement {method} /{'/'.join(path)}")
+
+    def _schemas(self, path: list[str], query: dict[str, str]) -> object:
+        match path:
+            case ["types"]:
+                return TYPES
+            case ["guids", guid]:
+                return self._entry(self._store.id_of(guid), query)
+            case ["ids", text, *rest]:
+                if not (text.isdecimal() and len(text) < 11):
+                    raise RegistryError(40403, f"schema {text} does not exist")
+                entry, subjects = self._entry(int(text), query), self._store.subjects()
+                versions = {name: ids.index(int(text)) + 1 for name, ids in subjects.items() if int(text) in ids}
+                match rest:
+                    case []:
+                        return entry
+                    case ["schema"]:
+                        return str(entry["schema"]).encode()
+                    case ["subjects"]:
+                        return list(versions)
+                    case ["versions"]:
+                        return [{"subject": name, "version": version} for name, version in versions.items()]
+        raise RegistryError(404, f"the embedded registry does not implement GET /schemas/{'/'.join(path)}")
+
+    def _entry(self, schema_id: int, query: dict[str, str]) -> dict[str, Any]:
+        schema = self._store.schema(schema_id)
+        text = schema.serialized if query.get("format", "").lower() == "serialized" else schema.fields["schema"]
+        return {**schema.fields, "schema": text, "id": schema_id, "guid": schema.guid}
+
+    def _version(self, subject: str, version: str, query: dict[str, str]) -> dict[str, Any]:
+        number, schema_id = self._store.version(subject, version)
+        return {**self._entry(schema_id, query), "subject": subject, "version": number}
+
+    def _config(self, method: str, subject: str, query: dict[str, str], body: dict[str, Any]) -> object:
+        if method == "PUT":
+            if (level := str(body.get("compatibility")).upper()) not in _LEVELS:
+                raise RegistryError(42203, f"invalid compatibility level; allowed: {', '.join(_LEVELS)}")
+            self._levels[subject] = level
+            return {"compatibility": level}
+        if subject not in self._levels and query.get("defaultToGlobal", "").lower() != "true":
+            raise RegistryError(40408, f"subject {subject} has no compatibility level of its own")
+        return {"compatibilityLevel": self._levels.get(subject, self._levels[""])}
+
+
+class _Server(socketserver.ThreadingTCPServer):
+    daemon_threads = True
+    request_queue_size = 128
+    api: _Api
+
+    def handle_error(self, *_: object) -> None:
+        """Do not print a traceback when a fault kills a client during a request."""
+        _log.debug("schema registry: %r", sys.exception())
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: _Server
+    timeout = 30
+
+    def do_GET(self) -> None:
+        path, _, query = self.path.partition("?")
+        steps = [unquote(step) for step in path.split("/") if step]
+        try:
+            status, answer = 200, self.server.api.answer(self.command, steps, dict(parse_qsl(query)), self._body())
+        except RegistryError as error:
+            status, answer = int(str(error.code)[:3]), {"error_code": error.code, "message": str(error)}
+        except Exception as error:
+            status, answer = 500, {"error_code": 50001, "message": in_a_line(error)}
+        content = answer if isinstance(answer, bytes) else json.dumps(answer).encode()
+        self.send_response(status)
+        self.send_header("Content-Type", "application/vnd.schemaregistry.v1+json")
+        self.send_header("Content-Length", str(len(content)))
+        self.end_headers()
+        self.wfile.write(content)
+
+    do_POST = do_PUT = do_DELETE = do_GET
+
+    def _body(self) -> dict[str, Any]:
+        if self.command in ("GET", "DELETE"):
+            return {}
+        length = self.headers.get("Content-Length", "")
+        if not length.isdecimal() or int(length) > _BODY_BYTES_MAX:
+            raise RegistryError(400, f"a request needs a Content-Length of at most {_BODY_BYTES_MAX}")
+        try:
+            body = json.loads(self.rfile.read(int(length)))
+        except ValueError:
+            body = None
+        if not isinstance(body, dict):
+            raise RegistryError(400, "the body of the request is not a JSON object")
+        return body
+
+    def log_message(self, format: str, *args: object) -> None:
+        _log.debug("schema registry: %s", format % args)
