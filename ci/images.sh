@@ -94,7 +94,7 @@ toxiproxy_image() {
 inputs() {
   cat "$root"/compose/kafka/{Dockerfile,*.sh,log4j*} "$root"/harness/artifacts/{clients,images,jars}.py \
     "$root"/verifiers/{spark/sources,collect/internal}.py "$root"/verifiers/{spark/java,collect/java/log}/onceproof/*.java \
-    "$root"/workloads/processes/java/onceproof/* | sha256sum
+    "$root"/verifiers/spark/java/onceproof/values/*.java "$root"/workloads/processes/java/onceproof/* | sha256sum
 }
 
 kafka_image_and_jars() {
@@ -112,9 +112,10 @@ kafka_image_and_jars() {
   "$python" -c '
 from onceproof.harness.artifacts import jars
 from onceproof.verifiers.collect import internal
-from onceproof.verifiers.spark import sources
+from onceproof.verifiers.spark import sources, values
 from onceproof.workloads.processes import observer
-sources.jars(), internal.jar(), observer.formatter(), jars.jdbc()' >"$work/log" 2>&1 || failed "the readers of topics and logs" "$work/log"
+sources.jars(), internal.jar(), observer.formatter(), jars.jdbc(), values.jars(), values.module_jars()' \
+    >"$work/log" 2>&1 || failed "the readers of topics and logs" "$work/log"
   mkdir -p "$home"
   echo "$now" >"$stamp"
 }

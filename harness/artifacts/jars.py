@@ -41,6 +41,7 @@ _ECJ = "3.37.0"
 _COMPILE = ("-source", "17", "-target", "17", "-proc:none", "-nowarn")
 _POSTGRESQL = "42.7.7"
 _SQLITE = "3.50.3.0"
+_PROTOBUF = "4.33.0"
 COMPILER = f"ecj-{_ECJ}"
 _log = logging.getLogger(__name__)
 
@@ -136,19 +137,32 @@ def jdbc() -> list[Path]:
     return [postgresql / f"postgresql-{_POSTGRESQL}.jar", sqlite / f"sqlite-jdbc-{_SQLITE}.jar"]
 
 
+def protobuf() -> Path:
+    """Return the jar of Protobuf's Java runtime. Raises HarnessError when the download fails."""
+    return single(f"protobuf-java-{_PROTOBUF}", f"com.google.protobuf:protobuf-java:{_PROTOBUF}")
+
+
+def single(name: str, coordinate: str, *, deadline_s: float = _FETCH_DEADLINE_S) -> Path:
+    """Return the jar of one artifact, without its dependencies, from the set of this name in the cache.
+
+    Raises BadInput when Maven Central does not have it, and HarnessError when the download fails.
+    """
+    return next(_fetch(name, [coordinate], whole=False, deadline_s=deadline_s).glob("*.jar"))
+
+
 def fetched(name: str) -> bool:
     """Return whether a set of jars, such as `kafka-4.3.1`, is in the cache."""
     return jar_cache.intact(jars_dir() / name)
 
 
-def _fetch(name: str, coordinates: Sequence[str]) -> Path:
+def _fetch(name: str, coordinates: Sequence[str], *, whole: bool = True, deadline_s: float = _FETCH_DEADLINE_S) -> Path:
     target = jars_dir() / name
     if fetched(name):
         return target
     with FileLock(made(jars_dir()) / f".{name}.lock", timeout=_FETCH_DEADLINE_S):
         if not fetched(name):
             _log.info("downloading the jars %s from Maven Central", name)
-            _retrieve(name, coordinates, target)
+            _retrieve(name, coordinates, target, whole=whole, deadline_s=deadline_s)
     return target
 
 
@@ -189,9 +203,9 @@ def _newest(revision: str) -> str:
         return found.stem.removeprefix("kafka-tools-")
 
 
-def _retrieve(name: str, coordinates: Sequence[str], target: Path) -> None:
+def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: bool, deadline_s: float) -> None:
     with work.folder(jars_dir()) as folder:
-        _resolve(name, coordinates, Path(folder))
+        _resolve(name, coordinates, Path(folder), whole=whole, deadline_s=deadline_s)
         libs = Path(folder) / "libs"
         try:
             pins.check_jars(name, sorted(libs.glob("*.jar")))
@@ -201,7 +215,7 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path) -> None:
         jar_cache.store(libs, target)
 
 
-def _resolve(name: str, coordinates: Sequence[str], work: Path, *, whole: bool = True) -> None:
+def _resolve(name: str, coordinates: Sequence[str], work: Path, *, whole: bool = True, deadline_s: float = _FETCH_DEADLINE_S) -> None:
     """Download jars into `work`/libs; `whole` includes their dependencies.
 
     Raises BadInput when Maven Central does not have a jar, and HarnessError when the download fails.
@@ -222,7 +236,7 @@ def _resolve(name: str, coordinates: Sequence[str], work: Path, *, whole: bool =
     (work / "ivy.xml").write_text(module)
     done = _java(
         f"{name}: Ivy",
-        _FETCH_DEADLINE_S,
+        deadline_s,
         _ivy(),
         "-settings",
         work / "settings.xml",

@@ -16,11 +16,12 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.artifacts import jars, pins
+from onceproof.harness.artifacts import jars, pins, spark_modules
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.paths import jars_dir
 
 KAFKA = ("3.5.2", "3.7.0", "3.9.2", "4.0.2", "4.1.2", "4.2.1", "4.3.1", "4.4.0")
+SPARK = ("4.0.0", "4.3.0")
 # The newest version of each of these minor lines of confluent-kafka.
 CLIENT_LINES = range(3, 17)
 MODULES = ("github.com/Shopify/toxiproxy/v2@v2.12.0",)
@@ -39,6 +40,9 @@ def main(arguments: Sequence[str]) -> int:
             jars.kafka(version)
         jars.compiler()
         jars.jdbc()
+        jars.protobuf()
+        for version in SPARK:
+            spark_modules.available(version)
         found = sorted(path for path in jars_dir().glob("*/*.jar") if not path.parent.name.startswith("."))
         content = {
             "releases": sorted({path.parent.name for path in found}),

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 import pyspark
 
 from onceproof.harness.artifacts import jars
-from onceproof.verifiers.spark import jvm, sources
+from onceproof.verifiers.spark import jvm, sources, values
 from onceproof.verifiers.spark import master as masters
 
 _MEMORY = "768m"
@@ -61,7 +61,7 @@ def _addresses(master: str) -> dict[str, str]:
 
 def _everywhere(few: bool) -> dict[str, str]:
     return {
-        "spark.jars": ",".join(map(str, [*sources.jars(), *jars.jdbc()])),
+        "spark.jars": ",".join(map(str, [*sources.jars(), *values.jars(), *values.module_jars(), *jars.jdbc()])),
         "spark.driver.memory": _MEMORY,
         "spark.driver.extraJavaOptions": jvm.options(few=few),
         "spark.local.dir": str(jvm.folder()),
