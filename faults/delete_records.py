@@ -24,10 +24,10 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
-from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.model.workload import Workload
+from onceproof.harness.model.spec import TOPIC, FaultSpec
 from onceproof.harness.record.events import DeletedTo, RecordsDeleted
 from onceproof.harness.record.history import Events
 
@@ -42,9 +42,9 @@ class DeleteRecordsSpec(FaultSpec):
     """
 
     to: Literal["behind", "up-to", "past"]
-    topic: Annotated[str, Key(pattern="^[a-z][a-z-]*$")] = "input"
+    topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "input"
 
-    def topics(self, workload: Workload) -> Sequence[str]:
+    def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the topics that a group reads; others have no committed offset to delete up to."""
         return workload.read_topics
 
@@ -66,13 +66,12 @@ class DeleteRecords:
         group = next((group for group, read in context.names.read if read == topic), None)
         if group is None:
             raise HarnessError(f"delete-records: no group reads the topic {fault.spec.topic}")
-        count = context.plan.scenario.workload.partitions
         stable = until(
             f"committed offsets of the group {group}",
             lambda: {tp: offset for tp, (offset, _) in admin.group_offsets(group).items() if tp[0] == topic},
             deadline_s=_OFFSETS_DEADLINE_S,
         )
-        partitions = [(topic, p) for p in range(count)]
+        partitions = context.names.pipeline.partitions(fault.spec.topic)
         starts = admin.offsets(partitions, "earliest", "read_uncommitted")
         ends = admin.offsets(partitions, "latest", "read_uncommitted")
         before = {
@@ -107,7 +106,8 @@ class DeleteRecords:
 
         None if the group commits no offsets, up to which records could be deleted.
         """
-        return None if chance.workload.in_database else {"to": "up-to"}
+        first = chance.workload.sources[0].name
+        return None if chance.workload.in_database else {"to": "up-to", "topic": first}
 
     def missing(self, fault: PlannedFault[DeleteRecordsSpec], events: Events) -> str | None:
         """Return a message unless records were deleted, for `past` beyond a committed offset."""

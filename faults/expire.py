@@ -106,8 +106,7 @@ def _expired(context: FaultContext, what: str, name: str) -> Callable[[], bool]:
     if what == "transactional-id":
         return lambda: name not in admin.transactional_ids(name)
     producer = admin.transaction(name).producer_id
-    topics = [context.names.topic(role) for role in context.plan.scenario.pipeline.topics]
-    places = [(topic, number) for topic in topics for number in range(context.plan.scenario.workload.partitions)]
+    places = context.names.pipeline.partitions(*context.names.outputs)
     return lambda: producer not in admin.producer_ids(places)
 
 

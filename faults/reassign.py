@@ -21,10 +21,10 @@ from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import PartitionState
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.model.workload import Workload
 from onceproof.harness.record.events import FaultTarget, Reassigned
 from onceproof.harness.record.history import Events
 
@@ -41,9 +41,9 @@ class ReassignSpec(FaultSpec):
 
     topic: str
 
-    def topics(self, workload: Workload) -> Sequence[str]:
+    def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the topics whose replicas can be reassigned."""
-        return ("input", *workload.topics, *_INTERNAL)
+        return (*workload.input_topics, *workload.topics, *_INTERNAL)
 
 
 class Reassign:
@@ -92,7 +92,7 @@ class Reassign:
         """
         if chance.node() is None:
             return None
-        topic = chance.dice.choice(("input", *chance.topics, *_INTERNAL))
+        topic = chance.dice.choice((*chance.workload.input_topics, *chance.topics, *_INTERNAL))
         return {"topic": topic, "lasts_s": chance.seconds(3, 6)}
 
     def missing(self, fault: PlannedFault[ReassignSpec], events: Events) -> str | None:

@@ -79,7 +79,7 @@ class Rebalances:
         None if one does already, if no group assigns the partitions, and for a chain, whose second service reports no
         assignments.
         """
-        if chance.hit_workers or not chance.grouped or chance.workload.intermediate_topic:
+        if chance.hit_workers or not chance.grouped or len(chance.workload.stages) > 1:
             return None
         chance.workers.clear()
         return {"lasts_s": chance.seconds(4, 7)}

@@ -23,7 +23,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
-from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.model.spec import TOPIC, FaultSpec
 from onceproof.harness.record.events import FaultHealed, FaultInjected, FaultTarget, Outcome
 from onceproof.harness.record.history import Events
 
@@ -42,7 +42,7 @@ class RefuseWritesSpec(FaultSpec):
     - `topic`: the topic whose records are refused, by the workload's name for it, `output` by default.
     """
 
-    topic: Annotated[str, Key(pattern="^[a-z][a-z-]*$")] = "output"
+    topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "output"
 
 
 class RefuseWrites:

@@ -20,9 +20,9 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.context import settled
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
-from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.model.workload import Workload
+from onceproof.harness.model.spec import TOPIC, FaultSpec
 from onceproof.harness.record.events import DeletedTo, RecordsDeleted
 from onceproof.harness.record.history import Events
 
@@ -36,11 +36,11 @@ class RetentionSpec(FaultSpec):
     - `topic`: the intermediate topic of a chain. Nobody stops writing the input, so it is never read to its end.
     """
 
-    topic: Annotated[str, Key(pattern="^[a-z][a-z-]*$")]
+    topic: Annotated[str, Key(pattern=f"^{TOPIC}$")]
 
-    def topics(self, workload: Workload) -> Sequence[str]:
+    def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the intermediate topic, which a group reads and a worker that can wait writes."""
-        return tuple(filter(None, (workload.intermediate_topic,)))
+        return [each.name for each in workload.traced]
 
 
 class Retention:
@@ -57,7 +57,7 @@ class Retention:
         """
         admin, role = context.cluster.admin, fault.spec.topic
         topic = context.names.topic(role)
-        partitions = [(topic, number) for number in range(context.plan.scenario.workload.partitions)]
+        partitions = context.names.pipeline.partitions(role)
         until(f"the group to have read {topic}", lambda: settled.lag(context, topic) == 0, deadline_s=_DEADLINE_S)
         group = next(group for group, read in context.names.read if read == topic)
         stable = admin.group_offsets(group)

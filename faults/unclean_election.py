@@ -24,7 +24,7 @@ from onceproof.harness.cluster.described import PartitionState
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
-from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.model.spec import TOPIC, FaultSpec
 from onceproof.harness.record.events import FaultTarget, OutOfSync
 from onceproof.harness.record.history import Events
 
@@ -39,7 +39,7 @@ class UncleanElectionSpec(FaultSpec):
     - `allowed`: whether the topic allows an unclean election (its `unclean.leader.election.enable`).
     """
 
-    target: Annotated[str, Key(pattern=r"^follower-[12]:[a-z][a-z-]{0,79}/\d{1,4}$")]
+    target: Annotated[str, Key(pattern=rf"^follower-[12]:{TOPIC}/\d{{1,4}}$")]
 
     allowed: bool = False
 

@@ -213,14 +213,15 @@ class Zombie:
         return until(f"worker-{worker} to have a partition of its group", assigned, deadline_s=_ASSIGNED_DEADLINE_S)
 
     def _partitions(self, context: FaultContext, worker: int, *, of_others: bool) -> set[int]:
-        """Return the partitions of a worker, or of the other members of its group, of the topic that they read."""
-        _, read = context.names.read_by(worker)
+        """Return the partition indexes of a worker, or of the other members of its group, of the topics they read."""
+        pipeline = context.names.pipeline
+        read = pipeline.reads(pipeline.stage_of(worker))
         return {
-            partition
+            read[topic] + partition
             for member in self._members(context, worker)
             if context.workers.is_member(worker, member) != of_others
             for topic, partition in member.partitions
-            if topic == read
+            if topic in read
         }
 
     @staticmethod

@@ -4,16 +4,18 @@
     by presence   an occurrence is shown where it leaves a trace; that there is none is no proof
     by the model  an occurrence is shown as `wrong-aggregate`, where it changes what is compared with the model
     not judged    the run cannot show it
+    allowed       it is no anomaly under the pipeline's guarantee
 
-A workload with a name is at level 2, since its expected outputs are known. The level of an application with tables
-`[outputs]` is that of its contract (`harness/model/contract.py`).
+A class is proved only if the description would have exposed it: a check's `limits` take that back.
 """
 
 from collections.abc import Mapping, Sequence
 
-from onceproof.harness.model.contract import Contract, Level
+from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.pipeline import Level, Pipeline
 from onceproof.harness.model.workload import Declaration
 from onceproof.harness.record.results import CheckResult
+from onceproof.verifiers.evidence.check import ALLOWED
 
 PROVED, PRESENCE, MODEL, NOT_JUDGED = "proved", "by presence", "by the model", "not judged"
 # The checks that prove a class. Without all of them, it is not judged.
@@ -45,6 +47,7 @@ _OF_TABLES = {
     "torn-transaction": NOT_JUDGED,
     "zombie-write": PRESENCE,
     "offset-divergence": PRESENCE,
+    "unprotected": PRESENCE,
 }
 # What an application commits without a transaction names no process, and of several steps only the offsets of the first
 # one are read.
@@ -56,33 +59,36 @@ _OF_POSITIONS: Mapping[str, tuple[str, ...]] = {
 _BY_MODEL = ("lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess")
 
 
-def level(workload: Declaration) -> Level:
-    """Return the level of proof that a workload allows."""
-    return 2 if workload.contract is None else workload.contract.level
+def level(workload: Pipeline | Declaration) -> Level:
+    """Return the level of proof that a pipeline allows."""
+    return pipeline_of(workload).level
 
 
-def classes(workload: Declaration, checks: Sequence[CheckResult]) -> dict[str, str]:
+def classes(workload: Pipeline | Declaration, checks: Sequence[CheckResult]) -> dict[str, str]:
     """Return how far each class was judged, by class. `checks` are the results of the run."""
+    pipeline = pipeline_of(workload)
     judged = {each.name for each in checks if not each.not_judged}
-    found = {cls: _how(cls, needed, workload.contract, judged) for cls, needed in FOUND_BY.items()}
-    if workload.tables:
-        found |= {cls: how for cls, how in _OF_TABLES.items() if found[cls] == PROVED}
-    if workload.contract is not None:
-        seldom = _OF_POSITIONS.get(workload.claim.position, ())
-        found |= {cls: PRESENCE for cls in seldom if found[cls] == PROVED}
-    return found
+    found = {cls: _how(cls, needed, pipeline, judged) for cls, needed in FOUND_BY.items()}
+    if pipeline.tables:
+        found |= {cls: PRESENCE if pipeline.judged else how for cls, how in _OF_TABLES.items() if found[cls] == PROVED}
+    limited = {cls for check in checks for limit in check.limits for cls in limit.classes}
+    if not pipeline.expectation.identity:
+        limited |= set(_OF_POSITIONS.get(pipeline.claim.position, ()))
+    found |= {cls: PRESENCE for cls in limited if found.get(cls) in (PROVED, MODEL)}
+    return found | dict.fromkeys(ALLOWED[pipeline.guarantee], "allowed")
 
 
-def _how(cls: str, needed: tuple[str, ...], contract: Contract | None, judged: set[str]) -> str:
-    if cls == "wrong-aggregate" and contract is not None and contract.compare == "each":
+def _how(cls: str, needed: tuple[str, ...], pipeline: Pipeline, judged: set[str]) -> str:
+    expectation, there = pipeline.expectation, any(each in judged for each in needed)
+    by_key = expectation.modelled and expectation.compare != "each"
+    if cls == "wrong-aggregate" and not (expectation.identity or by_key):
         return NOT_JUDGED  # a wrong output is `corrupted` then
-    if contract is None or contract.ids:
-        there = any(each in judged for each in needed)
-        if cls == "corrupted" and contract is not None and not (contract.model and contract.compare == "each"):
+    if pipeline.identified:
+        if cls == "corrupted" and not expectation.identity and (by_key or not expectation.modelled):
             return PRESENCE if there else NOT_JUDGED
         return PROVED if there else NOT_JUDGED
-    if cls in _BY_MODEL and "model" in judged:
+    if cls in _BY_MODEL and by_key and "model" in judged:
         return MODEL
-    if cls in _OF_LOG:
-        return PRESENCE if judged & {"coordinator", *needed} else NOT_JUDGED
-    return PROVED if any(each in judged for each in needed) else NOT_JUDGED
+    if cls in _OF_LOG or (cls == "corrupted" and "model" in judged):
+        return PRESENCE if judged & {"coordinator", "model", *needed} else NOT_JUDGED
+    return PROVED if there else NOT_JUDGED

@@ -24,8 +24,10 @@ from typing import Any
 
 import pyarrow.parquet as pq
 
+from onceproof.harness.migration import pipeline_file
+from onceproof.harness.model.pipeline import PREFIX, Pipeline
 from onceproof.harness.model.workload import Declaration
-from onceproof.harness.record import collected, undecodable
+from onceproof.harness.record import undecodable
 from onceproof.harness.record.results import Lint
 from onceproof.harness.record.tables import BATCHES, REQUESTS
 
@@ -74,6 +76,8 @@ _SAYS = {
         "records were sent to a topic that the scenario does not name, and are not judged",
     ),
 }
+# What can go wrong with these is allowed by a weaker guarantee.
+_HARMLESS = {"at-least-once": ("not-idempotent", "unstable-offsets"), "at-most-once": ("acks",)}
 Row = dict[str, Any]
 
 
@@ -89,7 +93,7 @@ class _Seen:
     without_generation: set[int] = field(default_factory=set)
 
 
-def lints(folder: Path, workload: Declaration, *, faults: bool = False) -> list[Lint] | None:
+def lints(folder: Path, workload: Pipeline | Declaration, *, faults: bool = False) -> list[Lint] | None:
     """Return the lints of a run's folder, the rules in order; None if the run did not record the requests.
 
     With `faults`, how long transactions took says nothing of the pipeline, and is not looked at. Raises BadInput when a
@@ -100,8 +104,8 @@ def lints(folder: Path, workload: Declaration, *, faults: bool = False) -> list[
         return None
     REQUESTS.check([path])
     found: dict[str, list[Row]] = {}
-    seen, partial = _Seen(), False
-    transactional, foreign = _transactional(folder, workload), _foreign(folder)
+    seen, partial, workload = _Seen(), False, pipeline_file.in_folder(workload, folder)
+    transactional, foreign = _transactional(folder, workload), _foreign(workload)
     for row in pq.read_table(path).to_pylist():
         body = json.loads(row["request"])
         if undecodable.KEY in body:
@@ -123,11 +127,13 @@ def lints(folder: Path, workload: Declaration, *, faults: bool = False) -> list[
             first={"at": found[name][0]["at"], "worker": found[name][0]["worker"], "link": found[name][0]["link"]},
         )
         for name, (kip, says) in _SAYS.items()
-        if name in found and not (faults and name == "short-timeout")
+        if name in found
+        and not (faults and name == "short-timeout")
+        and name not in _HARMLESS.get(workload.guarantee, ())
     ]
 
 
-def _transactional(folder: Path, workload: Declaration) -> Callable[[int], bool]:
+def _transactional(folder: Path, workload: Pipeline) -> Callable[[int], bool]:
     """Return a function that says of a worker whether the topic that it reads is written in transactions."""
     path = folder / "tables" / "batches.parquet"
     if not path.exists():  # the segments of this system cannot be read
@@ -135,26 +141,21 @@ def _transactional(folder: Path, workload: Declaration) -> Callable[[int], bool]
     BATCHES.check([path])
     columns = pq.read_table(path, columns=["topic"], filters=[("transactional", "=", True)])
     written = set(columns["topic"].unique().to_pylist())
-    stages = ["input", workload.intermediate_topic] if workload.intermediate_topic else ["input"]
-    return lambda worker: any(topic.endswith(f"-{stages[worker % len(stages)]}") for topic in written)
+    return lambda worker: not written.isdisjoint(workload.reads(workload.stage_of(worker)))
 
 
-def _foreign(folder: Path) -> Callable[[str], bool]:
+def _foreign(pipeline: Pipeline) -> Callable[[str], bool]:
     """Return a function that says of a topic whether it is none of the run.
 
     The name of a topic that Kafka Streams makes for itself begins with that of its group.
     """
-    path = folder / "tables" / "collect.json"
-    if not path.exists():
-        return lambda _: False
-    named = {each["topic"] for each in collected.read(folder, missing="")["partitions"]}
-    group = next(each.removesuffix("input") for each in named if each.endswith("-input")) + "group-"
-    return lambda topic: bool(topic) and topic not in named and not topic.startswith(group)
+    groups = tuple(f"{each.group}-" for each in pipeline.stages)
+    return lambda topic: (
+        pipeline.prefix != PREFIX and bool(topic) and topic not in pipeline.on_cluster and not topic.startswith(groups)
+    )
 
 
-def _rules(
-    row: Row, body: Row, seen: _Seen, workload: Declaration, transactional: Callable[[int], bool]
-) -> Iterator[str]:
+def _rules(row: Row, body: Row, seen: _Seen, workload: Pipeline, transactional: Callable[[int], bool]) -> Iterator[str]:
     """Yield the names of the rules that a request breaks. `seen` is updated."""
     api, worker = row["api"], row["worker"]
     if api == _PRODUCE:
@@ -175,7 +176,7 @@ def _rules(
     yield from _of_transaction(row, body, seen)
 
 
-def _unfenced(body: Row, worker: int, seen: _Seen, workload: Declaration) -> bool:
+def _unfenced(body: Row, worker: int, seen: _Seen, workload: Pipeline) -> bool:
     """Return whether a group member sends offsets that would be accepted after it has lost its partitions.
 
     A transactional id that is bound to a partition is fenced when the partition's next owner initialises it.
@@ -187,7 +188,7 @@ def _unfenced(body: Row, worker: int, seen: _Seen, workload: Declaration) -> boo
     return without and worker in seen.members and not bound
 
 
-def _of_produce(body: Row, workload: Declaration) -> Iterator[str]:
+def _of_produce(body: Row, workload: Pipeline) -> Iterator[str]:
     if body.get("acks", -1) != -1:
         yield "acks"
     batches: Sequence[Row] = body.get("batches", ())

@@ -28,7 +28,7 @@ from onceproof.harness.record.results import CheckResult
 from onceproof.verifiers.evidence.check import Check
 
 SCHEMA_VERSION = 1
-_DOCUMENTS = ("plan.json", "workload.json", "history.jsonl")
+_DOCUMENTS = ("plan.json", "pipeline.json", "workload.json", "history.jsonl")
 _FOLDERS = ("ledger", "tables")
 _WEEK_S = 7 * 86_400
 _CODE = Path(__file__).parents[1]

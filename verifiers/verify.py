@@ -6,7 +6,7 @@ check that raises an exception makes the verdict `unknown: harness-error`, never
 from its manifest has the same verdict, and no check runs on it.
 
 A folder may come from anyone, so no Python file that it names is loaded. What a verdict needs of the workload is data
-in the folder (`workload.json`), a fault by file has left what it saw in the history (`fault-witnessed`), and a check by
+in the folder (`pipeline.json`), a fault by file has left what it saw in the history (`fault-witnessed`), and a check by
 file runs only if the caller names it.
 """
 
@@ -25,9 +25,10 @@ from onceproof.harness.base.errors import BadInput, in_a_line
 from onceproof.harness.base.memory import collector_paused
 from onceproof.harness.judge import expectation, vacuity
 from onceproof.harness.judge.expectation import RunOutcome
+from onceproof.harness.migration import pipeline_file
 from onceproof.harness.migration.run_folder import Evidence
-from onceproof.harness.model import declaration, plan, registry
-from onceproof.harness.model.workload import Declaration
+from onceproof.harness.model import plan, registry
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import collected, history, manifest
 from onceproof.harness.record.events import (
     ClientFailed,
@@ -101,7 +102,7 @@ def verify(
     if not damage:  # damaged tables prove nothing
         kept = Kept(folder)
         with Evidence(folder, workload=workload, parent=folder if masters.elsewhere(master) else None) as evidence:
-            declaration.read(evidence.path)  # damage is refused before Spark starts
+            pipeline_file.read(evidence.path)  # damage is refused before Spark starts
             spark = session(master, records=sum(collected.read(evidence.path)["rows"].values()))
             uri = None if at is None or evidence.migrated else at.uri
             tables = Tables(evidence.path, spark, planned, events, look=look, at=uri)
@@ -116,7 +117,7 @@ def verify(
                 checked.reasons.append(_workload_needed(planned.scenario.workload.name))
         if at is not None:
             at.check_unchanged()
-    judged, counts, declared = checked.results, checked.counts, checked.workload
+    judged, counts, declared = checked.results, checked.counts, checked.pipeline
     reasons = [*checked.reasons, *(reason for check in judged for reason in check.reasons)]
     run = events.first(RunDescribed)
     versions = {**(run.versions if run else {}), **_libraries(events)}
@@ -145,6 +146,8 @@ def verify(
         lints=None if declared is None else lints.lints(folder, declared, faults=bool(planned.faults)),
         issue=bug.issue if bug else "",
         result=met.result,
+        guarantee="exactly-once" if declared is None else declared.guarantee,
+        reference=declared is not None and declared.expectation.reference,
     )
     results.write(folder / "results.json")
     manifest.seal_results(folder)
@@ -161,15 +164,15 @@ class _Checked:
     results: list[CheckResult] = field(default_factory=list)
     counts: dict[str, int] = field(default_factory=dict)
     mode: Mode = "full"
-    workload: Declaration | None = None
+    pipeline: Pipeline | None = None
 
 
 def _check(tables: Tables, checks: Sequence[Check], kept: Kept | None, say: Callable[[str], None] | None) -> _Checked:
     """Run the checks, and count the inputs, outputs and transactions."""
-    checked = _Checked(reasons=[*tables.undecodable], mode=tables.facts["mode"], workload=tables.workload)
+    checked = _Checked(reasons=[*tables.undecodable], mode=tables.facts["mode"], pipeline=tables.pipeline)
     limit = limit_s(sum(tables.facts["rows"].values()))
     try:
-        sql_guard.check(tables.spark, tables.workload, tables.folder)
+        sql_guard.check(tables.spark, tables.pipeline, tables.folder)
         with Watch(tables.spark, limit_s=limit) as watch, reading.told(tables.spark, say):
             checked.results = in_threads(lambda check: _guarded(check, tables, watch, kept), checks)
             if kept is not None and kept.resumed:

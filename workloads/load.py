@@ -1,4 +1,4 @@
-"""The inputs of a run: key, value and headers of each, by its number.
+"""The inputs of a source: key, value and headers of each, by its number.
 
     load(config).record(17)    → Record(key=b"k3", value=b'{"number":17,"key":"k3","amount":812,"text":"…"}')
 
@@ -8,20 +8,22 @@ what its scenario names: a function, or the records of a file. Each of its input
 
 import json
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
-import pyarrow.parquet as pq
-
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.codecs import encoders
+from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import registry
-from onceproof.harness.model.contract import NUMBER
+from onceproof.harness.model.numbering import NUMBER
 from onceproof.harness.record import payload
+from onceproof.workloads import load_files
 
 _AMOUNTS = 1_000
-Headers = Sequence[tuple[str, bytes]]
+_TIMESTAMP_MAX = 253_402_300_799_999  # the end of the year 9999
+Headers = Sequence[tuple[str, bytes | None]]
 
 
 class Record(NamedTuple):
@@ -32,23 +34,28 @@ class Record(NamedTuple):
     headers: Headers = ()
 
 
+class TimedRecord(Record):
+    """An input with a timestamp of its own."""
+
+    timestamp_ms: int
+
+
 class Load(Protocol):
-    """The inputs of a run. `records_max` is how many there are at most; None if there is no end."""
+    """The inputs of a source. `records_max` is how many there are at most; None if no end is known."""
 
     records_max: int | None
 
     def record(self, number: int) -> Record:
-        """Return the input with this number, from 0, which is the same each time."""
+        """Return the input with this number, from 0, which is the same each time. Raises IndexError behind the end."""
         ...
 
 
 def load(config: Mapping[str, Any]) -> Load:
-    """Return the load of a generator's configuration. Raises BadInput when its function or file cannot be used."""
+    """Return the load of a source's configuration. Raises BadInput when its function or file cannot be used."""
     what = config.get("load", "")
-    if what in ("", "json"):
-        keys = payload.Keys(config["seed"], config["keys"], config["key_skew"])
-        return (_Json if what else _Payload)(config["seed"], keys, config["record_bytes"])
-    return _OfFunction(what, config["seed"]) if ".py:" in what else _OfFile(what)
+    if not what:
+        return _Payload(config)
+    return _Json(config) if what == "json" else _OfFunction(config) if ".py:" in what else _OfFile(config)
 
 
 class _Payload:
@@ -56,24 +63,72 @@ class _Payload:
 
     records_max: int | None = None
 
-    def __init__(self, seed: int, keys: payload.Keys, record_bytes: int) -> None:
-        self._seed, self._keys, self._bytes = seed, keys, record_bytes
+    def __init__(self, config: Mapping[str, Any]) -> None:
+        self._seed, self._bytes = config["seed"], config["record_bytes"]
+        self._keys = payload.Keys(self._seed, config["keys"], config["key_skew"])
 
     def record(self, number: int) -> Record:
         return Record(self._keys.key(number), payload.value(self._seed, number, self._bytes))
 
 
+class _Encoding:
+    """Makes the records of a source, in its formats and with their numbers."""
+
+    def __init__(self, config: Mapping[str, Any]) -> None:
+        self.where = f"{config.get('where', 'load')}.value"
+        self.first_number: int = config.get("first_number", 0)
+        self._codecs = {part: Codec(**config.get(part, {})) for part in ("key", "value")}
+        url, topic = config.get("schema_registry", ""), config.get("input", "")
+        self._encoders = {
+            part: encoders.encoder(codec, registry_url=url, subject=f"{topic}-{part}")
+            for part, codec in self._codecs.items()
+        }
+
+    def record(self, number: int, where: str, parts: Sequence[Any], *, as_text: bool = False) -> Record:
+        """Return the record of key, value, headers and timestamp. Raises BadInput, which names `where`."""
+        key, value, headers, timestamp_ms = parts
+        encoded = []
+        for part, given in (("key", key), ("value", value)):
+            try:
+                encoded.append(
+                    self._encoders[part](encoders.from_text(self._codecs[part], given) if as_text else given)
+                )
+            except ValueError as error:
+                raise BadInput(f"{self.where}: {where}: {part}: {error}") from None
+        size = sum(len(each or b"") for each in (*encoded, *(each for _, each in headers)))
+        if size > load_files.RECORD_BYTES_MAX:
+            raise BadInput(f"{self.where}: {where}: {size:,} bytes; allowed: at most {load_files.RECORD_BYTES_MAX:,}")
+        numbered = [
+            *(each for each in headers if each[0] != NUMBER),
+            (NUMBER, str(self.first_number + number).encode()),
+        ]
+        if timestamp_ms is None:
+            return Record(encoded[0], encoded[1], numbered)
+        if type(timestamp_ms) is not int or not 0 < timestamp_ms <= _TIMESTAMP_MAX:
+            allowed = "a positive number of milliseconds since 1970"
+            raise BadInput(f"{self.where}: {where}: timestamp {timestamp_ms!r:.40}; allowed: {allowed}")
+        timed = TimedRecord(encoded[0], encoded[1], numbered)
+        timed.timestamp_ms = timestamp_ms
+        return timed
+
+
 class _Json(_Payload):
     """JSON objects with number, key, amount and a text that fills them up to their size."""
 
+    def __init__(self, config: Mapping[str, Any]) -> None:
+        super().__init__(config)
+        self._encoding = _Encoding(config)
+
     def record(self, number: int) -> Record:
-        key = self._keys.key(number)
-        text = f"{payload.digest(key, str(self._seed + number).encode()):x}"
-        fields = {"number": number, "key": key.decode(), "amount": amount(number), "text": ""}
+        whole = self._encoding.first_number + number
+        key = self._keys.key(whole)
+        text = f"{payload.digest(key, str(self._seed + whole).encode()):x}"
+        fields = {"number": whole, "key": key.decode(), "amount": amount(whole), "text": ""}
         bare = json.dumps(fields, separators=(",", ":"))
         missing = max(1, self._bytes - len(bare))
         filled = (text * (missing // len(text) + 1))[:missing]
-        return Record(key, f'{bare[:-2]}{filled}"}}'.encode(), _numbered(number))
+        parts = key, f'{bare[:-2]}{filled}"}}'.encode(), (), None
+        return self._encoding.record(number, f"json: input {number}", parts, as_text=True)
 
 
 def amount(number: int) -> int:
@@ -81,55 +136,95 @@ def amount(number: int) -> int:
     return payload.digest(None, str(number).encode()) % _AMOUNTS
 
 
-def _numbered(number: int, headers: Headers = ()) -> Headers:
-    return [*headers, (NUMBER, str(number).encode())]
-
-
 class _OfFunction:
     """What a function of a Python file returns."""
 
     records_max: int | None = None
 
-    def __init__(self, named: str, seed: int) -> None:
-        self._named, self._seed = named, seed
-        self._make: Callable[[int, random.Random], Any] = registry.get("load", named)
+    def __init__(self, config: Mapping[str, Any]) -> None:
+        self._named, self._seed, self._encoding = config["load"], config["seed"], _Encoding(config)
+        self._make: Callable[[int, random.Random], Any] = registry.get("load", self._named)
         self.record(0)
 
     def record(self, number: int) -> Record:
-        dice = random.Random(f"{self._seed}:{number}")
-        found = foreign.call(f"load.value: {self._named}: input {number}", lambda: self._make(number, dice))
-        parts = found if isinstance(found, tuple) else ()
-        headers = parts[2] if len(parts) == 3 else ()
-        if len(parts) not in (2, 3) or not all(isinstance(each, bytes | str | None) for each in parts[:2]):
-            expected = "key and value (bytes, text or None), and optionally a list of headers"
-            raise BadInput(f"load.value: {self._named}: expected {expected}; got {foreign.shown(found)}")
-        return Record(_binary(parts[0]), _binary(parts[1]), _numbered(number, list(headers)))
+        dice = random.Random(f"{self._seed}:{self._encoding.first_number + number}")
+        where = f"{self._named}: input {number}"
+        found = foreign.call(f"{self._encoding.where}: {where}", lambda: self._make(number, dice))
+        parts = [*found, *((), None)[len(found) - 2 :]] if isinstance(found, tuple) and 2 <= len(found) <= 4 else []
+        if not parts or (headers := _headers(parts[2])) is None:
+            expected = "key and value, and optionally a list of headers (name, bytes) and a timestamp in milliseconds"
+            raise BadInput(f"{self._encoding.where}: {self._named}: expected {expected}; got {foreign.shown(found)}")
+        return self._encoding.record(number, where, (*parts[:2], headers, parts[3]))
+
+
+def _headers(given: Any) -> Headers | None:
+    """Return the headers that a function gave, with bytes as values; None if they are none."""
+    if not isinstance(given, list | tuple | None):
+        return None
+    found = []
+    for each in given or ():
+        match each:
+            case (str(name), str(text)):
+                found.append((name, text.encode()))
+            case (str(name), bytes() | None as data):
+                found.append((name, data))  # type: ignore[arg-type]
+            case _:
+                return None
+    return found
 
 
 class _OfFile:
-    """The records of a JSONL or Parquet file, in its order."""
+    """The records of a file, in its order. It is read as they are asked for, and again for an earlier one."""
 
-    def __init__(self, path: str) -> None:
+    def __init__(self, config: Mapping[str, Any]) -> None:
+        self._path, self._encoding = Path(config["load"]), _Encoding(config)
+        self._options = {key: config[key] for key in ("layout", "key_field", "timestamp_field") if key in config}
+        self._records: Generator[load_files.FileRecord, None, None] | None = None
+        self._next = 0
+        self._length: int | None = None
         try:
-            rows = pq.read_table(path).to_pylist() if path.endswith(".parquet") else list(_lines(Path(path)))
-        except (OSError, ValueError) as error:
-            raise BadInput(f"load.value: {path}: cannot be read: {error}") from None
-        if not rows or any(not isinstance(each, dict) or not {"key", "value"} <= each.keys() for each in rows):
-            raise BadInput(f"load.value: {path}: allowed: records with key and value")
-        self._rows = [(_binary(each["key"]), _binary(each["value"])) for each in rows]
-        self.records_max: int | None = len(self._rows)
+            self.record(0)
+        except IndexError:
+            raise BadInput(f"{self._encoding.where}: {self._path}: no record; allowed: at least one") from None
+        self.close()
+
+    @property
+    def records_max(self) -> int | None:
+        """The number of records in the file, for which all of it is read."""
+        number = self._next
+        while self._length is None:
+            try:
+                self._read(number)
+            except IndexError:
+                break
+            number += 1
+        return self._length
+
+    @records_max.setter
+    def records_max(self, length: int | None) -> None:
+        self._length = length
 
     def record(self, number: int) -> Record:
-        return Record(*self._rows[number], _numbered(number))
+        found = self._read(number)
+        parts = found.key, found.value, found.headers, found.timestamp_ms
+        return self._encoding.record(number, found.where, parts, as_text=True)
 
+    def _read(self, number: int) -> load_files.FileRecord:
+        try:
+            if self._records is None or number < self._next:
+                self.close()
+                self._records = load_files.records(self._path, **self._options)
+            for found in self._records:
+                self._next += 1
+                if self._next > number:
+                    return found
+        except BadInput as error:
+            raise BadInput(f"{self._encoding.where}: {error}") from None
+        self._length = self._next
+        raise IndexError(number)
 
-def _lines(path: Path) -> Any:
-    with path.open(encoding="utf-8") as file:
-        yield from (json.loads(line) for line in file if line.strip())
-
-
-def _binary(part: Any) -> bytes | None:
-    """Return a key or value as bytes: text as UTF-8, an object as JSON."""
-    if part is None or isinstance(part, bytes):
-        return part
-    return (part if isinstance(part, str) else json.dumps(part, separators=(",", ":"))).encode()
+    def close(self) -> None:
+        """Close the file."""
+        if self._records is not None:
+            self._records.close()
+        self._records, self._next = None, 0

@@ -215,7 +215,9 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: boo
         jar_cache.store(libs, target)
 
 
-def _resolve(name: str, coordinates: Sequence[str], work: Path, *, whole: bool = True, deadline_s: float = _FETCH_DEADLINE_S) -> None:
+def _resolve(
+    name: str, coordinates: Sequence[str], work: Path, *, whole: bool = True, deadline_s: float = _FETCH_DEADLINE_S
+) -> None:
     """Download jars into `work`/libs; `whole` includes their dependencies.
 
     Raises BadInput when Maven Central does not have a jar, and HarnessError when the download fails.

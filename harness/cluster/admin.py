@@ -220,6 +220,17 @@ class Admin:
             if entry.getValue() is not None
         }
 
+    def groups(self) -> set[str]:
+        """Return the ids of all groups."""
+        return {str(each.groupId()) for each in self._get(self._client.listGroups().all())}
+
+    def delete_group(self, group: str) -> None:
+        """Remove the members of a group, which may have died without leaving it, and delete it."""
+        if self.members(group):
+            everyone = self._admin_package.RemoveMembersFromConsumerGroupOptions()
+            self._get(self._client.removeMembersFromConsumerGroup(group, everyone).all())
+        self._get(self._client.deleteConsumerGroups(_strings([group])).all())
+
     def group_coordinator(self, group: str) -> int:
         """Return the node id of a group's coordinator."""
         return int(self._group(group).coordinator().id())

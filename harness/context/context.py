@@ -22,6 +22,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.context.created import Created
 from onceproof.harness.context.journal import Journal
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.model.names import Names
@@ -37,8 +38,8 @@ E = TypeVar("E", bound=Event)
 class FaultContext:
     """Everything that a fault may use during a run.
 
-    `requests` has what the workers' clients asked the brokers for, if the scenario wants it recorded. `aborted` is set
-    when the run is given up; waits then end at once.
+    `requests` has what the workers' clients asked the brokers for, if the scenario wants it recorded, and `created`
+    what the run has created on the cluster. `aborted` is set when the run is given up; waits then end at once.
     """
 
     plan: Plan
@@ -47,6 +48,7 @@ class FaultContext:
     names: Names
     history: History
     requests: Journal = field(default_factory=Journal)
+    created: Created = field(default_factory=Created)
     aborted: threading.Event = field(default_factory=threading.Event)
 
     def note(self, event: E) -> E:

@@ -21,14 +21,15 @@ from onceproof.harness.cluster import app_container, topology
 from onceproof.harness.cluster.described import Member
 from onceproof.harness.cluster.request_proxy import Wire
 from onceproof.harness.context import databases
+from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.context.journal import AT_PHASES, TopicNames
 from onceproof.harness.context.process import Child
 from onceproof.harness.context.workers import Workers
-from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model.app import AppSpec, files_of, inputs_in
 from onceproof.harness.model.databases import address
 from onceproof.harness.model.spec import When
 from onceproof.harness.record.events import Event, Spawned, parse
-from onceproof.harness.record.narrator import Narrator
+from onceproof.harness.record.narrator import Narrator, Read
 
 _CLOSES_S = 10.0
 _SPAWN_DEADLINE_S = 20.0
@@ -43,11 +44,13 @@ class Instances(Workers):
         topics = TopicNames(self._cluster.admin.topic_names)
         self._narration = Narration(
             self._narrated,
-            read=lambda _: self._names.input,
+            read=lambda worker: self._pipeline.reads(self._pipeline.stage_of(worker)),
             named=topics.named,
             failed=self.failures.crashes.append,
-            transactional=self._workload.claim.transactional,
+            transactional=self._pipeline.claim.transactional,
+            commits=self._pipeline.claim.position != "none",
         )
+        self._port: FixedPort | None = None
 
     @property
     def _app(self) -> AppSpec:
@@ -64,6 +67,10 @@ class Instances(Workers):
         """Return the transactional id that an instance uses; before its first transaction, the one it was given."""
         return self.narrator.transactional_ids.get(worker) or super().transactional_id(worker)
 
+    def owns(self, transactional_id: str) -> bool:
+        """Return whether a transactional id is one of this run, or one that an instance has used."""
+        return super().owns(transactional_id) or transactional_id in self.narrator.all_transactional_ids
+
     def is_member(self, worker: int, member: Member) -> bool:
         """Return whether a member of a group is this instance, as its own requests say."""
         return member.member_id in self.narrator.members.get(worker, ())
@@ -77,6 +84,8 @@ class Instances(Workers):
         for stop, when in self._stops_at():
             lane = f"lane{topology.lane_of_worker(when.worker)}"
             self._wire().stop(stop, lane=lane, phase=when.phase, transaction=when.count)
+        if self._app.port:
+            self._port = FixedPort(self._app.port, self._cluster.bootstrap(topology.lane_of_worker(0)))
         super().start()
 
     def go(self, worker: int, stop: str, *, abort: bool = False) -> None:
@@ -102,7 +111,7 @@ class Instances(Workers):
         return wire
 
     def _start_worker(self, worker: int) -> None:
-        app = self._app
+        app = self._app.of_stage(self._pipeline.stage_of(worker).name)
         incarnation = self._next_incarnation(worker)
         if incarnation is None:
             return
@@ -112,7 +121,14 @@ class Instances(Workers):
             shutil.rmtree(state, ignore_errors=True)
         state.mkdir(parents=True, exist_ok=True)
         database = address(databases.url(self._plan, self._cluster, self._folder, topology.lane_of_worker(worker)))
-        command, env = app.filled(self._names, worker, bootstrap=bootstrap, database=database, state=state)
+        command, env = app.filled(
+            self._names,
+            worker,
+            bootstrap=bootstrap,
+            database=database,
+            state=state,
+            schema_registry=self.schema_registry,
+        )
         about = {"command": command, "env": dict(env), "folder": str(app.place), "stop_s": app.stop_s}
         config = {**about, "container": self._container(app, worker, incarnation, state), "client_config": {}}
         self._spawned.pop(worker, None)
@@ -132,7 +148,9 @@ class Instances(Workers):
             "name": f"{run}-{worker}-{incarnation}",
             "labels": app_container.labels(self._cluster.address.name, run),
             "state": str(state),
-            "reads": [str(each) for each in app.made],
+            "reads": [
+                str(each) for each in (*app.made, *filter(Path.exists, (files_of(state), inputs_in(state.parent))))
+            ],
         }
 
     def pause(self, worker: int) -> None:
@@ -199,7 +217,9 @@ class Instances(Workers):
     def close(self) -> None:
         """Kill every process that still runs, and end the narration. This call is idempotent."""
         super().close()
-        if self._app.image is not None:
+        if self._port is not None:
+            self._port.close()
+        if any(each.image for each in self._app.programs):
             app_container.remove_all(self._names.prefix)
         self._narration.close()
 
@@ -214,17 +234,18 @@ class Narration:
         self,
         emit: Callable[[int, dict[str, Any]], None],
         *,
-        read: Callable[[int], str],
+        read: Read,
         named: Callable[[Any], Any],
         failed: Callable[[str], None],
         transactional: bool,
+        commits: bool = True,
     ) -> None:
         """`read` is as for the narrator; `named` adds the names of topics to a body (`TopicNames`).
 
         `failed` is called with what went wrong when a report cannot be followed.
         """
         self._named, self._failed = named, failed
-        self.narrator = Narrator(read=read, emit=emit, transactional=transactional)
+        self.narrator = Narrator(read=read, emit=emit, transactional=transactional, commits=commits)
         self._asked: dict[tuple[str, int, int], tuple[Mapping[str, Any], Any]] = {}
         self._steps = ThreadPoolExecutor(max_workers=1, thread_name_prefix="narration")
 

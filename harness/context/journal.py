@@ -1,8 +1,8 @@
 """The journal of requests: what the clients of the workers asked the brokers for, and what they were told.
 
 The request proxy reports each request of these APIs, with its response: Produce, OffsetCommit, OffsetFetch, JoinGroup,
-SyncGroup, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, TxnOffsetCommit and ConsumerGroupHeartbeat. Of
-the Fetch requests, it reports the first one of each connection, without the response.
+SyncGroup, CreateTopics, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, TxnOffsetCommit and
+ConsumerGroupHeartbeat. Of the Fetch requests, it reports the first one of each connection, without the response.
 
     tables/requests.parquet    one row for each request (`harness/record/tables.py`)
 """

@@ -14,16 +14,21 @@ from typing import Any
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.errors import HarnessError, WorkloadError
 from onceproof.harness.cluster import pool, topology
 from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.context import databases, load_settings
 from onceproof.harness.context.failures import Failures
+from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.process import Child
+from onceproof.harness.model import app
+from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import TAIL_S, Plan
 from onceproof.harness.record.events import Event, Finished, KilledAtStop, Started, parse
 from onceproof.harness.record.history import History
 
+_PRELOAD_DEADLINE_S = 120.0  # without a further part of the ledger
 _OBSERVERS_DEADLINE_S = 75.0  # on a slow machine an observer may still wait for its first record
 
 
@@ -43,7 +48,8 @@ class Programs:
 class Processes:
     """The processes of one run; the workers are those of a class that derives from this one.
 
-    The methods are safe to use from several threads. `failures` has what went wrong with the processes.
+    The methods are safe to use from several threads. `failures` has what went wrong with the processes. Before
+    they start, `schema_registry` may be set to a URL, and `replay` to the load that is to be sent.
     """
 
     def __init__(
@@ -52,7 +58,10 @@ class Processes:
         """Prepare the processes of a run without starting them. `folder` is the run folder."""
         self._programs = programs
         self._plan, self._cluster, self._names, self._history, self._folder = plan, cluster, names, history, folder
-        self._workload = plan.scenario.pipeline
+        self._pipeline = names.pipeline
+        self.schema_registry = ""
+        self.replay: Replay | None = None
+        self.began_ms = 0
         self._starter = ThreadPoolExecutor(1, thread_name_prefix="process starter")
         self._lock = threading.RLock()
         self._children: dict[str, Child] = {}
@@ -61,6 +70,25 @@ class Processes:
         self.failures = Failures()
         history.when_lost(self.failures.end)
 
+    def preload(self) -> None:
+        """Create the sources that are files or tables, and fill those that are preloaded.
+
+        Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
+        """
+        if not any(each.preloaded or each.kind != "topic" for each in self._pipeline.sources):
+            return
+        self._starter.submit(self._start_generator, preload=True).result()
+        child, ledger = self._children["preloader"], self._folder / "ledger"
+        until(
+            "the inputs to be preloaded",
+            lambda: not child.running,
+            deadline_s=_PRELOAD_DEADLINE_S,
+            progress=lambda: len(list(ledger.glob("*.parquet"))),
+        )
+        child.wait(5)
+        if self._history.events().first(Finished, source="preloader") is None:
+            raise WorkloadError(f"the inputs were not preloaded: {tail(child.log)}")
+
     def start(self) -> None:
         """Start the observers and the generator, which sends no input before `send_load`."""
         if self._plan.scenario.workload.observer:
@@ -68,8 +96,9 @@ class Processes:
         self._starter.submit(self._start_generator).result()
 
     def send_load(self) -> None:
-        """Let the generator send inputs."""
-        self._children["generator"].send("begin")
+        """Let the generator send inputs, whose timestamps count from `began_ms`."""
+        self.began_ms = self.replay.began_ms if self.replay else time.time_ns() // 1_000_000
+        self._children["generator"].send("begin", began_ms=self.began_ms)
 
     def finish_generator(self, deadline_s: float) -> None:
         """Ask the generator to send its last inputs, and wait for it to end.
@@ -105,32 +134,34 @@ class Processes:
                 self._history.append("harness", KilledAtStop(process=name, after_s=deadline_s))
                 self._children[name].kill()
 
-    def _start_generator(self) -> None:
-        work = self._plan.scenario.workload
+    def _start_generator(self, *, preload: bool = False) -> None:
+        sources = load_settings.of_sources(self._plan.scenario, self._pipeline, self._plan.seed)
+        database, replay = databases.url(self._plan, self._cluster, self._folder), self.replay
+        for source in sources:
+            source["path"] = str(app.inputs_in(self._folder.resolve() / "state") / source["name"])
+            source["url"] = database if source["url"] == OF_THE_RUN else source["url"]
+            source["aborted"] = 0 if replay else source["aborted"]
         config = {
             **self._common(),
-            "seed": self._plan.seed,
-            "records_max": self._plan.records_max,
+            "preload": preload,
+            "sources": sources,
+            "records": replay.records if replay else self._plan.scenario.workload.records,
+            "records_max": replay.records if replay else self._plan.records_max,
             "tail_s": TAIL_S,
-            "input": self._names.input,
             "ledger": str(self._folder / "ledger"),
-            "aborted": self._plan.scenario.load.aborted,
             "prefix": self._names.prefix,
-            "load": self._workload.contract.load if self._workload.contract else "",
-            **work.model_dump(
-                include={"records", "records_per_s", "record_bytes", "compression", "keys", "key_skew", "partitions"}
-            ),
+            "schema_registry": self.schema_registry,
         }
-        self._start_process("generator", self._programs.generator, config, {})
+        self._start_process("preloader" if preload else "generator", self._programs.generator, config, {})
 
     def _start_observers(self) -> None:
         other = "librdkafka" if clients.family(self._plan.scenario.workload.client) == "java" else "java"
-        for role in self._workload.judged:
+        for role in self._pipeline.judged:
             topic = self._names.topic(role)
             config = {
                 **self._common(),
                 "topic": topic,
-                "group": f"{topic}-observer",
+                "group": f"{self._names.prefix}-{role}-observer",
                 "family": other,
                 "ledger": str(self._folder / "ledger" / role),
             }

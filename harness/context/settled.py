@@ -5,12 +5,12 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.cluster.remaining import remaining
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model.pipeline import Stage
 
 
 def judged(context: FaultContext) -> list[Partition]:
     """Return all partitions of the run's topics, which are the judged partitions."""
-    count = context.plan.scenario.workload.partitions
-    return [(topic, partition) for topic in context.names.topics.values() for partition in range(count)]
+    return context.names.pipeline.partitions(*context.names.topics)
 
 
 def lag(context: FaultContext, only: str | None = None) -> int:
@@ -19,13 +19,11 @@ def lag(context: FaultContext, only: str | None = None) -> int:
     A partition without a committed offset counts from its log start offset. A partition counts only if a consumer would
     still receive a record of it, since a topic that is written in transactions ends with markers.
     """
-    admin, count = context.cluster.admin, context.plan.scenario.workload.partitions
+    admin, pipeline = context.cluster.admin, context.names.pipeline
     behind: dict[Partition, tuple[int, int]] = {}
-    for group, topic in context.names.read:
-        if only not in (None, topic):
-            continue
-        of_app = context.plan.scenario.app is not None
-        partitions = _read_by(context, group) if of_app else [(topic, partition) for partition in range(count)]
+    for stage in pipeline.stages:
+        group = stage.group
+        partitions = [each for each in _read_by(context, stage) if only in (None, each[0])]
         ends = admin.offsets(partitions, "latest", "read_uncommitted")
         starts = admin.offsets(partitions, "earliest", "read_uncommitted")
         committed = admin.group_offsets(group)
@@ -35,14 +33,25 @@ def lag(context: FaultContext, only: str | None = None) -> int:
     return sum(end - position for each, (position, end) in behind.items() if each in remains)
 
 
-def _read_by(context: FaultContext, group: str) -> list[Partition]:
-    """Return the partitions of the input, and of other topics of the run of which an application's group has offsets.
+def _read_by(context: FaultContext, stage: Stage) -> list[Partition]:
+    """Return the partitions that a stage reads, and those of other topics of the run of which its group has offsets.
 
     An application may read topics that it writes itself, as those through which Kafka Streams repartitions.
     """
-    admin, names = context.cluster.admin, context.names
-    told = {topic for topic, _ in admin.group_offsets(group) if topic.startswith(f"{names.prefix}-")}
-    return [(topic, partition) for topic in sorted({names.input, *told}) for partition in admin.partitions(topic)]
+    admin, pipeline = context.cluster.admin, context.names.pipeline
+    declared = pipeline.partitions(*stage.reads)
+    if context.plan.scenario.app is None:
+        return declared
+    others = {topic for topic, _ in admin.group_offsets(stage.group)} - set(pipeline.reads(stage))
+    own = others & {*pipeline.on_cluster, *context.created.topics(admin)} if others else others
+    return declared + [(topic, partition) for topic in sorted(own) for partition in admin.partitions(topic)]
+
+
+def transactions(context: FaultContext) -> dict[str, str]:
+    """Return the state of each transactional id of the run at its coordinator."""
+    return {
+        name: state for name, state in context.cluster.admin.transactional_ids("").items() if context.workers.owns(name)
+    }
 
 
 def lso_behind(context: FaultContext) -> dict[Partition, tuple[int, int]]:

@@ -88,13 +88,17 @@ class Workers(Processes):
         """Return the transactional id of a worker's transactions."""
         return self._names.transactional_id(worker)
 
+    def owns(self, transactional_id: str) -> bool:
+        """Return whether a transactional id is one of this run."""
+        return transactional_id.startswith(self._names.prefix)
+
     def is_member(self, worker: int, member: Member) -> bool:
         """Return whether a member of a group is this worker."""
         return member.client_id.startswith(f"worker-{worker}-")
 
     def fixed(self, worker: int) -> list[int] | None:
         """Return the input partitions that a worker has by configuration, or None when its group assigns them."""
-        if self._workload.wiring.assignment == "group":
+        if self._pipeline.wiring.assignment == "group":
             return None
         work = self._plan.scenario.workload
         with self._lock:
@@ -182,9 +186,9 @@ class Workers(Processes):
     # Starting workers
 
     def _start_worker(self, worker: int) -> None:
-        work, pipeline = self._plan.scenario.workload, self._workload
-        stage = worker % len(self._names.read)
-        group, topic = self._names.read[stage]
+        work, pipeline = self._plan.scenario.workload, self._pipeline
+        stage = pipeline.stages.index(pipeline.stage_of(worker))
+        group, topic = self._names.read_by(worker)
         incarnation = self._next_incarnation(worker)
         if incarnation is None:
             return

@@ -1,18 +1,20 @@
 """Checks that the tables of a scenario agree with each other, and that what they name exists."""
 
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import outputs as described
-from onceproof.harness.model import registry, targets
-from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model import registry, targets, templates
+from onceproof.harness.model.app import PLAIN, AppSpec
 from onceproof.harness.model.databases import OF_THE_RUN, POSTGRESQL, SQLITE
-from onceproof.harness.model.outputs import LoadSpec, ModelSpec, OutputSpec
+from onceproof.harness.model.description import Description
+from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.outputs import ModelSpec, OutputSpec
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.spec import SEEN_PHASES, ClusterSpec, FaultSpec, WorkloadSpec
-from onceproof.harness.model.workload import Workload
 
 _OF_WORKERS = {
     "abort": "since nobody but the application can abort its transaction",
@@ -44,7 +46,11 @@ class _Scenario(Protocol):
     @property
     def client_config(self) -> Mapping[str, Any]: ...
     @property
-    def pipeline(self) -> Workload: ...
+    def inputs(self) -> Mapping[str, LoadSpec]: ...
+    @property
+    def description(self) -> Description | None: ...
+    @property
+    def pipeline(self) -> Pipeline: ...
 
 
 def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
@@ -58,11 +64,14 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     try:
         workload = scenario.pipeline
     except BadInput as error:
-        raise BadInput(f"{where}: workload.name: {error}") from None
-    if workload.intermediate_topic and work.workers < 2:
+        raise BadInput(f"{where}: {'' if scenario.outputs else 'workload.name: '}{error}") from None
+    if workload.traced and work.workers < 2:
         raise BadInput(f"{where}: workload.workers: {work.workers}; allowed: 2 to 4, because a chain has two services")
-    _check_app(scenario, workload, where)
-    if problem := _of_database(scenario, workload):
+    try:
+        problem = _of_application(scenario, workload) or _of_database(scenario, workload)
+    except BadInput as error:  # a template cannot be read
+        problem = str(error)
+    if problem:
         raise BadInput(f"{where}: {problem}")
     if work.message_timeout_ms > work.transaction_timeout_ms:
         says = f"{work.message_timeout_ms}; allowed: at most transaction_timeout_ms, {work.transaction_timeout_ms}"
@@ -100,6 +109,8 @@ def _check_described(scenario: _Scenario, where: str) -> None:
         app = scenario.app
         only = [
             *(["load"] if scenario.load != LoadSpec() else []),
+            *(["inputs"] if scenario.inputs else []),
+            *(["app.stages"] if app is not None and app.stages else []),
             *(["done"] if scenario.done != DoneSpec() else []),
             *(["model"] if scenario.model is not None else []),
             *(["app.transactional"] if app is not None and not app.transactional else []),
@@ -112,62 +123,61 @@ def _check_described(scenario: _Scenario, where: str) -> None:
             allowed = f"{', '.join(registry.names('workload'))}; with [app] also tables [outputs.TOPIC]"
             raise BadInput(f"{where}: workload.name: missing; allowed: {allowed}")
         return
-    if scenario.app is None:
+    if scenario.description is None:
         raise BadInput(f"{where}: outputs: allowed only with [app]; a workload says what onceproof's own workers write")
     if named:
         raise BadInput(f"{where}: workload.name: {named}; allowed: either a workload's name or tables [outputs.TOPIC]")
-    if problem := described.problem(scenario.load, scenario.outputs, scenario.model):
-        raise BadInput(f"{where}: {problem}")
-    if problem := _progress(scenario.app, scenario.done, scenario.outputs, scenario.model):
+    if problem := scenario.description.problem():
         raise BadInput(f"{where}: {problem}")
 
 
-def _progress(app: AppSpec, done: DoneSpec, outputs: Mapping[str, OutputSpec], model: ModelSpec | None) -> str:
-    """Return why it cannot be known that an application has processed its inputs; empty if it can."""
-    if app.assignment == "fixed" and app.ready == "group":
-        return "app.ready: group; allowed with app.assignment fixed: log: REGEX, tcp: PORT"
-    if app.position == "none" and model is not None and not all(each.input for each in outputs.values()):
-        return (
-            "app.position: none; allowed with a model: if each table of outputs has `input`, which shows the position"
-        )
-    if app.position == "none" and done.by == "group":
-        return "done.by: group; allowed with app.position none: sentinel, quiet: 10s"
-    if app.position == "none" and not app.transactional:
-        return "app.position: none; allowed without transactions: group, whose offsets show what was processed"
-    if app.transactional and any(each.jdbc for each in outputs.values()):
-        return "app.transactional: true; allowed with outputs in a database: false"
-    if done.by == "sentinel" and any(not each.input or each.least == 0 for each in outputs.values()):
-        return "done.by: sentinel; allowed: if each table of outputs has `input`, and each input at least one output"
-    return ""
-
-
-def _of_database(scenario: _Scenario, workload: Workload) -> str:
+def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
     """Return why nobody can use the database of the run as the scenario says; empty if it is used or not asked for."""
     app, database = scenario.app, scenario.workload.database
     if database == SQLITE:
-        in_container = app is not None and app.image is not None and app.names(OF_THE_RUN)
+        in_container = app is not None and any(each.image and each.names(OF_THE_RUN) for each in app.programs)
         return f"app: {OF_THE_RUN}: {SQLITE}; allowed with image: {POSTGRESQL}, or an address" if in_container else ""
-    if workload.own_tables or (app is not None and app.names(OF_THE_RUN)):
+    if workload.tables if app is None else app.names(OF_THE_RUN):
         return ""
     says = f"allowed with workloads that keep outputs in a database, and applications that name {OF_THE_RUN}"
     return f"workload.database: {database}; {says}; with others {SQLITE}"
 
 
-def _check_app(scenario: _Scenario, workload: Workload, where: str) -> None:
-    """Check that an application can do what the workload says: it has no part of onceproof's own in it."""
-    if scenario.app is None:
-        return
-    if name := scenario.app.unknown(workload.topics, workload.tables):
-        known = [f"topic:{each}" for each in ("input", *workload.topics)] + [
-            f"table:{each}" for each in workload.tables
-        ]
-        raise BadInput(f"{where}: app: {{{name}}}: allowed: {', '.join(f'{{{each}}}' for each in known)}")
-    if workload.intermediate_topic or workload.aggregate:
-        says = f"{scenario.workload.name}; allowed with [app]: a workload without totals and without a second service"
-        raise BadInput(f"{where}: workload.name: {says}")
-    if not workload.contract and not (workload.wiring.assignment == "group" and workload.claim.transactional):
-        says = f"{scenario.workload.name}; allowed with [app]: a workload with a group and transactions"
-        raise BadInput(f"{where}: workload.name: {says}")
+def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
+    """Return why an application cannot run as this pipeline; empty if it can, or if there is none."""
+    app, work = scenario.app, scenario.workload
+    if app is None:
+        return ""
+    named = [f"{each.kind}:{name}" for name, each in pipeline.endpoints.items()] + [
+        f"file:{name}" for name in app.files
+    ]
+    of_files = [(f"app.files.{name}", app.template(name)) for name in app.files]
+    for key, text in (*of_files, *(("app", text) for text in app.texts())):
+        if problem := app.misplaced(text):
+            return f"{key}: {problem}"
+        if name := templates.unknown(text, {*PLAIN, *named}):
+            allowed = ", ".join(f"{{{each}}}" for each in named)
+            return f"{key}: {{{name}}}: allowed: {allowed}; another needs a table in [inputs], [outputs] or [app.files]"
+    places = Counter((each.kind, each.url, each.location) for each in pipeline.endpoints.values())
+    for what, counted in (
+        ("topic, table or file", places),
+        ("group", Counter((each.group,) for each in pipeline.stages)),
+    ):
+        if twice := [place[-1] for place, count in counted.items() if count > 1]:
+            return f"app: {twice[0]} is named twice; allowed: a {what} of its own for each"
+    if len(set(named)) < len(named):
+        return "app.files: an input that is a file has the same name; allowed: different names"
+    if app.stages and work.workers != len(app.schedule):
+        return f"workload.workers: {work.workers}; allowed: {len(app.schedule)}, the instances of all stages"
+    if app.port and work.workers > 1:
+        return (
+            f"workload.workers: {work.workers}; allowed with app.port: 1, since each instance needs its own addresses"
+        )
+    if pipeline.traced or pipeline.expectation.aggregate:
+        return f"workload.name: {work.name}; allowed with [app]: a workload without totals and without a second service"
+    if work.name and not (pipeline.wiring.assignment == "group" and pipeline.claim.transactional):
+        return f"workload.name: {work.name}; allowed with [app]: a workload with a group and transactions"
+    return ""
 
 
 def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
@@ -186,13 +196,15 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     return targets.wrong(spec, scenario.workload, scenario.pipeline) or ""
 
 
-def _of_app(workload: Workload, spec: FaultSpec) -> str:
+def _of_app(workload: Pipeline, spec: FaultSpec) -> str:
     if spec.name in _OF_WORKERS:
         return f"name: {spec.name}: not with [app], {_OF_WORKERS[spec.name]}"
     if spec.stops and not workload.claim.transactional:
         return "when: not with an application without transactions; allowed: at_s"
     if spec.name == "delete-records" and workload.claim.position == "none":
         return "name: delete-records: needs the offsets that a group commits"
+    if not workload.topics and any(when.phase == "produced" for when in spec.stops.values()):
+        return "when.phase: produced: not without an output topic; allowed: the other phases"
     if any(when.phase == "polled" for when in spec.stops.values()):
         says = "polled: not with [app], since no request tells what it has polled"
         return f"when.phase: {says}; allowed: {', '.join(SEEN_PHASES)}"

@@ -15,24 +15,29 @@ transactions were follows from its requests and from the log.
 """
 
 import os
-import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Literal
 
-from pydantic import Field, field_validator, model_validator
+from pydantic import Field, ValidationError, field_validator, model_validator
 
 from onceproof.harness.artifacts import builds, jars
+from onceproof.harness.base import encodings, files
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import progress
-from onceproof.harness.model.names import Names
+from onceproof.harness.model import progress, templates
+from onceproof.harness.model.endpoints import Name
+from onceproof.harness.model.pipeline import Guarantee
 from onceproof.harness.model.spec import Strict
 from onceproof.harness.model.workload import Claim
 
-_PLACE = re.compile(r"\{([^{}]*)\}")
+if TYPE_CHECKING:
+    from onceproof.harness.model.names import Names
+
+_TEMPLATE_BYTES_MAX = 1_000_000
+_WORKERS_MAX = 4
 _IMAGE = r"^[\w.-]+(:\d+)?(/[\w.-]+)*(:[\w.-]+)?(@sha256:[0-9a-f]{64})?$"
-_PLAIN = (
+PLAIN = (
     "bootstrap",
     "build",
     "classpath",
@@ -41,13 +46,44 @@ _PLAIN = (
     "instance",
     "prefix",
     "python",
+    "schema_registry",
     "state",
     "transactional_id",
 )
+_KINDS = ("file:", "table:", "topic:")
 Position = Literal["in-transaction", "transactional", "group", "none"]
 Variable = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
 Artifact = Annotated[str, Field(pattern=r"^[\w.-]+:[\w.-]+:[\w.-]+$")]
 Word = Annotated[str, Field(min_length=1, max_length=4_000, pattern=r"^[^\x00]*$")]
+
+
+Command = Annotated[tuple[Word, ...], Field(strict=False, max_length=100)]
+Environment = dict[Variable, Annotated[str, Field(max_length=4_000)]]
+Image = Annotated[str, Field(max_length=400, pattern=_IMAGE)]
+Id = Annotated[str, Field(max_length=249, pattern=r"^[^\x00-\x1f]*$")]
+
+
+class StageSpec(Strict):
+    """A table `[app.stages.NAME]`: one of several programs. What it leaves out is as in `[app]`.
+
+    - `reads`: the inputs and outputs that its group reads.
+    - `instances`: the number of its instances. Workers are numbered through the stages, in their order.
+    - `command`: as in `[app]`.
+    - `image`: as in `[app]`.
+    - `env`: environment variables, in addition to those of `[app]`.
+    - `ready`: as in `[app]`.
+    - `group`: as in `[app]`; by default each stage has a generated group of its own.
+    - `transactional_id`: as in `[app]`.
+    """
+
+    reads: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)]
+    instances: Annotated[int, Field(ge=1, le=_WORKERS_MAX)] = 1
+    command: Command = ()
+    image: Image | None = None
+    env: Environment = Field(default={})
+    ready: Annotated[str, Field(max_length=400)] = ""
+    group: Id = ""
+    transactional_id: Id = ""
 
 
 class JavaSpec(Strict):
@@ -93,8 +129,20 @@ class AppSpec(Strict):
       `{bootstrap}`, `{group}`, `{topic:input}` and so on for each topic of the workload, `{table:NAME}` for a table of
       a database, `{database}`, the JDBC URL of `workload.database`, `{instance}` (from 0), `{transactional_id}` (one
       for each instance, kept over its restarts), `{prefix}`, with which names of the application's own must begin,
-      `{state}` (a folder for each instance), `{build}`, `{classpath}` (see `java`), and `{python}`, the interpreter
-      that runs the `onceproof` command.
+      `{state}` (a folder for each instance), `{build}`, `{classpath}` (see `java`), `{file:NAME}` (see `files`),
+      `{schema_registry}`, and `{python}`, the interpreter that runs the `onceproof` command. `{{word}}` is the text
+      `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.
+    - `files`: configuration files, each a name and the file of its template, relative to `folder`. A template has the
+      placeholders of `env`, and is filled for each instance; `{file:NAME}` is the path of the result.
+    - `names`: whether the topics have `generated` names, or the `fixed` ones of their tables.
+    - `group`: the consumer group, which may contain `{prefix}` (default: a generated one).
+    - `transactional_id`: the transactional id, which may contain `{prefix}` and `{instance}` (default: a generated one
+      for each instance). An application that makes its ids itself needs neither this key nor the placeholder.
+    - `port`: a port on 127.0.0.1 at which a single instance finds the brokers, such as 9092.
+    - `schema_registry`: the URL of a Schema Registry, which may name environment variables as `{env:NAME}`. By default
+      the run starts an empty one if it needs one.
+    - `stages`: the programs of an application that has several.
+    - `guarantee`: what it promises. `at-least-once` allows duplicates, and `at-most-once` lost inputs.
     - `java`: the Java program and libraries in `{classpath}`.
     - `state`: whether the folder `{state}` is kept when an instance starts again, or is empty then.
     - `ready`: what shows that an instance may receive inputs: `group`, the group has assigned every partition; `log:
@@ -112,11 +160,20 @@ class AppSpec(Strict):
       elsewhere, such as in a checkpoint; then `[done]` says when it has processed its inputs.
     """
 
-    command: Annotated[tuple[Word, ...], Field(strict=False, max_length=100)] = ()
-    image: Annotated[str, Field(max_length=400, pattern=_IMAGE)] | None = None
+    model_config = Strict.model_config | {"serialize_by_alias": True}
+    command: Command = ()
+    image: Image | None = None
     folder: Word = "."
-    build: Annotated[tuple[Word, ...], Field(strict=False, max_length=100)] = ()
-    env: dict[Variable, Annotated[str, Field(max_length=4_000)]] = Field(default={})
+    build: Command = ()
+    env: Environment = Field(default={})
+    files: dict[Name, Word] = Field(default={}, max_length=20)
+    names_are: Annotated[Literal["generated", "fixed"], Field(alias="names")] = "generated"
+    group: Id = ""
+    transactional_id: Id = ""
+    port: Annotated[int, Field(ge=1024, le=65_535)] | None = None
+    schema_registry: Annotated[str, Field(pattern=r"^(https?://.+|\{env:\w+\})?$", max_length=1_000)] = ""
+    stages: dict[Name, StageSpec] = Field(default={}, max_length=_WORKERS_MAX)
+    guarantee: Guarantee = "exactly-once"
     java: JavaSpec | None = None
     state: Literal["kept", "wiped"] = "kept"
     ready: Annotated[str, Field(max_length=400)] = "group"
@@ -133,20 +190,72 @@ class AppSpec(Strict):
 
     @model_validator(mode="after")
     def _known(self) -> "AppSpec":
-        if not self.command and self.image is None:
+        for name in self.stages:
+            try:
+                self.of_stage(name)
+            except ValidationError as error:
+                raise ValueError(f"stages.{name}: {error.errors()[0]['msg'].removeprefix('Value error, ')}") from None
+        if len(self.schedule) > _WORKERS_MAX:
+            raise ValueError(f"stages: {len(self.schedule)} instances; allowed: at most {_WORKERS_MAX} in all")
+        if not self.command and self.image is None and not self.stages:
             raise ValueError("command: missing; allowed: a program and its arguments, or a key image in its place")
+        for key, known in (("group", ("prefix",)), ("transactional_id", ("prefix", "instance"))):
+            if name := templates.unknown(getattr(self, key), known):
+                raise ValueError(f"{key}: {{{name}}}: allowed: {', '.join(f'{{{each}}}' for each in known)}")
         for text in (*self.command, *self.env.values()):
-            for name in _PLACE.findall(text):
-                if name not in _PLAIN and not name.startswith(("topic:", "table:")):
-                    allowed = ", ".join(f"{{{each}}}" for each in (*_PLAIN, "table:NAME", "topic:NAME"))
-                    raise ValueError(f"{{{name}}}: allowed: {allowed}")
-                if name == "python" and self.image is not None:
-                    raise ValueError("{python}: not with image; allowed: a program of the image")
-                if name == "classpath" and self.java is None:
-                    raise ValueError("{classpath}: allowed only with a table [app.java]")
-                if name == "build" and not self.build:
-                    raise ValueError("{build}: allowed only with a key build")
+            if problem := self.misplaced(text):
+                raise ValueError(problem)
         return self
+
+    def misplaced(self, text: str) -> str:
+        """Return which placeholder of a text this application cannot have, and why; empty if there is none.
+
+        Whether there is such a topic, table or file is not looked at.
+        """
+        used = set(templates.placeholders(text))
+        if name := templates.unknown(text, {*PLAIN, *(each for each in used if each.startswith(_KINDS))}):
+            allowed = ", ".join(f"{{{each}}}" for each in (*PLAIN, *(f"{kind}NAME" for kind in _KINDS)))
+            return f"{{{name}}}: allowed: {allowed}; or {{{{{name}}}}} for this text"
+        if "python" in used and self.image is not None:
+            return "{python}: not with image; allowed: a program of the image"
+        if "classpath" in used and self.java is None:
+            return "{classpath}: allowed only with a table [app.java]"
+        return "{build}: allowed only with a key build" if "build" in used and not self.build else ""
+
+    @property
+    def schedule(self) -> tuple[int, ...]:
+        """The number of each worker's stage, as `Pipeline.schedule`."""
+        return tuple(number for number, each in enumerate(self.stages.values()) for _ in range(each.instances)) or (0,)
+
+    def of_stage(self, name: str) -> "AppSpec":
+        """Return the application as one of its stages runs it; for an empty name, as it is."""
+        if not name:
+            return self
+        stage = self.stages[name]
+        own = {key: each for key, each in stage.model_dump(exclude={"reads", "instances"}).items() if each}
+        return AppSpec.model_validate(self.model_dump() | own | {"env": self.env | stage.env, "stages": {}})
+
+    @property
+    def programs(self) -> "list[AppSpec]":
+        """The application as each of its stages runs it."""
+        return [self.of_stage(name) for name in self.stages] or [self]
+
+    def template(self, name: str) -> str:
+        """Return the template of a configuration file. Raises BadInput when it cannot be read."""
+        path = self.place / self.files[name]
+        try:
+            files.regular(path)
+            if path.stat().st_size > _TEMPLATE_BYTES_MAX:
+                raise ValueError(f"allowed: at most {_TEMPLATE_BYTES_MAX} bytes")
+            return encodings.decoded(path.read_bytes())
+        except (OSError, ValueError) as error:
+            raise BadInput(f"app.files.{name}: {path}: {getattr(error, 'strerror', None) or error}") from None
+
+    def texts(self) -> Iterator[str]:
+        """Yield everything that may have placeholders. Raises BadInput as `template` does."""
+        for program in self.programs:
+            yield from (*program.command, *program.env.values())
+        yield from map(self.template, self.files)
 
     @property
     def place(self) -> Path:
@@ -156,7 +265,8 @@ class AppSpec(Strict):
     @property
     def claim(self) -> Claim:
         """What the application promises, whatever it does."""
-        return Claim(transactional=self.transactional, position=self.position if self.transactional else "group")
+        kept = self.transactional or self.position == "none"
+        return Claim(transactional=self.transactional, position=self.position if kept else "group")
 
     def prepare(self) -> None:
         """Build and download what an instance needs. Raises BadInput, or HarnessError when a download fails."""
@@ -175,38 +285,55 @@ class AppSpec(Strict):
         return [*built, *(Path(each.removesuffix("/*")) for each in parts)]
 
     def names(self, place: str) -> bool:
-        """Return whether command or environment has a place such as `{database}`."""
-        return any(place in text for text in (*self.command, *self.env.values()))
+        """Return whether command, environment or a template has a placeholder such as `{database}`."""
+        return any(place.strip("{}") in templates.placeholders(text) for text in self.texts())
 
     def unknown(self, topics: Sequence[str], tables: Sequence[str]) -> str:
-        """Return the first topic or table that is named here and that the workload does not have, as `topic:orders`.
-
-        The result is empty if there is none.
-        """
-        named = [name for text in (*self.command, *self.env.values()) for name in _PLACE.findall(text)]
-        known = {"topic:input", *(f"topic:{each}" for each in topics), *(f"table:{each}" for each in tables)}
-        return next((name for name in named if ":" in name and name not in known), "")
+        """Return the first placeholder, such as `topic:orders`, that names none of these or of its files."""
+        known = {*PLAIN, "topic:input", *(f"topic:{each}" for each in topics), *(f"table:{each}" for each in tables)}
+        known |= {f"file:{each}" for each in self.files}
+        return next(filter(None, (templates.unknown(text, known) for text in self.texts())), "")
 
     def filled(
-        self, names: Names, instance: int, *, bootstrap: str, database: str, state: Path
+        self, names: "Names", instance: int, *, bootstrap: str, database: str, state: Path, schema_registry: str = ""
     ) -> tuple[list[str], Mapping[str, str]]:
-        """Return command and environment of an instance. `database` is a JDBC URL, and `state` its folder."""
+        """Return command and environment of an instance, and write its configuration files next to its folder `state`.
+
+        `database` is a JDBC URL.
+        """
+        pipeline, rendered = names.pipeline, files_of(state)
         values = {
             "bootstrap": bootstrap,
             "build": str(builds.folder(self.build, self.place)) if self.build else "",
             "classpath": self.java.classpath(self.place) if self.java else "",
             "database": database,
-            "group": names.group,
+            "group": pipeline.stage_of(instance).group,
             "instance": str(instance),
             "prefix": names.prefix,
             "python": sys.executable,
+            "schema_registry": schema_registry,
             "state": str(state),
             "transactional_id": names.transactional_id(instance),
-            **{f"topic:{role}": topic for role, topic in names.topics.items()},
-            **{f"table:{role}": names.table(role) for role in names.tables},
+            **{f"{each.kind}:{name}": each.location for name, each in pipeline.endpoints.items()},
+            **{
+                f"file:{each.name}": str(inputs_in(state.parent) / each.name)
+                for each in pipeline.sources
+                if each.kind == "file"
+            },
+            **{f"file:{name}": str(rendered / name) for name in self.files},
         }
+        for name in self.files:
+            rendered.mkdir(parents=True, exist_ok=True)
+            (rendered / name).write_bytes(templates.fill(self.template(name), values).encode())
+        command = [templates.fill(each, values) for each in self.command]
+        return command, {name: templates.fill(each, values) for name, each in self.env.items()}
 
-        def fill(text: str) -> str:
-            return _PLACE.sub(lambda found: values[found[1]], text)
 
-        return [fill(each) for each in self.command], {name: fill(each) for name, each in self.env.items()}
+def files_of(state: Path) -> Path:
+    """Return the folder of the configuration files of the instance whose state is in the folder `state`."""
+    return state.with_name(f"{state.name}-files")
+
+
+def inputs_in(states: Path) -> Path:
+    """Return the folder of the sources that are files; `states` has the state folders of the instances."""
+    return states / "inputs"

@@ -1,10 +1,6 @@
-"""The contract of an application, as data: what its outputs are compared with, in three levels.
+"""The contract of an application, as earlier releases stored it in a workload. A pipeline has taken its place.
 
-    level 0    nothing: only the log and the requests are judged
-    level 1    which input each output comes from (`ids`), and how many outputs an input has
-    level 2    a model in Spark SQL of what the outputs must contain (`model`)
-
-Every input has a record header `input-number` with its number, in decimal digits. An application need not look at it.
+`harness/model/legacy/declarations.py` converts between the two.
 """
 
 import re
@@ -12,10 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-# `__pydantic_config__` of a class. Workers load the class but not pydantic, which would double their start.
-NO_OTHER_FIELDS = {"extra": "forbid"}
-NUMBER = "input-number"
-BAIT = 10**11  # the number of the first input that is aborted on purpose
+from onceproof.harness.model.numbering import BAIT, NUMBER
+from onceproof.harness.model.selector import NO_OTHER_FIELDS
+
+__all__ = ["BAIT", "NO_OTHER_FIELDS", "NUMBER", "Compare", "Contract", "Expression", "Level", "expression"]
 Level = Literal[0, 1, 2]
 Compare = Literal["each", "final-per-key", "steps"]
 _KINDS = "key, value, json: $.PATH, header: NAME, sql: EXPRESSION"

@@ -1,12 +1,10 @@
-"""Writes the declaration of a run's workload into the run folder, and reads it: workload.json.
-
-A verdict needs no code of the workload. So a folder can be judged without the file that defines the workload, and no
-Python file that a folder names is ever loaded.
-"""
+"""Writes and reads workload.json, which the run folders of earlier releases have in the place of pipeline.json."""
 
 import json
 from dataclasses import asdict, fields
+from importlib import import_module
 from pathlib import Path
+from typing import cast
 
 from pydantic import TypeAdapter
 
@@ -28,5 +26,7 @@ def write(workload: Declaration, folder: Path) -> None:
 def read(folder: Path) -> Declaration:
     """Read the workload.json of a run folder. Raises BadInput with the file and the key when it is damaged."""
     path = folder / FILE
+    if not path.exists() and (folder / "pipeline.json").exists():
+        return cast(Declaration, import_module("onceproof.harness.migration.pipeline_file").read(folder))
     raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="a run folder has a workload.json")
     return documents.parse(path, {key: each for key, each in raw.items() if key != "schema_version"}, _DECLARATION)

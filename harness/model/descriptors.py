@@ -1,6 +1,6 @@
 """Put the descriptor files that Spark SQL names into the SQL, so that a run folder needs no file outside of it.
 
-    from_protobuf(value, 'Order', 'order.desc')    →    from_protobuf(value, 'Order', X'0a4b…')
+from_protobuf(value, 'Order', 'order.desc')    →    from_protobuf(value, 'Order', X'0a4b…')
 """
 
 import re

@@ -1,81 +1,88 @@
-"""The names of a run's topics, groups and transactional ids on its cluster.
+"""The names of a run's topics, groups and transactional ids on its cluster, as faults ask for them.
 
-They derive from the plan's digest and the number of the run on the cluster, so that they differ from those of every
-other run.
+Unless an application has names of its own, they derive from the plan's digest and the number of the run on the cluster,
+so that they differ from those of every other run.
 
     op-1a2b3c4d-7-input   op-1a2b3c4d-7-output   op-1a2b3c4d-7-group   op-1a2b3c4d-7-worker-0
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 
-from onceproof.harness.model.workload import Workload
+from onceproof.harness.model.compiler import generated
+from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.pipeline import PREFIX, Pipeline
+from onceproof.harness.model.workload import Declaration
 
 
-@dataclass(frozen=True, kw_only=True)
 class Names:
-    """The names of one run.
+    """The names of one run, which are those of its `pipeline`. Generated ones begin with `prefix`."""
 
-    `outputs` and `intermediate_topic` are the workload's own names of topics, and `tables` those of tables.
-    `intermediate_topic` is empty for a workload without one.
-    """
-
-    prefix: str
-    outputs: tuple[str, ...]
-    intermediate_topic: str = ""
-    tables: tuple[str, ...] = ()
+    def __init__(
+        self,
+        *,
+        prefix: str,
+        outputs: tuple[str, ...] = (),
+        intermediate_topic: str = "",
+        tables: tuple[str, ...] = (),
+        pipeline: Pipeline | None = None,
+    ) -> None:
+        """Name a pipeline; without one, that of a workload with these topics and tables."""
+        shape = Declaration(
+            name="", about="", expected="", topics=outputs, intermediate_topic=intermediate_topic, tables=tables
+        )
+        self.prefix = prefix
+        self.pipeline = (pipeline or pipeline_of(shape)).of_run(prefix)
+        self.outputs, self.tables = self.pipeline.topics, self.pipeline.tables
+        self.intermediate_topic = next((each.name for each in self.pipeline.traced), "")
 
     @property
     def input(self) -> str:
-        """The name of the input topic on the cluster."""
-        return f"{self.prefix}-input"
+        """The name of the first input topic on the cluster."""
+        return self.pipeline.sources[0].location
 
     @property
     def group(self) -> str:
-        """The consumer group of the workers that read the input."""
-        return f"{self.prefix}-group"
+        """The consumer group that reads it."""
+        return self.pipeline.group_reading(self.pipeline.sources[0].name) or self.groups[0]
 
     @property
     def read(self) -> tuple[tuple[str, str], ...]:
-        """Each group of workers with the topic that it reads, by their names on the cluster.
-
-        The first entry is for the input topic. A chain has a second one, for the intermediate topic.
-        """
-        first, second = (self.group, self.input), self.intermediate_topic
-        return (first, (f"{self.group}-{second}", self.topic(second))) if second else (first,)
+        """Each group with each topic that it reads, by their names on the cluster."""
+        return tuple((stage.group, topic) for stage in self.pipeline.stages for topic in self.pipeline.reads(stage))
 
     def read_by(self, worker: int) -> tuple[str, str]:
-        """Return the group of a worker and the topic that it reads; in a chain, every second worker has the second."""
-        return self.read[worker % len(self.read)]
+        """Return the group of a worker and the first topic that it reads; that is empty if it reads none."""
+        stage = self.pipeline.stage_of(worker)
+        return stage.group, next(iter(self.pipeline.reads(stage)), "")
 
     @property
     def groups(self) -> tuple[str, ...]:
-        """The groups of workers, in the order of `read`."""
-        return tuple(group for group, _ in self.read)
+        """The groups, in the order of the stages."""
+        return tuple(stage.group for stage in self.pipeline.stages)
 
     def topic(self, role: str) -> str:
-        """Return the name on the cluster of a topic that the workload calls `role`."""
-        return f"{self.prefix}-{role}"
+        """Return the name on the cluster of a topic; for one that the pipeline does not have, a generated one."""
+        return self._location(role, "topic")
 
     @property
     def topics(self) -> Mapping[str, str]:
-        """The name on the cluster for the workload's own name of each topic, the input first."""
-        return {role: self.topic(role) for role in ("input", *self.outputs)}
+        """The name on the cluster for the pipeline's own name of each topic, the inputs first."""
+        return {each.name: topic for topic, each in self.pipeline.on_cluster.items()}
 
     def table(self, role: str) -> str:
-        """Return the name in its database of a table that the workload calls `role`."""
-        return self.topic(role).replace("-", "_")
+        """Return the name in its database of a table; for one that the pipeline does not have, a generated one."""
+        return self._location(role, "table")
+
+    def _location(self, role: str, kind: str) -> str:
+        if role in self.pipeline.endpoints:
+            return self.pipeline.location(role)
+        return generated(role, kind).replace(PREFIX, self.prefix.replace("-", "_") if kind == "table" else self.prefix)
 
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id of a worker."""
-        return f"{self.prefix}-worker-{worker}"
+        return self.pipeline.stage_of(worker).transactional_id.replace("{instance}", str(worker))
 
 
-def names(plan_digest: str, run_number: int, workload: Workload) -> Names:
+def names(plan_digest: str, run_number: int, workload: Pipeline | Declaration) -> Names:
     """Return the names of run `run_number` of a plan on a cluster; `plan_digest` is `Plan.digest`."""
-    return Names(
-        prefix=f"op-{plan_digest}-{run_number}",
-        outputs=workload.topics,
-        intermediate_topic=workload.intermediate_topic,
-        tables=workload.tables,
-    )
+    return Names(prefix=f"op-{plan_digest}-{run_number}", pipeline=pipeline_of(workload))

@@ -21,7 +21,7 @@ from onceproof.harness.model.scenario import Scenario, recorded
 from onceproof.harness.model.spec import FaultSpec, Strict
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 TAIL_S = 1.5
 _LATEST_S = 300
 _SLOW_S = 120  # on a slow machine a fault may end this much later than planned
@@ -126,7 +126,7 @@ def read(path: Path) -> Plan:
 
     Raises BadInput with the file and the key when it is missing, damaged or of another schema version.
     """
-    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="a run folder has a plan.json")
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="a run folder has a plan.json", older=[1])
     stored = documents.parse(path, raw, _DOCUMENT)
     faults = [each.model_dump(exclude={"id"}) for each in stored.faults]
     scenario = recorded({**stored.scenario, "faults": faults}, where=str(path))

@@ -29,4 +29,4 @@ def _keys_at(model: type[BaseModel], path: tuple[int | str, ...]) -> list[str]:
         annotation = model.model_fields[str(part)].annotation
         candidates = [annotation, *getattr(annotation, "__args__", ())]
         model = next(c for c in candidates if isinstance(c, type) and issubclass(c, BaseModel))
-    return sorted(model.model_fields)
+    return sorted(each.alias or name for name, each in model.model_fields.items())

@@ -16,9 +16,9 @@ from typing import Any
 
 from onceproof.harness.model import agreement, registry
 from onceproof.harness.model.databases import POSTGRESQL
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import FaultSpec, WorkloadSpec
-from onceproof.harness.model.workload import Workload
 
 _IDLE_SHARE = 0.25  # the share of periods without a fault
 _SET_MAX = 3
@@ -44,7 +44,7 @@ class Chance:
 
     scenario: Scenario
     dice: random.Random
-    workload: Workload
+    workload: Pipeline
     partitions: int
     at_s: float
     workers: list[int]
@@ -141,20 +141,20 @@ def _drawable() -> Mapping[str, Callable[[Chance], Mapping[str, Any] | None]]:
     return {name: draw for name, draw in draws.items() if draw is not None}
 
 
-def _each_worker_has_an_id(workload: Workload) -> bool:
+def _each_worker_has_an_id(workload: Pipeline) -> bool:
     wiring = workload.wiring
     return workload.claim.transactional and wiring.transactional and wiring.transactional_id_scope == "worker"
 
 
-def _roles(work: WorkloadSpec, workload: Workload) -> list[str]:
+def _roles(work: WorkloadSpec, workload: Pipeline) -> list[str]:
     """Return the roles of nodes that a fault may choose from; the pipeline depends on each of them."""
     ids = range(work.workers if _each_worker_has_an_id(workload) else 0)
-    topics = ("input", *workload.topics)
+    topics = workload.on_cluster.values()
     return [
         *(f"broker-{number}" for number in (1, 2, 3)),
         "controller-leader",
         "group-coordinator",
         *(f"transaction-coordinator:worker-{worker}" for worker in ids),
-        *(f"leader:{topic}/{partition}" for topic in topics for partition in range(work.partitions)),
+        *(f"leader:{topic.name}/{partition}" for topic in topics for partition in range(topic.partitions)),
         *(["database"] if work.database == POSTGRESQL else []),
     ]

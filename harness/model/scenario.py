@@ -27,11 +27,15 @@ from onceproof.harness.artifacts import versions
 from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.model import agreement, problems, registry
-from onceproof.harness.model import outputs as described
+from onceproof.harness.model import agreement, compiler, problems, registry
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec
-from onceproof.harness.model.outputs import LoadSpec, ModelSpec, OutputSpec, Topic
+from onceproof.harness.model.description import Description
+from onceproof.harness.model.endpoints import Name
+from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.numbering import SOURCES_MAX
+from onceproof.harness.model.outputs import ModelSpec, OutputSpec
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.spec import (
     FAULTS_MAX,
@@ -42,7 +46,6 @@ from onceproof.harness.model.spec import (
     Strict,
     WorkloadSpec,
 )
-from onceproof.harness.model.workload import Workload
 
 _BYTES_MAX = 1_000_000
 FindingClass = Literal[
@@ -120,7 +123,8 @@ class Scenario(Strict):
     - `app`: an application that runs in place of onceproof's own workers; the workload says what it must do, or
       `outputs`.
     - `done`: what shows that an application has processed every input.
-    - `load`: the inputs of an application that `outputs` describes.
+    - `load`: the only input of an application that `outputs` describes.
+    - `inputs`: its inputs, if it has several, or a name of its own for one.
     - `outputs`: the topics that the application writes, and which input each output comes from.
     - `model`: what the outputs must contain.
     - `client`: the table `[client.config]`, configuration of the Kafka clients of the workers, the generator and the
@@ -141,7 +145,8 @@ class Scenario(Strict):
     app: AppSpec | None = None
     done: DoneSpec = DoneSpec()
     load: LoadSpec = LoadSpec()
-    outputs: dict[Topic, OutputSpec] = Field(default={}, max_length=10)
+    inputs: dict[Name, LoadSpec] = Field(default={}, max_length=SOURCES_MAX)
+    outputs: dict[Name, OutputSpec] = Field(default={}, max_length=10)
     model: ModelSpec | None = None
     client: dict[Literal["config"], dict[str, str | int | float | bool]] = Field(default_factory=dict, repr=False)
     faults: tuple[Any, ...] = ()
@@ -157,11 +162,28 @@ class Scenario(Strict):
         return self.client.get("config", {})
 
     @property
-    def pipeline(self) -> Workload:
-        """What the workers or the application must do. Raises BadInput when there is no such workload."""
-        if self.outputs and self.app is not None:
-            return described.workload(self.load, self.outputs, self.model, self.app)
-        return registry.workload(self.workload.name)
+    def description(self) -> Description | None:
+        """The tables that describe an application; None if a workload says what is to be done."""
+        if not self.outputs or self.app is None:
+            return None
+        return Description(
+            app=self.app, load=self.load, inputs=self.inputs, outputs=self.outputs, model=self.model, done=self.done
+        )
+
+    @property
+    def loads(self) -> Mapping[str, LoadSpec]:
+        """The tables of the inputs, by the names of the pipeline's sources."""
+        return self.inputs or {"input": self.load}
+
+    @property
+    def pipeline(self) -> Pipeline:
+        """What the workers or the application must do. Raises BadInput for a workload or schema that is not there."""
+        if described := self.description:
+            return compiler.of_application(described, self.workload)
+        work = self.workload
+        return compiler.of_workload(
+            registry.workload(work.name), partitions=work.partitions, key=work.name, app=self.app
+        )
 
     @property
     def newest_release(self) -> str:
@@ -202,6 +224,9 @@ def load(path: Path) -> Scenario:
 def parse(raw: Mapping[str, Any], *, where: str) -> Scenario:
     """Validate a scenario that is already a mapping; `where` names it in messages. Raises BadInput as `load` does."""
     scenario = _validated(raw, where, _model)
+    if scenario.app and scenario.app.stages and "workers" not in scenario.workload.model_fields_set:
+        work = scenario.workload.model_copy(update={"workers": len(scenario.app.schedule)})
+        scenario = scenario.model_copy(update={"workload": work})
     agreement.check(scenario, where, open_transactions=scenario.expect.open_transactions_at_fault)
     return scenario
 

@@ -8,7 +8,7 @@ from pydantic import BaseModel, ConfigDict, Field, model_validator
 from onceproof.harness.artifacts.clients import CLIENT, DEFAULT_KAFKA
 from onceproof.harness.base import redaction
 from onceproof.harness.model.databases import SQLITE
-from onceproof.harness.model.workload import Workload
+from onceproof.harness.model.pipeline import Pipeline
 
 Phase = Literal["polled", "begun", "produced", "offsets-sent", "before-commit", "after-commit"]
 # The phases that the requests of an application tell.
@@ -16,6 +16,7 @@ SEEN_PHASES = tuple(phase for phase in get_args(Phase) if phase != "polled")
 # The phases at which the coordinator knows the worker's transaction as open.
 OPEN_PHASES = ("produced", "offsets-sent", "before-commit")
 FAULTS_MAX = 100
+TOPIC = r"[A-Za-z0-9._-]{1,249}"  # what Kafka allows
 Count = Annotated[int, Field(gt=0, le=1_000_000)]
 FEATURE = r"^[a-z][a-z0-9.]{0,99}$"
 LEVEL_MAX = 32_767  # a level is an INT16 in Kafka's protocol
@@ -160,7 +161,7 @@ class FaultSpec(Strict):
         """
         return {"": self.when} if self.when else {}
 
-    def topics(self, workload: Workload) -> Sequence[str]:
+    def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the topics that the fault's key `topic` may name, by the workload's own names."""
         return workload.topics
 

@@ -11,11 +11,11 @@ no effect.
 import re
 
 from onceproof.harness.model.databases import POSTGRESQL
-from onceproof.harness.model.spec import FaultSpec, WorkloadSpec
-from onceproof.harness.model.workload import Workload
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.spec import TOPIC, FaultSpec, WorkloadSpec
 
 BROKER_ROLE = (
-    r"broker-([1-3]|random)|(leader|follower-[12]):[a-z-]+/[0-9]{1,3}"
+    rf"broker-([1-3]|random)|(leader|follower-[12]):{TOPIC}/[0-9]{{1,3}}"
     r"|transaction-coordinator:worker-[0-3]|group-coordinator"
 )
 NODE_ROLE = rf"{BROKER_ROLE}|controller-([1-3]|random)|controller-leader|database"
@@ -23,7 +23,7 @@ _WORKER = re.compile(r"(?:.*:)?worker-(\d+)")
 _OF_PARTITION = re.compile(r"(?:leader|follower-[12]):(.+)/(\d+)")
 
 
-def wrong(fault: FaultSpec, work: WorkloadSpec, workload: Workload) -> str | None:
+def wrong(fault: FaultSpec, work: WorkloadSpec, workload: Pipeline) -> str | None:
     """Return the first reference of a fault that does not exist, as `key: value; allowed: …`, or None."""
     for key in ("target", "peer"):
         if problem := _no_such(getattr(fault, key, None) or "", work, workload):
@@ -40,14 +40,14 @@ def wrong(fault: FaultSpec, work: WorkloadSpec, workload: Workload) -> str | Non
     return None
 
 
-def _no_such(role: str, work: WorkloadSpec, workload: Workload) -> str | None:
+def _no_such(role: str, work: WorkloadSpec, workload: Pipeline) -> str | None:
     if role == "database" and work.database != POSTGRESQL:
         return f'{role}; allowed with workload.database = "{POSTGRESQL}"'
     worker, place = _WORKER.fullmatch(role), _OF_PARTITION.fullmatch(role)
     if worker and int(worker[1]) >= work.workers:
         return f"{role}; allowed: worker-0 to worker-{work.workers - 1}"
-    if place and place[1] not in (topics := ("input", *workload.topics)):
+    if place and place[1] not in (topics := (*workload.input_topics, *workload.topics)):
         return f"{role}; allowed topics: {', '.join(topics)}"
-    if place and int(place[2]) >= work.partitions:
-        return f"{role}; allowed partitions: 0 to {work.partitions - 1}"
+    if place and int(place[2]) >= (count := workload.endpoints[place[1]].partitions):
+        return f"{role}; allowed partitions: 0 to {count - 1}"
     return None

@@ -33,5 +33,6 @@ NAMES: Mapping[int, str] = {
     9: "OffsetFetch",
     11: "JoinGroup",
     14: "SyncGroup",
+    19: "CreateTopics",
     68: "ConsumerGroupHeartbeat",
 }

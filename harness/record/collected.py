@@ -14,7 +14,7 @@ from pydantic import ConfigDict, Field, TypeAdapter
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 from onceproof.harness.record.results import Mode
-from onceproof.harness.record.tables import SCHEMA_VERSION
+from onceproof.harness.record.tables import READ_AS_THEY_ARE, SCHEMA_VERSION
 
 _CONFIG = ConfigDict(extra="forbid")
 _Count = Annotated[int, Field(ge=0)]
@@ -90,7 +90,7 @@ class _Facts:
     __pydantic_config__ = _CONFIG
     schema_version: int
     mode: Mode
-    partitions: Annotated[Sequence[_Pinned], Field(min_length=1)]
+    partitions: Sequence[_Pinned]
     positions: Sequence[_Position]
     open_transactions: Sequence[_OpenTransaction] | None
     moved: Sequence[str]
@@ -108,7 +108,7 @@ _OF_LOGS = ("tables/batches.parquet", "tables/commits.parquet", "tables/states.p
 def stored(folder: Path) -> dict[str, Any]:
     """Return collect.json unchecked, in any version that can be migrated. Raises BadInput for another one, or none."""
     return documents.read(
-        folder / "tables" / "collect.json", schema_version=SCHEMA_VERSION, missing=_NOT_COLLECTED, older=[5]
+        folder / "tables" / "collect.json", schema_version=SCHEMA_VERSION, missing=_NOT_COLLECTED, older=[5, 7]
     )
 
 
@@ -119,8 +119,10 @@ def read(folder: Path, *, missing: str = _NOT_COLLECTED) -> Mapping[str, Any]:
     table is missing that belongs to these facts. `missing` completes the message when there is no collect.json.
     """
     path = folder / "tables" / "collect.json"
-    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing)
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=READ_AS_THEY_ARE[:-1])
     facts = documents.parse(path, raw, _FACTS)
+    if not facts.partitions and facts.schema_version < SCHEMA_VERSION:  # only now a pipeline may have no topic
+        raise BadInput(f"{path}: partitions: empty; allowed: at least one")
     of_logs = "internal" in raw
     if not of_logs and any((folder / name).exists() for name in _OF_LOGS):
         raise BadInput(f"{path}: internal: missing, although the logs were read")

@@ -23,7 +23,7 @@ from onceproof.harness.record import documents, results
 
 SCHEMA_VERSION = 2
 _NAME, _HISTORY = "manifest.json", "history.jsonl"
-_DOCUMENTS = ("plan.json", "workload.json")
+_DOCUMENTS = ("plan.json", "pipeline.json", "workload.json")
 _JUDGED = ("results.json", *_DOCUMENTS, _HISTORY)
 _FOLDERS = ("ledger", "tables")
 _KINDS = (".parquet", ".json")

@@ -14,7 +14,7 @@ The journal has what a client sent and what it was told (`harness/context/journa
     the response of SyncGroup or ConsumerGroupHeartbeat              assigned
 
 Of an application without transactions, each OffsetCommit that succeeded and moved an offset is told as a transaction
-that was committed.
+that was committed. If it commits no offsets either, each Produce that was acknowledged is.
 
 A client repeats an EndTxn of which it got no answer, or a retriable error; that is the same transaction, which has gone
 on from the phase at which the first one waits. A transaction whose EndTxn was never answered has no outcome before its
@@ -44,6 +44,7 @@ _RETRIABLE = (14, 15, 16, 51)
 _NOT_APPENDED = (12, 14, 16, 22, 25, 27, 29, 30, 47, 48, 51, 53, 82, 90, 110, 113, 120)
 _NONE = 0
 Emit = Callable[[int, dict[str, Any]], None]
+Read = Callable[[int], str | Mapping[str, int]]
 Place = tuple[str, int]
 Owner = tuple[int, int, int]
 _BATCH = ("producerId", "producerEpoch", "topic", "partition", "baseSequence")
@@ -88,17 +89,21 @@ class _Process:
 class Narrator:
     """Follows the requests of all workers of a run. `emit` is called with a worker and an event without its source.
 
-    `read` maps a worker to the topic that it reads. Requests and responses are taken in the order of their times.
+    `read` maps a worker to the topic that it reads, or to several, each with the partition index of its partition 0.
+    Requests and responses are taken in the order of their times.
 
     `batches` maps each place of a batch that was sent (producer id, epoch, topic, partition, base sequence) to the CRCs
     that were sent there, each with the transaction (worker, incarnation, number) that sent it first: a client gives a
     sequence number again if the broker refused the batch. `positions` maps what was sent as a committed offset
-    (producer id, epoch, partition, offset) to the transactions that sent it and were not refused, in their order.
-    `members` maps a worker to its member ids in its group, and `transactional_ids` to the id of its last transaction.
+    (producer id, epoch, partition index, offset) to the transactions that sent it and were not refused, in their order.
+    `members` maps a worker to its member ids in its group, and `transactional_ids` to the id of its last transaction;
+    `all_transactional_ids` has every one that was used.
     """
 
-    def __init__(self, *, read: Callable[[int], str], emit: Emit, transactional: bool = True) -> None:
-        self._read, self._emit, self._transactional = read, emit, transactional
+    def __init__(self, *, read: Read, emit: Emit, transactional: bool = True, commits: bool = True) -> None:
+        self._read, self._emit, self._transactional, self._commits = read, emit, transactional, commits
+        self._first_indexes: dict[str, int] = {}
+        self.all_transactional_ids: set[str] = set()
         self._processes: dict[int, _Process] = {}  # the latest one of each worker
         self._all: dict[tuple[int, int], _Process] = {}
         self.batches: dict[tuple[Any, ...], dict[int | None, Owner]] = {}
@@ -192,6 +197,8 @@ class Narrator:
             self._assigned(process, response, row["answered"])
         elif row["api"] == _OFFSET_COMMIT and not self._transactional:
             self._committed(process, body, response, row["answered"])
+        elif row["api"] == _PRODUCE and not (self._transactional or self._commits) and _any_acknowledged(response):
+            self._at_once(process, {}, row["answered"])
         elif transaction is None:
             return
         elif row["api"] == _PRODUCE:
@@ -209,6 +216,7 @@ class Narrator:
         name = body.get("transactionalId") or body.get("v3AndBelowTransactionalId")
         if not name:
             return None
+        self.all_transactional_ids.add(name)
         if api in (_PRODUCE, _ADD_PARTITIONS, _ADD_OFFSETS, _TXN_OFFSET_COMMIT):
             begun = self._begun(process, name, at)
             self._note(begun, api, body, at)
@@ -256,11 +264,22 @@ class Narrator:
                 if transaction.owner not in known:
                     known.append(transaction.owner)
 
+    def partition_index(self, topic: str, partition: int) -> int:
+        """Return the partition index by which `positions` knows a partition."""
+        return self._first_indexes.get(topic, 0) + partition
+
+    def _topics(self, worker: int) -> Mapping[str, int]:
+        read = self._read(worker)
+        topics = {read: 0} if isinstance(read, str) else read
+        self._first_indexes |= topics
+        return topics
+
     def _read_by(self, worker: int, body: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
-        """Yield what a request or response has of each partition of the topic that a worker reads."""
+        """Yield what a request or response has of each partition that a worker reads, with its partition index."""
+        read = self._topics(worker)
         for topic in body.get("topics", ()):
-            if topic.get("name") == self._read(worker):
-                yield from topic["partitions"]
+            for each in topic["partitions"] if topic.get("name") in read else ():
+                yield {**each, "partitionIndex": read[topic["name"]] + each["partitionIndex"]}
 
     def _offsets_answered(self, transaction: _Transaction, asked: Mapping[str, Any], told: Mapping[str, Any]) -> None:
         """Note which offsets a transaction has committed. It does not own those that were refused each time."""
@@ -284,7 +303,8 @@ class Narrator:
         assignment = told.get("assignment")
         if told.get("errorCode", _NONE) != _NONE or not assignment:
             return
-        if mine := sorted(assigned(assignment).get(self._read(process.worker), ())):
+        given, read = assigned(assignment), self._topics(process.worker)
+        if mine := sorted(first + partition for topic, first in read.items() for partition in given.get(topic, ())):
             self._tell(process, at, "assigned", partitions=mine)
 
     def _committed(self, process: _Process, asked: Mapping[str, Any], told: Mapping[str, Any], at: float) -> None:
@@ -298,6 +318,10 @@ class Narrator:
         positions = {each["partitionIndex"]: each["committedOffset"] for each in self._read_by(process.worker, asked)}
         if all(process.read_to.get(partition, 0) == position for partition, position in positions.items()):
             return
+        self._at_once(process, positions, at)
+
+    def _at_once(self, process: _Process, positions: dict[int, int], at: float) -> None:
+        """Tell progress without a transaction as one that begins and is committed at the same time."""
         number = self._numbers[process.worker] = self._numbers.get(process.worker, 0) + 1
         done = _Transaction(process.worker, process.incarnation, number, positions=positions)
         self._tell(process, at, "begin", transaction=number)
@@ -339,6 +363,12 @@ def _acknowledged(transaction: _Transaction, asked: Mapping[str, Any], told: Map
                 known = transaction.outputs.get(name, (0, first, first))
                 last = max(known[2], first + count - 1)
                 transaction.outputs[name] = known[0] + count, min(known[1], first), last
+
+
+def _any_acknowledged(told: Mapping[str, Any]) -> bool:
+    return any(
+        each["errorCode"] == _NONE for topic in told.get("responses", ()) for each in topic["partitionResponses"]
+    )
 
 
 def _place(batch: Mapping[str, Any]) -> tuple[Any, ...]:

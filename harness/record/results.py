@@ -27,7 +27,7 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 2
+SCHEMA_VERSION = 3
 SAMPLES_MAX = 10
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
 Mode = Literal["full", "ledger"]
@@ -74,6 +74,19 @@ class Reason:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Limit:
+    """Something that the description of a pipeline could not have exposed, or that its guarantee allows.
+
+    - `classes`: the classes of anomaly that are not proved because of it.
+    - `says`: a description.
+    """
+
+    __pydantic_config__ = _CONFIG
+    classes: Sequence[str] = ()
+    says: str
+
+
+@dataclass(frozen=True, kw_only=True)
 class CheckResult:
     """The result of one check.
 
@@ -83,6 +96,7 @@ class CheckResult:
     - `reasons`: why it is not certain that there are no others.
     - `compared`: the number of compared records, transactions and so on, by unit.
     - `not_judged`: why the check did not run; empty if it ran.
+    - `limits`: what it could not have found.
     """
 
     __pydantic_config__ = _CONFIG
@@ -92,6 +106,7 @@ class CheckResult:
     reasons: Sequence[Reason] = ()
     compared: dict[str, int] = field(default_factory=dict)
     not_judged: str = ""
+    limits: Sequence[Limit] = ()
 
     @property
     def counts(self) -> dict[str, int]:
@@ -149,6 +164,8 @@ class Results:
     - `lints`: what is unsafe in the clients' requests; null if these were not recorded.
     - `issue`: the bug that the scenario reproduces, such as KAFKA-17754; empty if there is none.
     - `result`: whether the bug was `proved` or `refuted`; empty if neither, or if there is none.
+    - `guarantee`: what the pipeline promises: exactly-once, at-least-once or at-most-once.
+    - `reference`: whether runs without faults are the model.
     - `schema_version`: the version of this document.
     """
 
@@ -170,6 +187,8 @@ class Results:
     lints: Sequence[Lint] | None = None
     issue: str = ""
     result: str = ""
+    guarantee: str = "exactly-once"
+    reference: bool = False
     schema_version: int = SCHEMA_VERSION
 
     @property
@@ -177,7 +196,8 @@ class Results:
         """The verdict in one line, such as `valid`, `invalid: duplicate, lost` or `unknown: vacuous`.
 
         A valid run below level 2 is `valid at level 0` or 1. For a scenario about a bug, the line begins with the issue
-        and whether it is proved or refuted. In mode `ledger`, it ends with `(ledger mode)`.
+        and whether it is proved or refuted. It ends with what the verdict rests on, in parentheses: a weaker
+        guarantee, a reference run, or ledger mode.
         """
         word: str = self.verdict
         if word == "valid" and self.level < 2:
@@ -187,7 +207,15 @@ class Results:
         elif word == "unknown":
             word += ": " + ", ".join(sorted({reason.kind for reason in self.reasons}))
         about = f"{self.issue} {self.result or 'neither proved nor refuted'}: " if self.issue else ""
-        return about + word + (" (ledger mode)" if self.mode == "ledger" else "")
+        weaker = self.guarantee != "exactly-once"
+        rests = {self.guarantee: weaker, "by a reference run": self.reference, "ledger mode": self.mode == "ledger"}
+        said = ", ".join(what for what, applies in rests.items() if applies)
+        return about + word + (f" ({said})" if said else "")
+
+    @property
+    def limits(self) -> list[Limit]:
+        """What the checks could not have found."""
+        return [limit for check in self.checks for limit in check.limits]
 
     def write(self, path: Path) -> None:
         """Write results.json. If that fails, as on a full disk, an earlier one stays whole."""
@@ -214,8 +242,7 @@ def read(path: Path) -> Results:
         for check in raw["checks"]:
             if isinstance(check, dict):
                 check["compared"] = check.pop("counts", {})
-        raw["schema_version"] = SCHEMA_VERSION
-    results = documents.parse(path, raw, _RESULTS)
+    results = documents.parse(path, {**raw, "schema_version": SCHEMA_VERSION}, _RESULTS)
     follows = decide(results.findings, results.reasons)
     if results.verdict != follows:
         raise BadInput(f"{path}: verdict: {results.verdict}, but {follows} follows from its findings and reasons")
@@ -228,4 +255,4 @@ def stored_version(path: Path) -> int:
 
 
 def _stored(path: Path) -> dict[str, Any]:
-    return documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it", older=[1])
+    return documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it", older=[1, 2])

@@ -6,7 +6,8 @@
     BATCHES.check(paths)  refuses files of another schema version or without one of the columns
 
 In every table, `number` is the input's number as the payload contains it, `digest` is Spark's `xxhash64(key, value)`,
-`grouping` is `xxhash64(key)`, `offset` is a Kafka offset, and times are seconds of CLOCK_MONOTONIC.
+`grouping` is `xxhash64(key)`, `offset` is a Kafka offset, and times are seconds of CLOCK_MONOTONIC. The `partition` of
+an input is its partition index (`harness/model/pipeline.py`).
 """
 
 from collections.abc import Iterable, Mapping
@@ -23,7 +24,9 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 7
+SCHEMA_VERSION = 8
+READ_AS_THEY_ARE = (7, SCHEMA_VERSION)  # version 8 has further columns, which are null in tables of version 7
+REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
 _ARROW = {
     "string": pa.string(),
@@ -72,7 +75,7 @@ class Table:
             told = footer.metadata or {}
             version = told.get(_KEY, b"none").decode()
             if _SPARK not in told:
-                documents.check_version(str(path), int(version) if version.isdecimal() else version, [SCHEMA_VERSION])
+                documents.check_version(str(path), int(version) if version.isdecimal() else version, READ_AS_THEY_ARE)
             if missing := [name for name in self.columns if name not in footer.schema.to_arrow_schema().names]:
                 raise BadInput(f"{path}: the table {self.name} has no column {', '.join(missing)}")
             footers[path] = footer
@@ -96,19 +99,19 @@ def _table(name: str, columns: str) -> Table:
 LEDGER = _table(
     "ledger", "number bigint, partition int, offset bigint, digest bigint, grouping bigint, acknowledged boolean"
 )
-# The inputs of an application with a contract of its own, as the generator sent them.
-LOAD = _table("load", "number bigint, key binary, value binary")
+# The inputs of an application that `[outputs]` describes, as the generator sent them.
+LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint")
 # The records of the input topic; read in mode `full` only. `grouping` is null if the pipeline has no aggregate.
 INPUTS = _table("inputs", "partition int, offset bigint, number bigint, digest bigint, grouping bigint")
 # The output records that a read_committed reader sees after the run. `told_0` to `told_2` are the provenance header as
 # integers, `content` is the digest of the whole record if `digest` covers a part of it, and an aggregation has its
-# `total` and `grouping`.
+# `total` and `grouping`. `without_id` is true if an application's output has no value where its input's id should be.
 OUTPUTS = _table(
     "outputs",
     "topic string, partition int, offset bigint, number bigint, digest bigint, told_0 bigint, told_1 bigint, "
-    "told_2 bigint, content bigint, total bigint, grouping bigint",
+    "told_2 bigint, content bigint, total bigint, grouping bigint, without_id boolean",
 )
-# The content of the same records; only if an application has a model of its own. `header` is that of its contract.
+# The content of the same records; only if they have a model or a format. `header` is the one that is read.
 CONTENTS = _table("contents", "topic string, partition int, offset bigint, key binary, value binary, header binary")
 # The output records that the live observer read during the run; `at` is the time of reading.
 OBSERVED = _table("observed", "topic string, partition int, offset bigint, number bigint, digest bigint, at double")

@@ -42,7 +42,7 @@ _FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
     ("ConsumerGroupHeartbeat", "request"): ("memberId",),
     ("ConsumerGroupHeartbeat", "response"): ("errorCode", "assignment"),
 }
-_LINTS_ONLY = ("Fetch", "JoinGroup")
+_LINTS_ONLY = ("Fetch", "JoinGroup", "CreateTopics")
 
 
 def checked(api: int, direction: str, body: Mapping[str, Any]) -> Mapping[str, Any]:

@@ -52,5 +52,6 @@ def _print(results: Results) -> None:
     commands.table(("class", "how far it was judged"), sorted(results.classes.items()))
     if results.level in _MISSING:
         commands.say(_MISSING[results.level])
-    for says in (*(each.says for each in results.findings), *(each.says for each in results.reasons)):
-        commands.say(says)
+    for said in (results.findings, results.reasons, results.limits):
+        for each in said:
+            commands.say(each.says)

@@ -122,10 +122,15 @@ def print_results(results: Results) -> None:
         console.print(shown(f"  {finding.line}"), markup=False, soft_wrap=True)
         for sample in list(finding.samples)[:3]:
             where = f"{sample['topic']}/{sample['partition']} offset {sample['offset']}"
-            number = f", input number {sample['number']}" if "number" in sample else ""
+            number = f", input number {sample['number']}" if sample.get("number") is not None else ""
             console.print(f"    {where}{number}", markup=False, soft_wrap=True)
+            for name in (name for name in ("key", "model", "output", "problem") if name in sample):
+                console.print(shown(f"      {name + ':':<9}{sample[name] or 'none'}"), markup=False, soft_wrap=True)
     for reason in results.reasons:
         console.print(shown(f"  {reason.kind}: {reason.says}"), markup=False, soft_wrap=True)
+    for limit in results.limits:
+        unproved = f"; not proved: {', '.join(limit.classes)}" if limit.classes else ""
+        console.print(shown(f"  note: {limit.says}{unproved}"), markup=False, soft_wrap=True)
     if older := [check.name for check in results.checks if check.not_judged == NOT_RECORDED]:
         console.print(shown(f"  not judged: {', '.join(older)}: {NOT_RECORDED}"), markup=False, soft_wrap=True)
     for lint in results.lints or ():

@@ -30,9 +30,11 @@ from onceproof import pytest_plugin
 from onceproof.cli.parser import parser as command_line
 from onceproof.harness.context.fault import Drawn, SelfTimed
 from onceproof.harness.model import registry
-from onceproof.harness.model.app import AppSpec, JavaSpec
+from onceproof.harness.model.app import AppSpec, JavaSpec, StageSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec, FixedSpec
-from onceproof.harness.model.outputs import LoadSpec, ModelSpec, OutputSpec
+from onceproof.harness.model.endpoints import FormatSpec
+from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, FaultSpec, RandomSpec, When, WorkloadSpec
@@ -49,8 +51,10 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[workload]": WorkloadSpec,
     "[app]": AppSpec,
     "[app.java]": JavaSpec,
-    "[load]": LoadSpec,
-    "[outputs.TOPIC]": OutputSpec,
+    "[app.stages.NAME]": StageSpec,
+    "[inputs.NAME] and [load]": LoadSpec,
+    "[outputs.NAME]": OutputSpec,
+    "key_format and value_format": FormatSpec,
     "[model]": ModelSpec,
     "[done]": DoneSpec,
     "[random]": RandomSpec,
@@ -65,6 +69,7 @@ _DOCUMENTS: Mapping[str, type] = {
     "Results": results.Results,
     "A finding": results.Finding,
     "A reason": results.Reason,
+    "A limit": results.Limit,
     "A check": results.CheckResult,
     "`matrix` (a list)": Cell,
     "`soak`": documents.SoakDocument,

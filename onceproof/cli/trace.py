@@ -13,7 +13,7 @@ from onceproof.cli import commands, values
 if TYPE_CHECKING:
     from onceproof.report.trace import Story
 
-_PLACE = re.compile(r"([a-z][a-z-]{0,79})/([0-9]{1,6}):([0-9]{1,18})")
+_PLACE = re.compile(r"([A-Za-z0-9._-]{1,249})/([0-9]{1,6}):([0-9]{1,18})")
 
 
 def add(subcommands: Any) -> None:

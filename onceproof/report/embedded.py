@@ -74,7 +74,12 @@ def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
         folder = Folder(path, events)
     except BadInput:
         return
-    yield "the transactional ids", {"ids": _ids(folder)}
+    read = (
+        each
+        for each in folder.pipeline.endpoints.values()
+        if each in folder.pipeline.sources or (each.first_index and each.name in folder.pipeline.read_topics)
+    )
+    yield "the transactional ids", {"ids": _ids(folder), "indexes": [[each.name, each.first_index] for each in read]}
     rows = defaultdict(int, folder.facts["rows"])
     if rows["batches"] + rows["commits"] + len(folder.events) < _FACTS_MAX:
         told = facts.of(folder, observed=rows["outputs"] < ROWS_MAX)
@@ -137,7 +142,7 @@ def _outputs(folder: Folder) -> Json:
     """
     rows = folder.rows("tables/outputs.parquet", None, ("topic", "partition", "offset"))
     places, makers = dict[str, int](), dict[str, int]()
-    of_table = [row["topic"] in folder.workload.tables for row in rows]
+    of_table = [row["topic"] in folder.pipeline.tables for row in rows]
     named = [
         row["topic"] if table else f"{row['topic']}/{row['partition']}"
         for row, table in zip(rows, of_table, strict=True)

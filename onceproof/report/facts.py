@@ -105,24 +105,25 @@ def _read(folder: Folder) -> Iterator[Fact]:
     """Yield the transactions that read inputs, and resets of a position that passed some."""
     for event in folder.events:
         if isinstance(event, Invoked | Outcome) and event.source.startswith("worker-"):
-            if folder.workload.intermediate_topic and event.worker % 2:  # it reads the intermediate topic
+            if not folder.pipeline.reads_input(event.worker):
                 continue
             told = "is about to commit" if isinstance(event, Invoked) else f"reported {event.type} for"
             who = f"{event.source}.{event.incarnation} {told} transaction {event.transaction}"
-            for partition, (first, after) in event.sources.items():
+            for index, (first, after) in event.sources.items():
+                topic, partition = folder.input_at(int(index))
                 yield Fact(
-                    topic="input",
-                    partition=int(partition),
+                    topic=topic,
+                    partition=partition,
                     first=first,
                     last=after - 1,
                     witness="worker",
-                    says=f"{who}, which read input/{partition} {first} to {after - 1}",
+                    says=f"{who}, which read {topic}/{partition} {first} to {after - 1}",
                     at=event.at - folder.start,
                 )
         if isinstance(event, PositionReset):
             says = f"{event.source}.{event.incarnation} was reset from {event.expected} to {event.found}, past it"
             yield Fact(
-                topic="input",
+                topic=folder.pipeline.sources[0].name,
                 partition=event.partition,
                 first=event.expected,
                 last=event.found - 1,
@@ -161,26 +162,28 @@ def _one_poll(row: Row, after: Row) -> bool:
 
 def _covered(folder: Folder, place: Place | None) -> Iterator[Fact]:
     """Yield, for each range of inputs, the first visible commit that covers it."""
-    condition = (ds.field("topic") == folder.topic("input")) & (ds.field("fate") == "visible")
+    condition = ds.field("topic").isin([each.location for each in folder.pipeline.sources]) & (
+        ds.field("fate") == "visible"
+    )
     if place is not None:
         condition = condition & (ds.field("partition") == place[1])
-    covered: dict[int, int] = {}
+    covered: dict[tuple[str, int], int] = {}
     for row in folder.rows("tables/commits.parquet", condition, ("log", "offset")):
-        partition, position = row["partition"], row["position"]
-        before = covered.get(partition, 0)
+        topic, partition, position = folder.role(row["topic"]), row["partition"], row["position"]
+        before = covered.get((topic, partition), 0)
         if position <= before:
             continue
-        covered[partition] = position
+        covered[topic, partition] = position
         who = "" if row["worker"] is None else f" by worker-{row['worker']}.{row['incarnation']}"
         how = f"in a transaction of {producer(row)}" if row["transactional"] else "outside of a transaction"
         at = f"__consumer_offsets/{row['log']} offset {row['offset']}"
         yield Fact(
-            topic="input",
+            topic=topic,
             partition=partition,
             first=before,
             last=position - 1,
             witness="group",
-            says=f"{position} was committed on input/{partition}{who} {how}, at {at}, and covers it",
+            says=f"{position} was committed on {topic}/{partition}{who} {how}, at {at}, and covers it",
         )
 
 
@@ -190,7 +193,7 @@ def _at(folder: Folder, place: Place) -> Any:
 
 def without_cover(folder: Folder) -> bool:
     """Return whether an input that no commit covers is worth a word: the pipeline commits its positions in a group."""
-    return folder.workload.claim.position in ("in-transaction", "transactional", "group")
+    return folder.pipeline.claim.position in ("in-transaction", "transactional", "group")
 
 
 def ids_of(folder: Folder) -> Sequence[tuple[str, str]]:

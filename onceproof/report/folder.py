@@ -5,13 +5,15 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+import pyarrow as pa
 import pyarrow.dataset as ds
 
+from onceproof.harness.migration import pipeline_file
 from onceproof.harness.migration.run_folder import Evidence
-from onceproof.harness.model import declaration
 from onceproof.harness.record import collected, history, results
 
 Row = Mapping[str, Any]
+_BY_TOPIC = ds.partitioning(pa.schema([("topic", pa.string())]), flavor="hive")  # a name may look like a number
 
 
 class Folder:
@@ -23,9 +25,9 @@ class Folder:
         self.evidence = Evidence(path)
         self.facts = collected.read(self.evidence.path)
         self.events = history.read(path / "history.jsonl") if events is None else events
-        self.workload = declaration.read(self.evidence.path)
+        self.pipeline = pipeline_file.read(self.evidence.path)
+        self.workload = self.pipeline  # its earlier name
         self.start = self.events[0].at if self.events else 0.0
-        self._prefix: str = self.facts["partitions"][0]["topic"].removesuffix("input")
 
     def rows(
         self, pattern: str, condition: Any = None, order: Sequence[str] = (), columns: Sequence[str] | None = None
@@ -35,17 +37,25 @@ class Folder:
         for table in sorted(
             self.evidence.path.glob(pattern)
         ):  # Spark writes a table as a folder, with one for each topic in it
-            frame = ds.dataset(str(table), format="parquet", partitioning="hive")
+            frame = ds.dataset(
+                str(table), format="parquet", partitioning=_BY_TOPIC if table.name == "outputs.parquet" else "hive"
+            )
             found += frame.to_table(filter=condition, columns=None if columns is None else list(columns)).to_pylist()
         return sorted(found, key=lambda row: [row[name] for name in order]) if order else found
 
     def topic(self, role: str) -> str:
         """Return the name on the cluster of a topic, from the workload's own name of it."""
-        return self._prefix + role
+        return self.pipeline.location(role)
 
     def role(self, topic: str) -> str:
-        """Return the workload's own name of a topic."""
-        return topic.removeprefix(self._prefix)
+        """Return the workload's own name of a topic, which may be followed by a slash and a partition."""
+        name, slash, partition = topic.partition("/")
+        return self.pipeline.name_of(name) + slash + partition
+
+    def input_at(self, index: int) -> tuple[str, int]:
+        """Return the name of the source and its partition for a partition index."""
+        source, partition = self.pipeline.source_at(index)
+        return source.name, partition
 
     @cached_property
     def leaders(self) -> Mapping[tuple[str, int], str | None]:

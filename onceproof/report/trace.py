@@ -53,8 +53,8 @@ def of_input(folder: Folder, number: int) -> Story:
     if not sent and not stored:
         raise BadInput(f"{folder.path}: no input has the number {number}")
     places = sorted({(row["partition"], row["offset"]) for row in (*sent, *stored) if row["offset"] is not None})
-    steps = [Step(witness="generator", says=said_of_sending(row)) for row in sent]
-    told = [facts.of(folder, ("input", *place)) for place in places]
+    steps = [Step(witness="generator", says=said_of_sending(row, folder)) for row in sent]
+    told = [facts.of(folder, (*folder.input_at(index), offset)) for index, offset in places]
     for of_place in told:
         steps += [_step(fact) for fact in of_place if fact.witness != "group"]
     outputs = folder.rows("tables/outputs.parquet", mine, ("topic", "partition", "offset"))
@@ -78,7 +78,7 @@ def of_output(folder: Folder, role: str, partition: int, offset: int) -> Story:
     title = f"{role}/{partition} offset {offset}"
     told = facts.of(folder, (role, partition, offset))
     if not rows and not told:
-        places = ", ".join(folder.workload.topics) or "none, since the outputs are rows"
+        places = ", ".join(folder.pipeline.topics) or "none, since the outputs are rows"
         raise BadInput(f"{folder.path}: nothing is known of {title}; allowed: places of {places}")
     if not rows or rows[0]["number"] is None:
         hidden = Step(witness="outputs", says="no read_committed reader sees an output of an input here")
@@ -112,9 +112,10 @@ def of_transactional_id(folder: Folder, name: str) -> Story:
     return Story(title=name, steps=steps)
 
 
-def said_of_sending(row: Row) -> str:
+def said_of_sending(row: Row, folder: Folder | None = None) -> str:
     """Return what the generator's ledger says of an input."""
-    where = f"input/{row['partition']}"
+    topic, partition = ("input", row["partition"]) if folder is None else folder.input_at(row["partition"])
+    where = f"{topic}/{partition}"
     if row["offset"] is not None:
         return f"sent to {where}, acknowledged at offset {row['offset']}"
     answer = "acknowledged without an offset" if row["acknowledged"] else "not acknowledged, so it may be in the log"
@@ -123,7 +124,7 @@ def said_of_sending(row: Row) -> str:
 
 def said_of_output(folder: Folder, row: Row) -> str:
     """Return where an output is, and in which transaction it says that it was made."""
-    if row["topic"] in folder.workload.tables:
+    if row["topic"] in folder.pipeline.tables:
         return f"a row of the table {row['topic']}"
     return f"{row['topic']}/{row['partition']} offset {row['offset']}{made_by(row)}"
 
@@ -142,7 +143,7 @@ def _step(fact: Fact) -> Step:
 
 def _output(folder: Folder, row: Row) -> Iterator[Step]:
     yield Step(witness="outputs", says=said_of_output(folder, row))
-    if row["topic"] not in folder.workload.tables:
+    if row["topic"] not in folder.pipeline.tables:
         place: Place = row["topic"], row["partition"], row["offset"]
         yield from map(_step, facts.of(folder, place))
 
@@ -157,6 +158,9 @@ def _found(folder: Folder, number: int, places: Sequence[tuple[int, int]]) -> It
 
 
 def input_place(folder: Folder, sample: Row) -> tuple[int | None, int | None]:
-    """Return the partition and offset of the input that a sample of a finding is about, as far as it says so."""
-    at = sample if folder.role(str(sample["topic"])) == "input" else sample.get("input") or {}
-    return at.get("partition"), at.get("offset")
+    """Return partition index and offset of the input that a sample of a finding is about, as far as it says so."""
+    first = {each.location: each.first_index for each in folder.pipeline.sources}
+    at = sample if sample["topic"] in first else sample.get("input") or {}
+    return None if at.get("partition") is None else first.get(at.get("topic", ""), 0) + at["partition"], at.get(
+        "offset"
+    )

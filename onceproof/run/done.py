@@ -17,6 +17,7 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import lag
+from onceproof.harness.model.numbering import STRIDE
 from onceproof.verifiers.collect import database, records
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark.frames import rows
@@ -38,11 +39,15 @@ def wait(context: FaultContext, folder: Path, master: str) -> None:
         quiet_s = done.quiet_s or 0.0
         quiet = Quiet(context, quiet_s, folder, master)
         until(f"no new output for {quiet_s:g} s", quiet.reached, deadline_s=_DEADLINE_S + quiet_s, abort=abort)
-    elif context.plan.scenario.pipeline.in_database:
+    elif context.names.pipeline.in_database:
         what = "positions in the database that are the ends of the input"
         until_none(what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=_DEADLINE_S, abort=abort)
     else:
-        until_none("lag 0", lambda: _behind(lag(context)), deadline_s=_DEADLINE_S, abort=abort)
+        # What an application has committed last may have added to a topic whose end was asked for before.
+        looks = 1 if context.plan.scenario.app is None else 2
+        until_none(
+            "lag 0", lambda: _behind(max(lag(context) for _ in range(looks))), deadline_s=_DEADLINE_S, abort=abort
+        )
 
 
 def _behind(offsets: int) -> str:
@@ -58,9 +63,7 @@ def _database_lag(context: FaultContext, folder: Path, master: str) -> int:
 
 
 def _outputs(context: FaultContext) -> list[Partition]:
-    admin, names = context.cluster.admin, context.names
-    topics = [names.topic(role) for role in context.plan.scenario.pipeline.judged]
-    return [(topic, partition) for topic in topics for partition in admin.partitions(topic)]
+    return context.names.pipeline.partitions(*context.names.pipeline.judged)
 
 
 class Quiet:
@@ -93,9 +96,11 @@ class Sentinel:
         self._context, self._ledger = context, ledger
         self._spark = sessions.session(master)
         self._read: dict[Partition, int] = {}
-        work = context.plan.scenario.pipeline
-        last = self._last()
-        self._missing = {role: set(last) for role in work.compared}
+        pipeline, last = context.names.pipeline, self._last()
+        self._missing: dict[str, set[int]] = {}  # sinks that are alternatives share their set
+        for sink in (each for each in pipeline.sinks if each.compared):
+            mine = {number for number in last if pipeline.sources[number // STRIDE].name in sink.sources}
+            self._missing[sink.name] = self._missing.setdefault(sink.instead_of or sink.name, mine)
 
     def _last(self) -> list[int]:
         """Return the numbers of the last inputs of the partitions."""

@@ -71,16 +71,17 @@ class Monitor:
 
     def _sample(self) -> ClusterSample:
         admin, names = self._context.cluster.admin, self._context.names
-        count = self._context.plan.scenario.workload.partitions
-        inputs = [(names.input, partition) for partition in range(count)]
-        outputs = [(names.topic(role), partition) for role in names.outputs for partition in range(count)]
+        inputs, outputs = (
+            names.pipeline.partitions(*names.pipeline.input_topics),
+            names.pipeline.partitions(*names.outputs),
+        )
         ends = admin.offsets(outputs, "latest", "read_uncommitted")
         stable = admin.offsets(outputs, "latest", "read_committed")
         roles = {topic: role for role, topic in names.topics.items()}
         behind = {at: max(0, end - stable.get(at, end)) for at, end in ends.items()}
         return ClusterSample(
             input_end=sum(admin.offsets(inputs, "latest", "read_uncommitted").values()),
-            committed=sum(offset for offset, _ in admin.group_offsets(names.group).values()),
+            committed=sum(offset for at, (offset, _) in admin.group_offsets(names.group).items() if at in inputs),
             output_hw=sum(ends.values()),
             output_lso=sum(stable.values()),
             behind={f"{roles[topic]}/{partition}": lag for (topic, partition), lag in behind.items() if lag},
@@ -89,7 +90,7 @@ class Monitor:
     def _tell_of_replicas(self) -> None:
         """Tell of each partition that has another leader or other in-sync replicas than before."""
         admin, names = self._context.cluster.admin, self._context.names
-        for role in ("input", *names.outputs, *_INTERNAL):
+        for role in (*names.topics, *_INTERNAL):
             topic = role if role in _INTERNAL else names.topic(role)
             for partition, state in admin.partitions(topic).items():
                 before = self._replicas.get((role, partition))

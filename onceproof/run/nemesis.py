@@ -14,6 +14,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import OPEN_STATES
+from onceproof.harness.context import settled
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import SelfTimed
 from onceproof.harness.context.fault import fault as fault_named
@@ -181,7 +182,7 @@ class Nemesis:
     def _open_transactions(self) -> list[str] | None:
         """Return the transactional ids of this run with an open transaction; None if the cluster does not answer."""
         try:
-            ids = self._context.cluster.admin.transactional_ids(self._context.names.prefix)
+            ids = settled.transactions(self._context)
         except AdminError:
             return None
         return sorted(name for name, state in ids.items() if state in OPEN_STATES)

@@ -21,7 +21,7 @@ from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import await_in_sync, lso_behind
+from onceproof.harness.context.settled import await_in_sync, lso_behind, transactions
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
 from onceproof.run import done
 
@@ -62,7 +62,7 @@ def _open_transactions(context: FaultContext) -> list[str]:
     """Return the transactional ids of this run whose transaction is open at its coordinator."""
     if "transaction-state" not in context.cluster.system.capabilities:
         return []
-    ids = context.cluster.admin.transactional_ids(context.names.prefix)
+    ids = transactions(context)
     return [name for name, state in ids.items() if state not in ("Empty", "CompleteCommit", "CompleteAbort", "Dead")]
 
 

@@ -8,14 +8,15 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.artifacts import clients
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
-from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
 from onceproof.harness.model import progress
 from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.record.events import Event, Ready, RunDescribed
 
 _TOPIC_CONFIG = {
@@ -24,6 +25,8 @@ _TOPIC_CONFIG = {
     "retention.bytes": "-1",
     "message.timestamp.type": "CreateTime",
 }
+# The cleaner would remove records of a compacted topic that are yet to be judged.
+_COMPACTION_HELD_OFF = {"min.compaction.lag.ms": str(2**62)}
 DEADLINE_S = 60.0
 
 
@@ -55,13 +58,29 @@ def prepare_faults(context: FaultContext) -> None:
 def make_topics(context: FaultContext, *, replicas: int = 3) -> None:
     """Create the run's topics and wait until they have leaders and all replicas in sync.
 
-    Raises DeadlineError when they do not, and AdminError when the cluster refuses to create them.
+    Raises DeadlineError when they do not, WorkloadError when one of them exists or has settings that the cluster
+    refuses, and AdminError when it does not answer.
     """
-    topics, admin = list(context.names.topics.values()), context.cluster.patient_admin
-    count = context.plan.scenario.workload.partitions
-    config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas))}
-    admin.create_topics(topics, partitions=count, replicas=replicas, config=config)
-    await_leaders(admin, topics, partitions=count, replicas=replicas)
+    pipeline, admin = context.names.pipeline, context.cluster.patient_admin
+    if context.plan.scenario.app is not None:
+        context.created.begin(admin, context.names.groups)
+    if there := next(filter(context.created.existed, pipeline.on_cluster), None):
+        raise WorkloadError(f"the topic {there} exists, and a run uses only topics that it has created")
+    alike: dict[tuple[int, tuple[tuple[str, str], ...]], list[str]] = {}
+    for topic, each in pipeline.on_cluster.items():
+        config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas)), **each.config}
+        config |= _COMPACTION_HELD_OFF if "compact" in config["cleanup.policy"] else {}
+        alike.setdefault((each.partitions, tuple(config.items())), []).append(topic)
+    for (count, settings), topics in alike.items():
+        context.created.add(topics)
+        try:
+            admin.create_topics(topics, partitions=count, replicas=replicas, config=dict(settings))
+        except AdminError as error:
+            if not str(error).startswith(("InvalidConfiguration", "InvalidTopic")):
+                raise
+            raise WorkloadError(f"the topic {', '.join(topics)} cannot be created: {error}") from None
+    for (count, _), topics in alike.items():
+        await_leaders(admin, topics, partitions=count, replicas=replicas)
 
 
 def await_leaders(admin: Admin, topics: Sequence[str], *, partitions: int, replicas: int) -> None:
@@ -86,35 +105,52 @@ def await_workers(context: FaultContext) -> None:
             deadline_s=DEADLINE_S,
             abort=failures.check_started,
         )
-    if context.plan.scenario.app is not None and not _shown_by_group(context, context.plan.scenario.app):
-        return
+    app, pipeline = context.plan.scenario.app, context.names.pipeline
+    stages = [
+        each for each in pipeline.stages if app is None or _shown_by_group(context, app.of_stage(each.name), each)
+    ]
     if context.workers.fixed(0) is not None:
         return
-    work, read = context.plan.scenario.workload, dict(context.names.read)
-
-    def shared() -> bool:
-        members = [member for group in read for member in context.cluster.admin.members(group)]
-        busy = [member for member in members if member.partitions]
-        # An application may read further topics, which it writes itself.
-        given = [topic for member in members for topic, _ in member.partitions if topic in read.values()]
-        everything = work.partitions * len(read)
-        return len(busy) == min(work.workers, everything) and len(given) == everything
-
     try:
-        until("the group to assign every partition", shared, deadline_s=DEADLINE_S, abort=failures.check)
+        until_none(
+            "the group to assign every partition",
+            lambda: "; ".join(filter(None, (_unassigned(context, each) for each in stages))),
+            deadline_s=DEADLINE_S,
+            abort=failures.check,
+        )
     except DeadlineError as error:
         if context.plan.scenario.app is None:
             raise
         raise _not_ready(context, error) from None
 
 
-def _shown_by_group(context: FaultContext, app: AppSpec) -> bool:
+def _workers(context: FaultContext, stage: Stage) -> list[int]:
+    everyone = range(context.plan.scenario.workload.workers)
+    return [worker for worker in everyone if context.names.pipeline.stage_of(worker) == stage]
+
+
+def _unassigned(context: FaultContext, stage: Stage) -> str:
+    """Return what the group of a stage has not assigned yet, in words; empty if each worker has its share.
+
+    An instance may have several members, and may read further topics, which it writes itself.
+    """
+    pipeline, members = context.names.pipeline, context.cluster.admin.members(stage.group)
+    wanted = set(pipeline.partitions(*stage.reads))
+    if missing := wanted - {each for member in members for each in member.partitions}:
+        return f"the {len(members)} members of {stage.group} lack {len(missing)} of {len(wanted)} partitions"
+    workers, busy = _workers(context, stage), [member for member in members if member.partitions]
+    working = sum(any(context.workers.is_member(worker, member) for member in busy) for worker in workers)
+    enough = min(len(workers), max((pipeline.endpoints[name].partitions for name in stage.reads), default=0))
+    return "" if working >= enough else f"{working} of {len(workers)} workers have partitions of {stage.group}"
+
+
+def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
     """Return whether the group shows that an application is ready; otherwise wait until its instances show it.
 
     Raises WorkloadError when they do not.
     """
     kind, what = progress.ready(app.ready)
-    for worker in range(0 if kind == "group" else context.plan.scenario.workload.workers):
+    for worker in () if kind == "group" else _workers(context, stage):
         if kind == "log":
             awaited, shown = f"to print a line that matches {what!r}", partial(_printed, context, worker, what)
         else:

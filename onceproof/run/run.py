@@ -22,21 +22,24 @@ from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool
 from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.exits import Exit, Exits
+from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.context import databases
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
+from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.processes import Programs
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.judge import vacuity
-from onceproof.harness.model import declaration
+from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import plan as plans
+from onceproof.harness.model.databases import address
 from onceproof.harness.model.names import names
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import manifest
 from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Sent
 from onceproof.harness.record.history import History
 from onceproof.harness.record.results import Mode, Results
-from onceproof.run import failed, quiesce, ready, wire
+from onceproof.run import failed, quiesce, ready, reference, wire
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
 from onceproof.run.room import Room, keep, new_folder
@@ -67,7 +70,9 @@ class Run:
         master: str = "local[2]",
         mode: Mode = "full",
         faults: bool = True,
+        replay: Replay | None = None,
     ) -> None:
+        """Prepare a run and its folder. With `replay`, it is a reference run of another one."""
         self.plan = plans.make(scenario, seed)
         self.cluster = cluster
         self.progress = progress or Progress(quiet=True)
@@ -76,12 +81,13 @@ class Run:
         self._room = Room(self.folder)
         self._redact = scenario.redaction.text
         (self.folder / "plan.json").write_text(self.plan.to_json())
-        workload = scenario.pipeline
-        declaration.write(workload, self.folder)
-        self.names = names(self.plan.digest, pool.next_run_number(cluster), workload)
+        self.names = names(self.plan.digest, pool.next_run_number(cluster), scenario.pipeline)
+        pipeline_file.write(self.names.pipeline, self.folder)
         self.history = History(self.folder / "history.jsonl", self._redact)
         kind = Workers if scenario.app is None else Instances
         self.workers = kind(self.plan, cluster, self.names, self.history, self.folder, programs=PROGRAMS, stops=faults)
+        self.workers.replay = replay
+        self._registry: EmbeddedRegistry | None = None
         self.context = FaultContext(
             plan=self.plan, cluster=cluster, workers=self.workers, names=self.names, history=self.history
         )
@@ -116,6 +122,16 @@ class Run:
         if at_rest is not None:
             at_rest(self)
         self.collect()
+        if self.names.pipeline.expectation.reference and self.workers.replay is None:
+            self._run_references()
+
+    def _run_references(self) -> None:
+        """Give the cluster to two runs without faults on this run's load, and add their outputs to its tables."""
+        self._collect_hidden()
+        self._leave_cluster()
+        self.progress.phase("reference")
+        again = partial(Run, seed=self.plan.seed, cluster=self.cluster, master=self._master, mode="ledger")
+        reference.add(self.context, self.folder, again, self._master)
 
     def _guarded(self, steps: Callable[[], T]) -> T | Results:
         try:
@@ -146,6 +162,8 @@ class Run:
             self.cluster.put_database()
         wire.start(self.context)
         ready.make_topics(self.context)
+        self.workers.schema_registry = self._schema_registry()
+        self.workers.preload()
         self.workers.start()
         self._monitor.start()
         ready.await_workers(self.context)
@@ -162,6 +180,17 @@ class Run:
         else:
             self._nemesis.leave_out()
         self.workers.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
+
+    def _schema_registry(self) -> str:
+        """Return the URL of the run's Schema Registry, which is started unless the scenario names one; or nothing."""
+        app, endpoints = self.plan.scenario.app, self.names.pipeline.endpoints.values()
+        if self.workers.replay is not None:
+            return self.workers.replay.schema_registry
+        if app is None or app.schema_registry:
+            return address(app.schema_registry) if app else ""
+        if app.names("{schema_registry}") or any(each.key.registry or each.value.registry for each in endpoints):
+            self._registry = EmbeddedRegistry()
+        return self._registry.url if self._registry else ""
 
     def _on_exit(self, exit: Exit) -> None:
         """Record an exit that nothing planned. Without Toxiproxy or the request proxy, the run cannot go on."""
@@ -218,6 +247,8 @@ class Run:
 
     def _collect_hidden(self) -> None:
         """Read the hidden records for a finding that asks for them; the finding is valid without them."""
+        if (self.folder / "tables" / "hidden.parquet").exists():
+            return
         try:
             from onceproof.verifiers.collect.collect import collect_hidden
 
@@ -248,6 +279,14 @@ class Run:
 
     def close(self) -> None:
         """End every process, heal the cluster and delete the run's topics. It may be called more than once."""
+        self._leave_cluster()
+        if self._registry is not None:
+            self._registry.close()
+        self._room.release()
+        self._keep_phases()
+        self.history.close()
+
+    def _leave_cluster(self) -> None:
         self._nemesis.give_up()
         self._monitor.stop()
         if self._exits is not None:
@@ -258,20 +297,12 @@ class Run:
             self.cluster.take_wire_out,
             self.cluster.take_database_out,
             self.cluster.heal,
-            self._delete_topics,
+            lambda: self.context.created.delete(self.cluster.admin),
         ):
             try:
                 tidy()
             except Exception as error:  # the health check before the next run decides whether the cluster is usable
                 self.history.append("harness", NotTidied(reason=str(error)))
-        self._room.release()
-        self._keep_phases()
-        self.history.close()
-
-    def _delete_topics(self) -> None:
-        """Delete the run's topics, and those that an application has made itself."""
-        admin = self.cluster.admin
-        admin.delete_topics(each for each in admin.topics() if each.startswith(f"{self.names.prefix}-"))
 
     def _versions(self) -> dict[str, str]:
         packages = ("onceproof", "confluent-kafka", "pyspark")

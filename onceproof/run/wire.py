@@ -24,6 +24,8 @@ def start(context: FaultContext) -> None:
     def note(event: dict[str, Any]) -> None:
         if "body" in event:
             event["body"] = undecodable.checked(event["api"], event["event"], event["body"])
+        if event["event"] == "request":
+            context.created.on_request(event["api"], event["body"])
         if context.requests.takes(event) or event["event"] in OF_CLIENTS:
             if isinstance(workers, Instances):
                 workers.hears(event)

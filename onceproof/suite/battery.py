@@ -47,7 +47,7 @@ def _zombie(phase: str, *past: str) -> str:
 
 
 # The name of a plan → its tables. What a plan with @ does begins at that phase of a transaction of the first worker.
-# {output} is the first output topic of the workload.
+# {input} and {output} are the first input and the first output topic of the pipeline.
 PLANS: Mapping[str, str] = MappingProxyType(
     {
         "no-faults": "",
@@ -64,11 +64,11 @@ PLANS: Mapping[str, str] = MappingProxyType(
             "kill", 'target = "transaction-coordinator:worker-0"', _at("before-commit"), "lasts_s = 4"
         ),
         "stop-group-coordinator": _fault("stop", 'target = "group-coordinator"', "at_s = 3", "lasts_s = 3"),
-        "kill-leader": _fault("kill", 'target = "leader:input/0"', "at_s = 3", "lasts_s = 4"),
+        "kill-leader": _fault("kill", 'target = "leader:{input}/0"', "at_s = 3", "lasts_s = 4"),
         "roll-brokers": _fault("stop", 'target = "every-broker"', "at_s = 3", "lasts_s = 1"),
         "rebalances": _fault("rebalances", "at_s = 3", "lasts_s = 6"),
         "refuse-writes": _fault("refuse-writes", 'topic = "{output}"', "at_s = 3", "lasts_s = 3"),
-        "delete-records": _fault("delete-records", 'to = "behind"', "at_s = 5"),
+        "delete-records": _fault("delete-records", 'to = "behind"', 'topic = "{input}"', "at_s = 5"),
         "drawn-1": "[random]\nperiods = 1\nperiod_s = 20",
         "drawn-2": "[random]\nperiods = 1\nperiod_s = 20",
     }
@@ -162,7 +162,9 @@ def suited(loaded: Scenario) -> list[str]:
     without = {
         *(plan for plan in PLANS if "@" in plan and not work.claim.transactional),
         *(["refuse-writes"] if not (work.topics and work.claim.transactional) else []),
-        *(["delete-records"] if work.claim.position == "none" else []),
+        *(plan for plan in PLANS if plan.endswith("@produced") and not work.topics),
+        *(["delete-records"] if not work.sources[0].tracked else []),
+        *(["kill-leader"] if not work.input_topics else []),
     }
     return [plan for plan in PLANS if plan not in without]
 
@@ -179,6 +181,7 @@ def text(file: Path, plan: str) -> str:
             raise BadInput(f"{file}: {key}: a battery brings its own faults and expectations; leave this table out")
     named = _NAME.sub(f'name = "{loaded.name}-{_plain(plan)}"', whole, count=1)
     tables = PLANS[plan].replace("{output}", next(iter(loaded.pipeline.topics), ""))
+    tables = tables.replace("{input}", next(iter(loaded.pipeline.input_topics), ""))
     made = f"{named.rstrip()}\n\n{_recorded(loaded)}{tables}".rstrip() + "\n"
     scenario.parse(tomllib.loads(made), where=f"{file}, with the plan {plan}")
     return made

@@ -22,7 +22,11 @@ from onceproof.harness.artifacts import clients, features, images, jars, java, v
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
 from onceproof.harness.cluster import app_container, disks, standalone
+from onceproof.harness.context import load_settings
+from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.model import databases, registry
+from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model.plan import TAIL_S
 from onceproof.harness.model.scenario import Scenario
 from onceproof.suite import matrix
 from onceproof.verifiers.evidence.check import Check
@@ -197,14 +201,18 @@ def _program(scenario: Scenario) -> str:
     if scenario.app is None:
         return ""
     scenario.app.prepare()
-    if scenario.app.image is not None:
-        app_container.ready(scenario.app.image)
+    if scenario.app.port:
+        FixedPort(scenario.app.port, "127.0.0.1:1").close()
+    return next(filter(None, map(_missing_program, scenario.app.programs)), "")
+
+
+def _missing_program(app: AppSpec) -> str:
+    if app.image is not None:
+        app_container.ready(app.image)
         return ""
-    if "{" in scenario.app.command[0]:
-        return ""
-    program = scenario.app.command[0]
-    named = str(scenario.app.place / program) if "/" in program else program
-    if shutil.which(named, path=scenario.app.env.get("PATH")):
+    program = app.command[0]
+    named = str(app.place / program) if "/" in program else program
+    if "{" in program or shutil.which(named, path=app.env.get("PATH")):
         return ""
     return f"app.command: {program!r:.80}: no such program; allowed: a file that can be executed, or a name on PATH"
 
@@ -214,8 +222,10 @@ def _databases(scenario: Scenario) -> str:
 
     Raises Unavailable when PostgreSQL's image is needed and cannot be made.
     """
-    contract, own = scenario.pipeline.contract, scenario.workload.database
-    urls = {} if contract is None else {f"outputs.{role}.jdbc": url for role, url in contract.databases.items()}
+    own, described = scenario.workload.database, scenario.description
+    tables = {**described.loads, **described.outputs} if described else {}
+    urls = {f"{described.key_of(name)}.jdbc": each.jdbc for name, each in tables.items() if described}
+    urls["app.schema_registry"] = scenario.app.schema_registry if scenario.app else ""
     for where, url in {**urls, "workload.database": own}.items():
         try:
             databases.address(url)
@@ -227,16 +237,23 @@ def _databases(scenario: Scenario) -> str:
 
 
 def _load(scenario: Scenario) -> str:
-    """Return why the inputs of an application cannot be made. Raises BadInput as `workloads.load` does."""
-    contract, work = scenario.pipeline.contract, scenario.workload
-    if contract is None:
-        return ""
-    made = load.load(
-        {"load": contract.load, "seed": 0, **work.model_dump(include={"keys", "key_skew", "record_bytes"})}
-    )
-    made.record(0)
-    if made.records_max is not None and made.records_max < work.records:
-        return f"workload.records: {work.records}; allowed: at most {made.records_max}, the records of {contract.load}"
+    """Return why the inputs of an application cannot be made. Raises BadInput as `workloads.load` does.
+
+    Of a file, only the records are read that every run sends.
+    """
+    for index, source in enumerate(
+        load_settings.of_sources(scenario, scenario.pipeline, 0) if scenario.outputs else ()
+    ):
+        made, key = load.load(source), "workload" if index == 0 else source["where"]
+        least = source["records"] if index == 0 or source["preloaded"] else 1
+        of_file = scenario.loads[source["name"]].from_file
+        for number in range(max(1, least) + round(source["records_per_s"] * TAIL_S) if of_file else 1):
+            try:
+                made.record(number)
+            except IndexError:
+                if number < least:
+                    return f"{key}.records: {least}; allowed: at most {number}, the records of {source['load']}"
+                break
     return ""
 
 

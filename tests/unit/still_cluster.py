@@ -11,6 +11,7 @@ from typing import Any, cast
 
 from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Transaction
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.created import Created
 from onceproof.harness.model import plan
 from onceproof.harness.model.names import Names, names
 from onceproof.harness.model.scenario import parse
@@ -32,6 +33,7 @@ class StillAdmin:
     committed: dict[str, dict[Partition, tuple[int, str]]] = field(default_factory=dict)
     transactions: dict[str, Transaction] = field(default_factory=dict)
     producers: list[OpenProducer] = field(default_factory=list)
+    others: set[str] = field(default_factory=set)
     internal: set[str] = field(default_factory=lambda: {OFFSETS, COORDINATORS})
 
     def offsets(self, partitions: Iterable[Partition], which: str, isolation: str) -> dict[Partition, int]:
@@ -48,6 +50,9 @@ class StillAdmin:
 
     def topics(self) -> set[str]:
         return {*self.names.topics.values(), *self.internal}
+
+    def topic_names(self) -> dict[str, str]:
+        return {f"id of {name}": name for name in (*self.names.topics.values(), *self.others)}
 
     def group_offsets(self, group: str) -> dict[Partition, tuple[int, str]]:
         return self.committed.get(group, {})
@@ -106,13 +111,17 @@ class StillContext:
         )
         workers = SimpleNamespace(
             narrator=None,
+            schema_registry="",
+            owns=lambda name: name.startswith(self.names.prefix),
             failures=SimpleNamespace(check=lambda: None),
             stop_workers=lambda: self.calls.append("stop workers"),
             stop_observers=lambda: self.calls.append("stop observers"),
         )
         self.context = cast(
             FaultContext,
-            SimpleNamespace(plan=made, names=self.names, cluster=cluster, workers=workers, note=self._note),
+            SimpleNamespace(
+                plan=made, names=self.names, cluster=cluster, workers=workers, note=self._note, created=Created()
+            ),
         )
 
     def _note(self, event: Event) -> Event:

@@ -27,7 +27,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.model.workload import Aggregate
 from onceproof.verifiers.evidence import causes, incomplete_partitions, suspects
 from onceproof.verifiers.evidence.check import AGGREGATE, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, told
+from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
 from onceproof.verifiers.evidence.tables import PLACE, Tables
 
 _CLASS = "wrong-aggregate"
@@ -36,7 +36,7 @@ CLAIM = "each total is the previous total of its key plus the amount of its own 
 
 
 def _judge(tables: Tables) -> Judged:
-    right = tables.workload.aggregate
+    right = tables.pipeline.expectation.aggregate
     assert right is not None  # the need AGGREGATE makes sure of it
     incomplete = incomplete_partitions.frame(tables).withColumn("over", F.expr(right.over)).select("over", "partition")
     wrong = _wrong_steps(tables, right).join(F.broadcast(incomplete), ["over", "partition"], "left_anti")
@@ -91,7 +91,7 @@ def _beside_suspects(steps: DataFrame, wrong: DataFrame, suspected: DataFrame) -
 def _other_state(tables: Tables, right: Aggregate) -> DataFrame:
     """Return records of the changelog that differ from the outputs that were made from the same input."""
     fitting = suspects.fitting(tables)
-    both = fitting.where(F.col("topic") == tables.workload.changelog)
+    both = fitting.where(F.col("topic") == tables.pipeline.expectation.changelog)
     hashed = []
     for index, topic in enumerate(right.state_of):
         mine = fitting.where(F.col("topic") == topic)
@@ -110,11 +110,11 @@ def _sample(tables: Tables, row: Any) -> Sample:
     return {
         **place(tables, row),
         "number": row["number"],
-        "header": told(row),
+        "header": told(row, tables),
         "total": row["total"],
         "total_before": row["before"],
         "amount": row["amount"],
-        "input": {"partition": row["source_partition"], "offset": row["source_offset"]},
+        "input": source(tables, row["source_partition"], row["source_offset"]),
     }
 
 
@@ -122,8 +122,8 @@ def _state(tables: Tables, row: Any) -> Sample:
     return {
         **place(tables, row),
         "number": row["number"],
-        "header": told(row),
-        "input": {"partition": row["source_partition"], "offset": row["source_offset"]},
+        "header": told(row, tables),
+        "input": source(tables, row["source_partition"], row["source_offset"]),
     }
 
 

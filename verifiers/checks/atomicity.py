@@ -63,7 +63,7 @@ def _judge(tables: Tables) -> Judged:
 
 
 def _seen(tables: Tables, row: Any) -> Sample:
-    return {**place(tables, row), "number": row["number"], "header": told(row)}
+    return {**place(tables, row), "number": row["number"], "header": told(row, tables)}
 
 
 def _part(tables: Tables, row: Any) -> Sample:

@@ -42,9 +42,9 @@ def _judge(tables: Tables) -> Judged:
             says=f"{each['topic']}/{each['partition']} starts at {each['start']}: no fault "
             f"deleted its records beyond {to}",
         )
-        for each in tables.pinned
-        if each["topic"] == tables.input_topic
-        and each["start"] > (to := incomplete_partitions.deleted_to(tables, "input", each["partition"]))
+        for each in tables.pinned_inputs.values()
+        if each["start"]
+        > (to := incomplete_partitions.deleted_to(tables, tables.role(each["topic"]), each["partition"]))
     ]
     compared = tables.sizes("partitions", "offsets", "batches", "commits")
     return Judged(compared=compared, reasons=reasons + _positions(tables))
@@ -68,7 +68,7 @@ def _positions(tables: Tables) -> list[Reason]:
         for each in tables.facts["internal"]
         if each["end"] != each["high_watermark"]
     ]
-    of_group = tables.workload.claim.position != "database"
+    of_group = tables.pipeline.claim.position != "database"
     reasons += [
         f"the group's committed offset on {topic}/{partition} is {shown.get((topic, partition))}, but the last one in "
         f"its log is {in_log.get((topic, partition))}"

@@ -1,7 +1,7 @@
 """Check that every input has exactly the outputs that it should have.
 
     lost             an acknowledged input below the committed offset has no output
-    duplicate        an input has more outputs than it should have
+    duplicate        an input has more outputs than it should have, or has outputs on two sinks that are alternatives
     phantom          an output belongs to no input
     corrupted        an output differs from what its input gives, or its header contradicts its payload
     reset-skip       as lost, for an input between the committed offset at a delete-records and the low watermark that
@@ -35,6 +35,7 @@ from a further copy of an input, or from a record of another producer, so it is 
                                           two outputs of 41 that name offset 90         duplicate
 """
 
+from collections.abc import Iterator
 from functools import partial, reduce
 from typing import Any
 
@@ -42,13 +43,20 @@ from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.events import PositionReset
-from onceproof.harness.record.results import Finding, Reason, ReasonKind
-from onceproof.verifiers.evidence import causes, incomplete_partitions, input_ledger, suspects, unacknowledged_inputs
+from onceproof.harness.record.results import Finding, Limit, Reason, ReasonKind
+from onceproof.verifiers.evidence import (
+    blind_spots,
+    causes,
+    incomplete_partitions,
+    input_ledger,
+    suspects,
+    unacknowledged_inputs,
+)
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.check import IDENTITY, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, told
+from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
 from onceproof.verifiers.evidence.tables import Tables
-from onceproof.verifiers.spark.frames import rows
+from onceproof.verifiers.spark.frames import rows, small
 
 CLAIM = "every input below the committed offset has exactly the outputs that it should have, and no other output exists"
 _SAYS = {
@@ -74,9 +82,15 @@ _BY_ABSENCE = ("lost", "reset-skip")
 
 def _judge(tables: Tables) -> Judged:
     compared, suspected = tables.sizes("inputs", "outputs"), suspects.suspects(tables)
-    reasons = unacknowledged_inputs.reasons(tables)
+    reasons, limits, on_both = unacknowledged_inputs.reasons(tables), list(_limits(tables)), _on_both(tables)
+    reasons += [
+        Reason(
+            kind="indeterminate", says=f"outputs.{name}.input is NULL in all {count:,} outputs, so none was compared"
+        )
+        for name, count in blind_spots.sinks_without_ids(tables).items()
+    ]
     if suspected is None:
-        return Judged(compared=compared, reasons=reasons)
+        return Judged(compared=compared, findings=on_both, reasons=reasons, limits=limits)
     due = tables.gathered(_due(tables, suspected))
     there = tables.gathered(_there(tables, suspected, due))
     missing = tables.gathered(_missing(due, there))
@@ -102,12 +116,63 @@ def _judge(tables: Tables) -> Judged:
             order=("input.partition", "input.offset", "topic", "partition", "offset"),
             count=counts.get(cls, 0),
         )
-    return Judged(compared=compared, findings=findings, reasons=reasons)
+    return Judged(compared=compared, findings=findings + on_both, reasons=reasons, limits=limits)
+
+
+def _on_both(tables: Tables) -> list[Finding]:
+    """Return the finding of outputs whose input has outputs on an alternative of their sink as well."""
+    pipeline = tables.pipeline
+    if pipeline.expectation.modelled and pipeline.expectation.compare == "each":  # the model names the sink
+        return []
+    findings = []
+    for first in sorted({each.instead_of for each in pipeline.sinks} - {""}):
+        there = causes.standing(tables).where(F.col("topic").isin(*pipeline.alternatives(first)))
+        twice = there.groupBy("number").agg(F.expr("count(DISTINCT topic) AS n")).where("n > 1").select("number")
+        if (copies := input_ledger.records_not_in_ledger(tables)) is not None:  # each copy may have gone elsewhere
+            twice = twice.join(copies, "number", "left_anti")
+        wrong = there.join(twice, "number").withColumn(
+            "input", F.expr("struct(source_partition AS partition, source_offset AS offset)")
+        )
+        says = (
+            f"outputs belong to inputs that have outputs on more than one of {', '.join(pipeline.alternatives(first))}"
+        )
+        findings += finding(tables, "duplicate", says, wrong, partial(_output, tables), order=("number", "topic"))
+    return findings
+
+
+def _limits(tables: Tables) -> Iterator[Limit]:
+    """Yield what the description of an application could not have exposed."""
+    pipeline = tables.pipeline
+    counted = pipeline.expectation.modelled and pipeline.expectation.compare == "each"
+    for sink in (each for each in pipeline.sinks if each.compared and each.least < each.most and not counted):
+        classes = ["lost", "reset-skip", *(["duplicate", "reset-reprocess"] if sink.most > 1 else [])]
+        hides = "a lost or a repeated output" if sink.most > 1 else "a lost output"
+        yield Limit(
+            classes=classes, says=f"outputs.{sink.name}.each is {sink.least}..{sink.most}, a range that hides {hides}"
+        )
+    every = ["lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess", "reordered"]
+    for name, numbers in blind_spots.inputs_without_id(tables).items():
+        yield Limit(
+            classes=every, says=f"the id of {numbers.count():,} inputs of {name} is NULL, so they were not compared"
+        )
+    if sinks := blind_spots.sinks_without_ids(tables):
+        yield Limit(classes=every, says=f"no output of {', '.join(sinks)} has an id")
+    if tables.plan.scenario.app is None:
+        return
+    inputs = tables.expected_inputs.join(F.broadcast(tables.positions_frame), "partition", "left")
+    behind = sorted(
+        row["partition"] for row in rows(inputs.where("offset >= coalesce(position, 0)").select("partition").distinct())
+    )
+    if behind:
+        names = ", ".join(f"{each.name}/{partition}" for each, partition in map(pipeline.source_at, behind))
+        yield Limit(
+            classes=["lost", "reset-skip"], says=f"nothing shows that the last inputs of {names} were processed"
+        )
 
 
 def _worded(tables: Tables, says: str) -> str:
     """Return a text for an application that commits no offsets, if it is about one: its outputs take their place."""
-    if tables.workload.claim.position != "none":
+    if tables.pipeline.claim.position != "none":
         return says
     return says.replace("below the committed offset", "before others of their partition that have an output").replace(
         "at or above the committed offset", "behind all of their partition that have an output"
@@ -193,9 +258,19 @@ def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
     claimed = broken.select("topic", F.col("source_partition").alias("p"), F.col("source_offset").alias("o")).distinct()
     of_missing = F.expr("m.topic = c.topic AND m.input.partition = c.p AND m.input.offset = c.o")
     missing = missing.alias("m").join(claimed.alias("c"), of_missing, "left_anti")
-    holes = incomplete_partitions.frame(tables)
-    to = holes.groupBy("topic").agg(F.collect_set("partition").alias("holes"))
-    source = holes.where("topic = 'input'").selectExpr("partition AS from_partition", "hole AS from_hole")
+    pipeline = tables.pipeline
+    holes = [  # an output may be in what is missing of an alternative of its sink
+        (name, partition)
+        for topic, partition in incomplete_partitions.incomplete(tables)
+        if topic in pipeline.topics
+        for name in pipeline.alternatives(topic)
+    ]
+    to = (
+        small(tables.spark, holes, "topic string, partition int")
+        .groupBy("topic")
+        .agg(F.collect_set("partition").alias("holes"))
+    )
+    read = incomplete_partitions.of_inputs(tables).selectExpr("partition AS from_partition", "hole AS from_hole")
     placed = (
         missing.join(
             F.broadcast(tables.positions_frame.withColumnRenamed("partition", "p")),
@@ -203,9 +278,9 @@ def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
             "left",
         )
         .join(F.broadcast(to), "topic", "left")
-        .join(F.broadcast(source), F.expr("input.partition = from_partition"), "left")
+        .join(F.broadcast(read), F.expr("input.partition = from_partition"), "left")
     )
-    overlap = "arrays_overlap(short, holes)" if tables.workload.placed else "holes IS NOT NULL"
+    overlap = "arrays_overlap(short, holes)" if tables.pipeline.expectation.placed else "holes IS NOT NULL"
     cls = (
         F.when(F.expr("input.offset IS NULL"), "unsure")
         .when(F.expr("NOT coalesce(input.offset < position, false)"), "waiting")
@@ -293,9 +368,7 @@ def _within(spans: list[tuple[int, int, int]]) -> Column:
 def _input(tables: Tables, row: Any) -> Sample:
     """Return the sample of a finding by absence, at the place of the input."""
     return {
-        "topic": tables.input_topic,
-        "partition": row["input"]["partition"],
-        "offset": row["input"]["offset"],
+        **tables.input_place(row["input"]["partition"], row["input"]["offset"]),
         "number": row["number"],
         "missing_from": tables.topic(row["topic"]),
     }
@@ -303,12 +376,12 @@ def _input(tables: Tables, row: Any) -> Sample:
 
 def _output(tables: Tables, row: Any) -> Sample:
     """Return the sample of a finding by presence, at the place of the output."""
-    source = row["input"]
+    its = row["input"]
     return {
         **place(tables, row),
         "number": row["number"],
-        "header": told(row),
-        "input": None if source is None else {"partition": source["partition"], "offset": source["offset"]},
+        "header": told(row, tables),
+        "input": None if its is None else source(tables, its["partition"], its["offset"]),
     }
 
 

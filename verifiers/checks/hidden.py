@@ -46,7 +46,7 @@ def _judge(tables: Tables) -> Judged:
             f"read_uncommitted reader saw {records} that are not visible to a read_committed reader",
         )
         for each in tables.pinned
-        if (role := tables.role(each["topic"])) in tables.workload.judged
+        if (role := tables.role(each["topic"])) in tables.pipeline.judged
         if (aborted := _aborted(tables, each)) != (records := seen.get((role, each["partition"]), 0))
     ]
     compared = {**tables.sizes("batches"), "hidden records": sum(seen.values())}

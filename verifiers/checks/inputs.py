@@ -19,7 +19,7 @@ from typing import Any
 
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import input_ledger
-from onceproof.verifiers.evidence.check import INPUT_TOPIC, LOG, Check, Judged
+from onceproof.verifiers.evidence.check import INPUT_TOPIC, LOG, SOURCE_TOPIC, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import rows
@@ -45,9 +45,7 @@ def _judge(tables: Tables) -> Judged:
 def _sample(tables: Tables, row: Any) -> Sample:
     offset = tables.input_ends[row["partition"]] if row["offset"] is None else row["offset"]
     return {
-        "topic": tables.input_topic,
-        "partition": row["partition"],
-        "offset": offset,
+        **tables.input_place(row["partition"], offset),
         "number": row["number"],
         "found": row["found"],
     }
@@ -59,11 +57,12 @@ def _strange(tables: Tables) -> list[Reason]:
     if strange is None:
         return []
     [row] = rows(strange.orderBy("partition", "offset").limit(1))
+    first = tables.input_place(row["partition"], row["offset"])
     says = (
-        f"{strange.count()} records of {tables.input_topic} are not in the ledger, the first at partition "
-        f"{row['partition']} offset {row['offset']}"
+        f"{strange.count()} records of {first['topic']} are not in the ledger, the first at partition "
+        f"{first['partition']} offset {first['offset']}"
     )
     return [Reason(kind="indeterminate", says=says)]
 
 
-CHECK = Check(name="inputs", claim=CLAIM, run=_judge, needs=(LOG, INPUT_TOPIC))
+CHECK = Check(name="inputs", claim=CLAIM, run=_judge, needs=(LOG, INPUT_TOPIC, SOURCE_TOPIC))

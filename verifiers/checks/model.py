@@ -1,12 +1,17 @@
-"""Check that an application's outputs are what its model gives.
+"""Check that an application's outputs are in their format, and are what its model gives.
 
-    corrupted          an output is none of those that the model gives for its input (compare = "each")
+    corrupted          an output cannot be decoded, or is none of those that the model gives for its input
+                       (compare = "each")
     wrong-aggregate    the last output of a key is not the model's (final-per-key), or one of its outputs is not the
                        model's at that place (steps)
+    lost               at least once: an input has enough outputs, but repeats one in the place of another
 
     SELECT key, sum(amount) AS total FROM inputs GROUP BY key           k7 310
-      totals/3 offset 41: {"key":"k7","total":310}, the last one of k7                    right
+      totals/3 offset 41: {"key":"k7","total":310.0}, the last one of k7                  right
       totals/3 offset 41: {"key":"k7","total":352}, the last one of k7                    wrong-aggregate
+
+Values are compared by the types of the model's columns (`spark/values.py`). In `steps`, the rows that one input gives
+for one key may be in any order among themselves.
 
 How many outputs an input has is compared by `exactly-once`, if an output names its input. An output that another
 finding explains is left out, and so are all outputs of its key. By key, nothing is compared where inputs are lost, or
@@ -16,24 +21,38 @@ By key, the model is compared for the inputs below the committed offset. If ther
 inputs whose offset is not known, it is not known what the outputs should be, and that is a reason (`unknown`).
 """
 
-from functools import partial
+from collections.abc import Iterator
+from functools import partial, reduce
 from typing import Any
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
+from pyspark.sql.types import StructType
 
-from onceproof.harness.record.results import Finding, Reason, ReasonKind
-from onceproof.verifiers.evidence import causes, incomplete_partitions, input_ledger, modelled, suspects
+from onceproof.harness.model.pipeline import Sink
+from onceproof.harness.record.results import Finding, Limit, Reason, ReasonKind
+from onceproof.verifiers.collect import selection
+from onceproof.verifiers.evidence import (
+    causes,
+    contents,
+    incomplete_partitions,
+    input_ledger,
+    model_rows,
+    reference_runs,
+    steps,
+    suspects,
+)
 from onceproof.verifiers.evidence.check import LOG, MODEL, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, told
+from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
 from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.spark import values
 from onceproof.verifiers.spark.frames import rows
 
-CLAIM = "the outputs are what the model gives for the inputs"
+CLAIM = "the outputs can be decoded, and are what the model gives for the inputs"
+_UNDECODABLE = "outputs are not in the format of their topic"
 _EACH = "outputs are none of those that the model gives for their input"
+_REPEATED = "inputs lack one of the outputs that the model gives for them, and have another one more than once"
 _BY_KEY = "outputs of a key are not what the model gives for it, or are missing"
-_KEY = ["topic", "key"]
-_NTH = "row_number() OVER (PARTITION BY topic, key ORDER BY {}) AS nth"
 _LEFT: tuple[tuple[ReasonKind, str], ...] = (
     ("stalled", "are at or above the committed offset"),
     ("indeterminate", "have no known offset"),
@@ -41,16 +60,169 @@ _LEFT: tuple[tuple[ReasonKind, str], ...] = (
 
 
 def _judge(tables: Tables) -> Judged:
-    if modelled.of(tables).compare == "each":
-        return Judged(compared=tables.sizes("outputs"), findings=_each(tables))
+    expectation, counted, findings = tables.pipeline.expectation, tables.sizes("outputs"), _undecodable(tables)
+    if not expectation.modelled:
+        return Judged(compared=counted, findings=findings)
+    limits, reasons = list(_limits(tables)), list(_unstable(tables))
+    if expectation.compare == "each":
+        return Judged(compared=counted, findings=findings + _each(tables), reasons=reasons, limits=limits)
     if input_ledger.lost(tables) is not None or input_ledger.records_not_in_ledger(tables) is not None:
-        return Judged(compared={})
-    should, there = (_but_explained(tables, frame) for frame in (modelled.rows(tables), modelled.outputs(tables)))
-    counted = {"keys": should.select(*_KEY).distinct().count(), **tables.sizes("outputs")}
-    final = modelled.of(tables).compare == "final-per-key"
-    there = _final(tables, there) if final else there.selectExpr("*", _NTH.format("partition, offset"))
-    should = should.selectExpr("*", _NTH.format("number, result"))
-    return Judged(compared=counted, findings=_different(tables, should, there), reasons=_left(tables))
+        return Judged(compared={}, findings=findings)
+    holes = {topic for topic, _ in incomplete_partitions.incomplete(tables)}
+    groups = {each.name: tables.gathered(_groups(tables, each)) for each in _sinks(tables) if each.name not in holes}
+    counted = {"keys": sum(each.select("key").distinct().count() for each in groups.values()), **counted}
+    if groups:
+        wrong = reduce(
+            DataFrame.unionAll, (_different(tables, tables.pipeline.sink(name), each) for name, each in groups.items())
+        )
+        order = ("topic", "key", "partition", "offset")
+        findings += finding(tables, "wrong-aggregate", _BY_KEY, wrong, partial(_of_key, tables), order=order)
+    return Judged(compared=counted, findings=findings, reasons=reasons + _left(tables), limits=limits)
+
+
+def _sinks(tables: Tables) -> list[Sink]:
+    return [each for each in tables.pipeline.sinks if each.compared]
+
+
+def _undecodable(tables: Tables) -> list[Finding]:
+    wrong = contents.undecodable(tables)
+    if wrong is None:
+        return []
+
+    def sample(row: Any) -> Sample:
+        return {**place(tables, row), "number": row["number"], "problem": row["problem"], "bytes": row["bytes"]}
+
+    return finding(tables, "corrupted", _UNDECODABLE, wrong, sample)
+
+
+def _each(tables: Tables) -> list[Finding]:
+    """Return the finding of outputs that are none of those of their input, where each of these counts once."""
+    found = (_different(tables, sink, _groups(tables, sink)) for sink in _sinks(tables))
+    wrong = tables.gathered(reduce(DataFrame.unionAll, found).drop("key"))
+    outputs = tables.outputs.join(wrong.drop("step"), PLACE)
+    findings = finding(tables, "corrupted", _EACH, outputs, partial(_output, tables))
+    if tables.pipeline.guarantee == "at-least-once":
+        missing = wrong.where("offset IS NULL").selectExpr("topic", "step AS number", "expected")
+        suspected = suspects.suspects(tables)
+        if suspected is not None:  # those with too few outputs are lost already
+            missing = missing.join(suspected.where("missing").select(*causes.KEY), causes.KEY, "left_anti")
+        inputs = missing.join(tables.expected_inputs, "number")
+        findings += finding(tables, "lost", _REPEATED, inputs, partial(_input, tables))
+    return findings
+
+
+def _columns(tables: Tables) -> StructType:
+    """Return the columns of the model that are compared; none with a reference run."""
+    if tables.pipeline.expectation.reference:
+        return StructType()
+    schema = model_rows.rows(tables).schema
+    return StructType([schema[name] for name in model_rows.compared(tables.pipeline.expectation.compare, schema.names)])
+
+
+def _groups(tables: Tables, sink: Sink) -> DataFrame:
+    """Return the groups of a sink (`steps`) that are compared: key, step, and the arrays `expected` and `actual`."""
+    expectation = tables.pipeline.expectation
+    reference = reference_runs.of_sinks(tables).get(sink.name)
+    by_key = expectation.compare != "each"
+    key_type = model_rows.rows(tables).schema["key"].dataType if by_key and reference is None else None
+    outputs = steps.keyed(tables, sink, columns=_columns(tables).names, key_type=key_type)
+    if not by_key:  # a weaker guarantee makes suspects that are no findings
+        whose = suspects.fitting(tables) if tables.pipeline.guarantee == "exactly-once" else causes.standing(tables)
+        outputs = outputs.join(whose.select(*PLACE), PLACE, "left_semi")
+    actual = steps.stepped(tables, sink, outputs)
+    if reference is None:
+        expected, actual = _of_model(tables, sink, actual)
+    else:
+        expected = reference.groups
+    both = steps.join(steps.grouped(actual, "actual"), expected, "full" if by_key else "inner")
+    if by_key and reference is not None and reference.unstable is not None:
+        both = steps.join(both, reference.unstable.select("key"), "left_anti", on=["key"])
+    explained = causes.outputs(tables)
+    if by_key and explained is not None:
+        keys = outputs.join(explained.select(*PLACE), PLACE, "left_semi").select("key").distinct()
+        both = steps.join(both, keys, "left_anti", on=["key"])
+    return both
+
+
+def _of_model(tables: Tables, sink: Sink, actual: DataFrame) -> tuple[DataFrame, DataFrame]:
+    """Return the groups of the model's rows for a sink, and the outputs with the steps of these groups.
+
+    In `steps`, the outputs at the places of the rows that one input gives for a key are one group.
+    """
+    compare, mine = tables.pipeline.expectation.compare, model_rows.rows(tables)
+    key = (
+        F.lit(None).cast("string")
+        if compare == "each"
+        else values.key_of_model(F.col("key"), mine.schema["key"].dataType)
+    )
+    step = F.lit(0) if compare == "final-per-key" else F.col("number")
+    row = values.model_row(mine.schema, _columns(tables).names)
+    expected = mine.where(F.col("topic") == sink.name).select(
+        key.alias("key"), step.cast("bigint").alias("step"), row.alias("row")
+    )
+    if compare == "steps":
+        places = expected.selectExpr(
+            "key", "cast(row_number() OVER (PARTITION BY key ORDER BY step) AS bigint) AS nth", "step"
+        )
+        actual = steps.join(actual.withColumnRenamed("step", "nth"), places, "left", on=["key", "nth"]).drop("nth")
+    return expected.groupBy(*steps.GROUP).agg(F.collect_list("row").alias("expected")), actual
+
+
+def _different(tables: Tables, sink: Sink, groups: DataFrame) -> DataFrame:
+    """Return what has no match in its group: `PLACE` (null if it is missing), key, step, expected, actual, fields."""
+    pipeline, expectation = tables.pipeline, tables.pipeline.expectation
+    repeats = (
+        pipeline.guarantee != "exactly-once"
+        if expectation.compare == "each"
+        else (
+            expectation.compare == "final-per-key" and (sink.kind == "topic" or pipeline.guarantee == "at-least-once")
+        )
+    )
+    options: dict[str, Any] = {"tolerance": expectation.tolerance, "repeats": repeats}
+    options |= selection.decoders(sink, contents.schemas(tables))
+    arrays, reference = (F.col("expected"), F.col("actual")), reference_runs.of_sinks(tables).get(sink.name)
+    if reference is None:
+        columns = _columns(tables)
+        locators = {name: contents.locator(sink, name) for name in columns.names}
+        differences = values.differences(*arrays, schema=columns, locators=locators, **options)
+    else:
+        differences = values.reference_differences(*arrays, ignore=[*reference.varying, *expectation.ignore], **options)
+    each = groups.select(*steps.GROUP, "actual", F.explode(differences).alias("d"))
+    at = (f"get(actual, d.index).{name} AS {name}" for name in ("partition", "offset"))
+    return each.selectExpr(*at, *steps.GROUP, "d.expected", "d.actual", "d.fields").withColumn(
+        "topic", F.lit(sink.name)
+    )
+
+
+def _limits(tables: Tables) -> Iterator[Limit]:
+    """Yield what the model cannot have shown."""
+    expectation = tables.pipeline.expectation
+    classes = ("corrupted",) if expectation.compare == "each" else ("corrupted", "wrong-aggregate")
+    for name, reference in reference_runs.of_sinks(tables).items():
+        ignored = sorted({*reference.varying, *expectation.ignore})
+        differ = f"{', '.join(reference.varying)} differed between them" if reference.varying else "they were the same"
+        says = (
+            f"the model of {name} is two runs without faults, so a mistake that it makes in both is not found; {differ}"
+        )
+        yield Limit(
+            classes=classes * ("value" in ignored),
+            says=says + (f"; not compared: {', '.join(ignored)}" * bool(ignored)),
+        )
+    if names := _columns(tables).names:
+        mine = model_rows.rows(tables)
+        [(total, *filled)] = rows(mine.agg(F.count("*"), *(F.count(mine[f"`{name}`"]) for name in names)))
+        if total and (empty := [name for name, count in zip(names, filled, strict=True) if not count]):
+            yield Limit(
+                classes=classes, says=f"the model's column {', '.join(empty)} is always NULL, and compares nothing"
+            )
+
+
+def _unstable(tables: Tables) -> Iterator[Reason]:
+    what = "inputs" if tables.pipeline.expectation.compare == "each" else "keys or steps"
+    for name, reference in reference_runs.of_sinks(tables).items():
+        if reference.unstable is not None:
+            says = f"{reference.unstable.count()} {what} have another number of outputs on {name} in each reference run"
+            yield Reason(kind="indeterminate", says=f"{says}, so the application is not deterministic")
 
 
 def _left(tables: Tables) -> list[Reason]:
@@ -67,62 +239,26 @@ def _left(tables: Tables) -> list[Reason]:
     ]
 
 
-def _each(tables: Tables) -> list[Finding]:
-    """Return the finding of outputs that are none of those of their input, where each of these counts once."""
-    same = ["topic", "number", "result"]
-    nth = "row_number() OVER (PARTITION BY topic, number, result ORDER BY {}) AS nth"
-    contents = modelled.outputs(tables).select(*PLACE, "result")
-    outputs = suspects.fitting(tables).join(contents, PLACE).selectExpr("*", nth.format("partition, offset"))
-    should = modelled.rows(tables).select(*same).selectExpr("*", nth.format("1"))
-    alike = [F.col(f"o.{name}").eqNullSafe(F.col(f"s.{name}")) for name in (*same, "nth")]
-    wrong = outputs.alias("o").join(should.alias("s"), alike, "left_anti")
-    return finding(tables, "corrupted", _EACH, wrong, partial(_output, tables))
-
-
-def _but_explained(tables: Tables, frame: DataFrame) -> DataFrame:
-    """Return the rows of all keys but those of which another finding explains an output."""
-    explained = causes.outputs(tables)
-    if explained is None:
-        return frame
-    keys = modelled.outputs(tables).join(explained.select(*PLACE), PLACE, "left_semi").select(*_KEY).distinct()
-    return frame.join(keys, _KEY, "left_anti")
-
-
-def _final(tables: Tables, there: DataFrame) -> DataFrame:
-    """Return the last output of each key in each partition; none of a key whose last record is a tombstone.
-
-    The rows of a table have no order, so each of them counts, and there must be as many of a key as the model returns.
-    """
-    if tables.workload.tables:
-        return there.selectExpr("*", _NTH.format("result"))
-    last = F.max_by(F.struct("offset", "result", "gone"), "offset").alias("last")
-    latest = there.groupBy(*_KEY, "partition").agg(last).select(*_KEY, "partition", "last.*")
-    return latest.where("NOT gone").withColumn("nth", F.lit(1))
-
-
-def _different(tables: Tables, should: DataFrame, there: DataFrame) -> list[Finding]:
-    """Return the finding of outputs by key that differ from the model, and of those that are missing."""
-    holes = incomplete_partitions.frame(tables).where("topic != 'input'").select("topic").distinct()
-    on = [*_KEY, "nth"]
-    right = should.select(*(F.col(each).alias(f"its_{each}") for each in on), F.col("result").alias("should"))
-    alike = [F.col(each).eqNullSafe(F.col(f"its_{each}")) for each in on]
-    both = there.join(right, alike, "full").withColumns({each: F.coalesce(each, f"its_{each}") for each in _KEY})
-    both = both.join(F.broadcast(holes), "topic", "left_anti")
-    wrong = both.where("NOT (result <=> should) OR its_nth IS NULL OR offset IS NULL")
-    order = ("topic", "key", "partition", "offset")
-    return finding(tables, "wrong-aggregate", _BY_KEY, wrong, partial(_of_key, tables), order=order)
+def _values(row: Any) -> Sample:
+    """Return the model's values beside the output's, and the fields in which they differ."""
+    return {"model": row["expected"], "output": row["actual"], "differs_in": row["fields"]}
 
 
 def _output(tables: Tables, row: Any) -> Sample:
-    at = {"input": {"partition": row["source_partition"], "offset": row["source_offset"]}}
-    return {**place(tables, row), "number": row["number"], "header": told(row), "output": row["result"], **at}
+    at = {"input": source(tables, row["source_partition"], row["source_offset"])}
+    return {**place(tables, row), "number": row["number"], **_values(row), "header": told(row, tables), **at}
+
+
+def _input(tables: Tables, row: Any) -> Sample:
+    missing = {"missing_from": tables.topic(row["topic"]), "model": row["expected"]}
+    return {**tables.input_place(row["partition"], row["offset"]), "number": row["number"], **missing}
 
 
 def _of_key(tables: Tables, row: Any) -> Sample:
     """Return the sample of a key. A key without an output has no place in the log: its partition and offset are -1."""
     known = row["offset"] is not None
     at = place(tables, row) if known else {"topic": tables.topic(row["topic"]), "partition": -1, "offset": -1}
-    return {**at, "key": row["key"], "output": row["result"], "model": row["should"]}
+    return {**at, "key": row["key"], **_values(row)}
 
 
 CHECK = Check(name="model", claim=CLAIM, run=_judge, needs=(LOG, MODEL))

@@ -40,7 +40,7 @@ from onceproof.verifiers.evidence import (
 )
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.check import COMMITTED, COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position
+from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position, source
 from onceproof.verifiers.evidence.membership import BUCKET
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
 from onceproof.verifiers.spark.frames import rows
@@ -59,8 +59,8 @@ def _judge(tables: Tables) -> Judged:
     reasons = _open(tables)
     beyond, above = explained(tables, _CLASS, _beyond_end(tables)), _above(tables)
     if not tables.gone_from("__consumer_offsets"):
-        above += _apart(tables) if tables.workload.sends_positions else []
-        above += _without_outputs(tables) + _back(tables) if tables.workload.commits_in_transactions else []
+        above += _apart(tables) if tables.pipeline.sends_positions else []
+        above += _without_outputs(tables) + _back(tables) if tables.pipeline.commits_in_transactions else []
     if not beyond and not above:
         return Judged(compared=compared, reasons=reasons)
     count = len(beyond) + sum(each.count for each in above)
@@ -88,7 +88,7 @@ def _above(tables: Tables) -> list[Finding]:
     )
     due = wrong.select(*causes.KEY, F.col("from_p").alias("p"), F.col("from_o").alias("o"), "position")
     # In a chain another service wrote the output, so an open commit of any transaction may cover the input.
-    whose = ["source_partition"] if tables.workload.intermediate_topic else _OWN
+    whose = ["source_partition"] if len(tables.pipeline.stages) > 1 else _OWN
     pending = _positions(tables, "fate = 'open'").groupBy(*whose).agg(F.max("position").alias("coming"))
     outputs = causes.standing(tables).join(due, causes.KEY).join(pending, whose, "left")
     outputs = outputs.where("NOT coalesce(source_offset < coming, false)")
@@ -110,7 +110,7 @@ def _apart(tables: Tables) -> list[Finding]:
         if misplaced is not None:
             pieces = pieces.join(misplaced, [*TRANSACTION, "tx"], "left_anti")
         wrong = _mismatched(tables, pieces, tables.gathered(setters)).select(*_PART)
-        if stage.reads != tables.input_topic:  # those of the input are suspects
+        if tables.input_topic not in stage.reads:  # those of the input are suspects
             wrong = wrong.unionAll(_uncovered(tables, stage).select(*_PART))
         if wrong.isEmpty():  # speed: what follows finds nothing then
             continue
@@ -123,7 +123,7 @@ def _apart_by_metadata(tables: Tables) -> list[Finding]:
 
     They lack the commits of a chain's second service.
     """
-    if tables.workload.intermediate_topic:
+    if tables.pipeline.traced:
         return []
     own = _positions(tables, "fate IN ('visible', 'open')").groupBy(*_OWN).agg(F.max("position").alias("position"))
     wrong = (
@@ -169,7 +169,7 @@ def _uncovered(tables: Tables, stage: membership.Stage) -> DataFrame:
     """Return the parts of a stage's pieces whose input is at or above the committed offset of its group."""
     last = "max_by(position, offset) FILTER (WHERE fate = 'visible')"
     coming = "max(position) FILTER (WHERE fate = 'open')"
-    reached = tables.all_commits.where(F.col("topic") == stage.reads)
+    reached = tables.all_commits.where(F.col("topic").isin(*stage.reads))
     reached = reached.groupBy(F.col("partition").alias("source_partition")).agg(
         F.expr(f"greatest({last}, {coming}) AS reach")
     )
@@ -223,7 +223,7 @@ def _alone(tables: Tables) -> DataFrame | None:
         spans = (
             tables.transactions.join(wrong.select(*mine, F.col("position").alias("reach")), TRANSACTION)
             .groupBy(*mine, "reach")
-            .agg(F.max(F.expr("sources[cast(partition AS string)]")).alias("span"))
+            .agg(F.max(F.col("sources")[tables.partition_index.cast("string")]).alias("span"))
         )
         # A worker that was killed before it called commit left no source ranges: it read up to its committed offset.
         reached = "from_o >= coalesce(span[0], 0) AND from_o < coalesce(span[1], reach)"
@@ -260,7 +260,7 @@ def _output(tables: Tables, row: Any) -> Sample:
         **place(tables, row),
         "number": row["number"],
         "position": row["position"],
-        "input": {"partition": row["p"], "offset": row["o"]},
+        "input": source(tables, row["p"], row["o"]),
     }
 
 
@@ -269,7 +269,7 @@ def _beyond_end(tables: Tables) -> list[Sample]:
     ends = {(each["topic"], each["partition"]): each["high_watermark"] for each in tables.pinned}
     lost = input_ledger.lost(tables)
     partitions = [] if lost is None else rows(lost.select("partition").distinct())
-    short = {(tables.input_topic, row["partition"]) for row in partitions}
+    short = {(each.location, at) for each, at in (tables.pipeline.source_at(row["partition"]) for row in partitions)}
     committed = sorted((each["topic"], each["partition"], each["offset"]) for each in tables.facts["positions"])
     return [
         {"topic": topic, "partition": partition, "offset": ends[topic, partition], "position": position}

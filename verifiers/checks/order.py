@@ -16,7 +16,7 @@ from pyspark.sql import functions as F
 
 from onceproof.verifiers.evidence import suspects
 from onceproof.verifiers.evidence.check import IDENTITY, IN_ORDER, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, told
+from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
 from onceproof.verifiers.evidence.tables import Tables, over_earlier
 
 CLAIM = "in each output partition, the outputs of one source partition are in the order of their inputs"
@@ -25,7 +25,8 @@ _LANE = ["topic", "partition", "source_partition"]
 
 def _judge(tables: Tables) -> Judged:
     compared = tables.sizes("outputs")
-    mixed = _mixed(suspects.contiguous_ranges(tables))
+    ordered = [each.name for each in tables.pipeline.sinks if each.ordered]
+    mixed = _mixed(suspects.contiguous_ranges(tables).where(F.col("topic").isin(ordered)))
     if mixed.isEmpty():  # speed: what follows finds nothing then
         return Judged(compared=compared)
     before = F.lag("source_offset").over(Window.partitionBy(*_LANE).orderBy("offset"))
@@ -49,9 +50,9 @@ def _sample(tables: Tables, row: Any) -> Sample:
     return {
         **place(tables, row),
         "number": row["number"],
-        "header": told(row),
+        "header": told(row, tables),
         "after_source_offset": row["after"],
-        "input": {"partition": row["source_partition"], "offset": row["source_offset"]},
+        "input": source(tables, row["source_partition"], row["source_offset"]),
     }
 
 

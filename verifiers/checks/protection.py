@@ -57,7 +57,7 @@ def _judge(tables: Tables) -> Judged:
 
 
 def _output(tables: Tables, row: Any) -> Sample:
-    known = {} if row["number"] is None else {"number": row["number"], "header": told(row)}
+    known = {} if row["number"] is None else {"number": row["number"], "header": told(row, tables)}
     return {**place(tables, row), **known}
 
 

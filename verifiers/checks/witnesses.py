@@ -39,12 +39,11 @@ def narrated(tables: Tables) -> list[tuple[int, dict[str, Any]]]:
     """
     path = tables.folder / "tables" / "requests.parquet"
     TABLE.check([path])
-    stages = [tables.input_topic]
-    if middle := tables.workload.intermediate_topic:
-        stages.append(tables.topic(middle))
+    pipeline = tables.pipeline
     found: list[tuple[int, dict[str, Any]]] = []
     narrator = Narrator(
-        read=lambda worker: stages[worker % len(stages)], emit=lambda worker, event: found.append((worker, event))
+        read=lambda worker: pipeline.reads(pipeline.stage_of(worker)),
+        emit=lambda worker, event: found.append((worker, event)),
     )
     for step in _steps(tables, pq.read_table(path).to_pylist(), narrator):
         step()

@@ -117,7 +117,8 @@ def _judge(tables: Tables) -> Judged:
     path = tables.folder / "tables" / "requests.parquet"
     REQUESTS.check([path])
     sent = list(acknowledged(pq.read_table(path).to_pylist()))
-    as_sent = tables.plan.scenario.cluster.settings.get(_COMPRESSION, _OF_THE_PRODUCER) == _OF_THE_PRODUCER
+    settings = [tables.plan.scenario.cluster.settings, *(each.config for each in tables.pipeline.on_cluster.values())]
+    as_sent = all(each.get(_COMPRESSION, _OF_THE_PRODUCER) == _OF_THE_PRODUCER for each in settings)
     differ = list(wrong(sent, _log(tables), as_sent=as_sent))
     samples = [_sample(each, there) for each, there in differ[: tables.samples_max]]
     findings = []

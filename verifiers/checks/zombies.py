@@ -46,7 +46,7 @@ def _judge(tables: Tables) -> Judged:
 
 def _unassigned(tables: Tables) -> list[Reason]:
     """Return a reason if workers committed offsets of a partition that no worker was assigned, by the history."""
-    if tables.workload.wiring.assignment != "group":
+    if tables.pipeline.wiring.assignment != "group":
         return []
     committed = {row["partition"] for row in rows(tables.commits.select("partition").distinct())}
     owners = tables.commits.where("worker IS NOT NULL").select("partition", *zombie_writes.OWNER).distinct()

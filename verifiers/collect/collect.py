@@ -13,6 +13,7 @@
     tables/states.parquet      the states of the run's transactional ids, in the order of the coordinators' logs
     tables/requests.parquet    the requests of the workers' clients (`harness/context/journal.py`); only if the scenario
                                asks for them
+    tables/schemas.json        the schemas of the registry that records name; only if a format has ids
     tables/collect.json        mode, pinned starts, ends and ISRs, the groups' committed offsets, open transactions, row
                                counts, and `internal`: for each partition of __consumer_offsets and __transaction_state
                                that was read, its LSO and high watermark, its first offset, and how many of its records
@@ -41,7 +42,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import judged
 from onceproof.harness.record import collected, manifest
 from onceproof.harness.record.tables import OUTPUTS, SCHEMA_VERSION
-from onceproof.verifiers.collect import logs, owners
+from onceproof.verifiers.collect import logs, owners, schemas
 from onceproof.verifiers.collect.final_offsets import standing
 from onceproof.verifiers.collect.logs import Step
 from onceproof.verifiers.collect.parquet import write
@@ -94,6 +95,7 @@ def collect(
                 raise
             _log.warning("Spark's process ended while the topics were read; it is started again")
             counts = fill(session(master, records=records))
+    schemas.collect(context, folder, master)
     moved = [
         f"{old['topic']}/{old['partition']}: {name} {old[name]} → {new[name]}"
         for old, new in zip(facts["partitions"], pin(admin, partitions), strict=True)
@@ -124,7 +126,11 @@ def _fill(
         return counts
 
     pinned: list[dict[str, Any]] = facts["partitions"]
-    read = [each for each in pinned if facts["mode"] == "full" or each["topic"] != context.names.input]
+    read = [
+        each
+        for each in pinned
+        if facts["mode"] == "full" or context.names.pipeline.name_of(each["topic"]) in context.names.outputs
+    ]
     total = sum(each["end"] - each["start"] for each in read)
     with Watch(spark, limit_s=_limit_s(context, pinned), again=False) as watch, reading.told(spark, say, total=total):
         return watch.run("collecting the topics", done)

@@ -5,7 +5,7 @@ committed them in which transaction. The workers put `worker,incarnation,transac
 """
 
 from collections import defaultdict, deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -17,13 +17,13 @@ _OPEN = "open"
 
 
 def read(
-    replica: Path, log: int, groups: Mapping[str, str] | None = None, *, release: str = DEFAULT_KAFKA
+    replica: Path, log: int, groups: Mapping[str, str | Collection[str]] | None = None, *, release: str = DEFAULT_KAFKA
 ) -> Iterator[Row]:
     """Yield the rows of the table `commits` for one replica of the partition `log` of __consumer_offsets.
 
-    `groups` maps a group to the topic that it reads; all other commits are left out. Without it, there are the rows of
-    all groups, with `group`. Those from the first open transaction on are in memory. Raises ValueError, with the
-    segment and the reason, when a segment is damaged.
+    `groups` maps a group to the topic or topics that it reads; all other commits are left out. Without it, there are
+    the rows of all groups, with `group`. Those from the first open transaction on are in memory. Raises ValueError,
+    with the segment and the reason, when a segment is damaged.
     """
     waiting: deque[Row] = deque()
     undecided: dict[int, list[Row]] = defaultdict(list)
@@ -42,9 +42,10 @@ def read(
     yield from waiting
 
 
-def _wanted(record: Mapping[str, Any], groups: Mapping[str, str] | None) -> bool:
+def _wanted(record: Mapping[str, Any], groups: Mapping[str, str | Collection[str]] | None) -> bool:
     key = record["key"]
-    return record["value"] is not None and (groups is None or groups.get(key["group"]) == key["topic"])
+    read = key["topic"] if groups is None else groups.get(key["group"], ())
+    return record["value"] is not None and key["topic"] in ((read,) if isinstance(read, str) else read)
 
 
 def _row(record: Mapping[str, Any], log: int) -> Row:

@@ -19,6 +19,10 @@ from onceproof.harness.record.payload import NUMBER_DIGITS
 from onceproof.verifiers.spark.frames import rows
 
 _UNSCALED = "decimal(38,18)"
+_MICROSECONDS = {
+    "timestampFormat": "yyyy-MM-dd'T'HH:mm:ss.SSSSSSXXX",
+    "timestampNTZFormat": "yyyy-MM-dd'T'HH:mm:ss.SSSSSS",
+}
 _SQLITE = {"driver": "org.sqlite.JDBC"}
 _POSTGRESQL = {"driver": "org.postgresql.Driver", "connectTimeout": "30", "socketTimeout": "30", "fetchsize": "10000"}
 
@@ -31,7 +35,7 @@ def read(spark: SparkSession, url: str, table: str) -> DataFrame:
     frame = _table(spark, url, table)
     key = "cast(key AS binary)" if "key" in frame.columns else "cast(NULL AS binary)"
     fields = [F.col(f"`{name}`") if kind != _UNSCALED else _plain(name) for name, kind in frame.dtypes]
-    value = F.to_json(F.struct(*fields)).cast("binary").alias("value")
+    value = F.to_json(F.struct(*fields), _MICROSECONDS).cast("binary").alias("value")
     return frame.select(F.expr(key).alias("key"), value).selectExpr(
         "0 AS partition",
         "cast(row_number() OVER (ORDER BY value) - 1 AS bigint) AS offset",
@@ -78,5 +82,5 @@ def _table(spark: SparkSession, url: str, table: str) -> DataFrame:
     except (AnalysisException, Py4JJavaError) as error:
         says = str(error).splitlines()[0][:300]
         if "does not exist" in says or "no such table" in says:
-            raise WorkloadError(f"nobody has made the table {table}") from None
+            raise WorkloadError(f"table {table} does not exist") from None
         raise HarnessError(f"the database of the table {table} does not answer: {says}") from None

@@ -17,7 +17,7 @@ from onceproof.verifiers.collect.parquet import write, write_rows
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.segments import Replica
 
-_STATES = "__transaction_state"
+_OFFSETS, _STATES = "__consumer_offsets", "__transaction_state"
 Step = tuple[str, Callable[[], int]]  # the name of a table, and what writes it and returns the number of its rows
 
 
@@ -32,19 +32,21 @@ def steps(
     """Return the steps that read the logs, and add `internal` to the facts.
 
     The CRC of a batch is checked, except where nobody reads the topic (the input in ledger mode) and on the leaders of
-    the topics that Kafka's own consumer reads, since it checks the CRC itself.
+    the topics that Kafka's own consumer reads, since it checks the CRC itself. What the internal topics had before an
+    application's run is left out: an earlier run may have had the same names.
     """
     admin, logs, names = context.cluster.patient_admin, context.cluster.log_dirs(), context.names
     offsets = sorted({admin.offsets_partition(group) for group in names.groups})
     coordinators = [(_STATES, number) for number in admin.partitions(_STATES)] if _STATES in admin.topics() else []
     facts["internal"] = pin(admin, [*offsets, *coordinators])
     leaders = {(each["leader"], (each["topic"], each["partition"])) for each in facts["partitions"]}
-    middle = names.topics.get(names.intermediate_topic)
+    pipeline, starts = names.pipeline, context.created.log_starts
 
     def headers_only(broker: str, partition: Partition) -> bool:
-        if facts["mode"] == "ledger" and partition[0] == names.input:
+        name = pipeline.name_of(partition[0])
+        if facts["mode"] == "ledger" and name in pipeline.input_topics:
             return True
-        return partition[0] != middle and (broker, partition) in leaders
+        return name in (*pipeline.input_topics, *pipeline.judged) and (broker, partition) in leaders
 
     replicas = [
         Replica(
@@ -65,9 +67,9 @@ def steps(
 
     @_once
     def commits_of() -> int:
-        rows = (
-            row for place in offsets for row in commits.read(read[place], place[1], dict(names.read), release=release)
-        )
+        groups = {stage.group: pipeline.reads(stage) for stage in pipeline.stages}
+        every = (row for place in offsets for row in commits.read(read[place], place[1], groups, release=release))
+        rows = (row for row in every if row["offset"] >= starts.get((_OFFSETS, row["log"]), 0))
         narrator = context.workers.narrator
         return write_rows(owners.of_commits(narrator, rows) if narrator else rows, COMMITS, tables / "commits.parquet")
 
@@ -75,13 +77,16 @@ def steps(
         commits_of()
         committed = pq.read_table(tables / "commits.parquet", columns=["producer_id"])["producer_id"].unique()
         folders = {place[1]: read[place] for place in coordinators}
-        mine = states.of_run(
-            folders, lambda topic: topic.startswith(f"{names.prefix}-"), set(committed.to_pylist()), release=release
-        )
-        return write_rows(mine, STATES, tables / "states.parquet")
+        topics = {*pipeline.on_cluster, *context.created.topics(admin)}
+        mine = states.of_run(folders, topics.__contains__, set(committed.to_pylist()), release=release)
+        rows = (row for row in mine if row["offset"] >= starts.get((_STATES, row["log"]), 0))
+        return write_rows(rows, STATES, tables / "states.parquet")
 
+    batches = segments.read(spark, replicas)
+    for topic, number in (place for place in offsets if starts.get(place)):
+        batches = batches.where(f"NOT (topic = '{topic}' AND partition = {number} AND first < {starts[topic, number]})")
     return [
-        ("batches", partial(write, segments.read(spark, replicas), tables / "batches.parquet")),
+        ("batches", partial(write, batches, tables / "batches.parquet")),
         ("commits", commits_of),
         ("states", states_of),
     ]

@@ -83,7 +83,12 @@ def of_commits(narrator: Narrator, rows: Iterable[Mapping[str, Any]]) -> Iterato
     waiting = {key: list(owners) for key, owners in narrator.positions.items()}
     last: dict[tuple[Any, ...], tuple[object, tuple[int | None, ...]]] = {}
     for row in rows:
-        key = row["producer_id"], row["producer_epoch"], row["partition"], row["position"]
+        key = (
+            row["producer_id"],
+            row["producer_epoch"],
+            narrator.partition_index(row.get("topic", ""), row["partition"]),
+            row["position"],
+        )
         owners, (marker, owner) = waiting.get(key, []), last.get(key, (None, (None, None, None)))
         if marker is None or marker != row["marker"]:
             owner = owners.pop(0) if len(owners) > 1 else next(iter(owners), (None, None, None))

@@ -1,10 +1,11 @@
-"""Read a run's inputs and outputs from their topics, with the columns of its tables.
+"""Read a run's inputs and outputs from their topics and tables, with the columns of the run's tables.
 
-The payload of onceproof's own workloads has the number of its input. An output of an application with a contract has an
-id, which is the number of its input, or what the contract calls the id of an input. The ids of all inputs follow from
-the load, so the log of the inputs is not needed.
+The payload of onceproof's own workloads has the number of its input. An output of an application has an id, which is
+the number of its input, or what the source calls the id of an input. The ids of all inputs follow from the load, so the
+log of the inputs is not needed.
 """
 
+from functools import reduce
 from pathlib import Path
 from typing import Any
 
@@ -15,22 +16,33 @@ from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster.described import Isolation
 from onceproof.harness.context import databases
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.model.contract import NUMBER, Contract
 from onceproof.harness.model.databases import OF_THE_RUN
+from onceproof.harness.model.numbering import NUMBER, STRIDE
+from onceproof.harness.model.pipeline import Pipeline, Sink, Source
+from onceproof.harness.model.selector import PAYLOAD
 from onceproof.harness.model.workload import CONTENT
-from onceproof.harness.record.tables import LOAD
-from onceproof.verifiers.collect import database, topics
+from onceproof.harness.record.tables import INPUTS, LOAD
+from onceproof.verifiers.collect import database, schemas, selection, topics
 from onceproof.verifiers.spark.frames import rows
 
 
 def read_inputs(spark: SparkSession, bootstrap: str, context: FaultContext, pinned: list[dict[str, Any]]) -> DataFrame:
     """Return the inputs in the pinned ranges, under read_committed, with the columns of tables/inputs.parquet."""
-    work = context.plan.scenario.pipeline
-    frame = topics.read(spark, bootstrap, context.names.input, pinned, "read_committed", named=NUMBER)
-    if work.contract is not None:
-        return frame.selectExpr("partition", "offset", "try_cast(cast(header AS string) AS bigint) AS number", "digest")
-    key = ["xxhash64(key) AS grouping"] if work.aggregate else []
-    return frame.selectExpr("partition", "offset", "number", "digest", *key)
+    pipeline = context.names.pipeline
+    key = ["xxhash64(key) AS grouping"] if pipeline.expectation.aggregate else []
+    frames = [
+        topics.read(spark, bootstrap, each.location, pinned, "read_committed", named=NUMBER).selectExpr(
+            f"partition + {each.first_index} AS partition",
+            "offset",
+            "try_cast(cast(header AS string) AS bigint) AS number" if each.load else "number",
+            "digest",
+            *key,
+        )
+        for each in pipeline.sources
+        if each.kind == "topic"
+    ]
+    nothing = [f"cast(NULL AS {kind}) AS {name}" for name, kind in INPUTS.columns.items()]
+    return reduce(DataFrame.unionAll, frames) if frames else spark.range(0).selectExpr(*nothing)
 
 
 def read_outputs(
@@ -41,46 +53,25 @@ def read_outputs(
     isolation: Isolation,
     ledger: Path,
 ) -> dict[str, DataFrame]:
-    """Return the workload's own name of a topic → its outputs, in the pinned range of each partition.
+    """Return the name of each sink that is compared → its outputs, in the pinned range of each partition.
 
     The columns are those of tables/outputs.parquet, without `topic`. `ledger` is the folder of the ledger.
     """
-    work = context.plan.scenario.pipeline
-    if contract := work.contract:
-        frames = {
-            role: topics.read(
-                spark, bootstrap, context.names.topic(role), pinned, isolation, named=contract.header(role)
-            )
-            for role in work.judged
-        }
-        frames |= {role: database.read(spark, *place) for role, place in stored(context, ledger.parent).items()}
-        return {role: _identified(frame, contract, role, ledger) for role, frame in frames.items()}
-    whole = work.identity == CONTENT  # TopicSource has computed this digest
-    identity = ["digest"] if whole else [f"{work.identity} AS digest", "digest AS content"]
-
-    def totals(role: str) -> list[str]:
-        if not (right := work.aggregate):
-            return []
-        total = right.state if right.state and role == work.changelog else right.total
-        return [f"{total} AS total", "xxhash64(key) AS grouping"]
-
-    url = databases.url(context.plan, context.cluster, ledger.parent)
-    of_tables = {role: database.of_workers(spark, url, context.names.table(role)) for role in work.tables}
-    return of_tables | {
-        role: topics.read(
-            spark, bootstrap, context.names.topic(role), pinned, isolation, intermediate=bool(work.intermediate_topic)
-        ).selectExpr(
-            "partition",
-            "offset",
-            "number",
-            *identity,
-            "told_0",
-            "told_1",
-            *(["told_2"] if work.intermediate_topic else []),
-            *totals(role),
-        )
-        for role in work.judged
-    }
+    pipeline, tables = context.names.pipeline, stored(context, ledger.parent)
+    found = {}
+    for sink in (each for each in pipeline.sinks if each.compared):
+        if sink.kind == "topic":
+            options: dict[str, Any] = {"named": sink.header, "intermediate": bool(pipeline.traced)}
+            frame = topics.read(spark, bootstrap, sink.location, pinned, isolation, **options)
+            found[sink.name] = _of_payloads(frame, pipeline, sink) if sink.input == PAYLOAD else frame
+        elif sink.input == PAYLOAD:
+            url = databases.url(context.plan, context.cluster, ledger.parent)
+            found[sink.name] = database.of_workers(spark, url, sink.location)
+        else:
+            found[sink.name] = database.read(spark, *tables[sink.name])
+        if sink.input != PAYLOAD:
+            found[sink.name] = _identified(found[sink.name], context, sink, ledger)
+    return found
 
 
 def positions(spark: SparkSession, context: FaultContext, folder: Path) -> dict[int, int]:
@@ -90,41 +81,63 @@ def positions(spark: SparkSession, context: FaultContext, folder: Path) -> dict[
 
 
 def stored(context: FaultContext, folder: Path) -> dict[str, tuple[str, str]]:
-    """Return the tables of databases that an application writes: the workload's own name → JDBC URL, name.
+    """Return the tables of databases that an application writes: the name of the sink → JDBC URL, name of the table.
 
     `folder` is the run folder.
     """
-    contract = context.plan.scenario.pipeline.contract
-    own = databases.url(context.plan, context.cluster, folder)
-    urls = {} if contract is None else contract.databases
-    return {role: (own if url == OF_THE_RUN else url, context.names.table(role)) for role, url in urls.items()}
+    sinks = [each for each in context.names.pipeline.sinks if each.url]
+    own = databases.url(context.plan, context.cluster, folder) if sinks else ""
+    return {each.name: (own if each.url == OF_THE_RUN else each.url, each.location) for each in sinks}
 
 
-def _identified(frame: DataFrame, contract: Contract, topic: str, ledger: Path) -> DataFrame:
-    """Return the outputs of a topic with the columns of tables/outputs.parquet.
+def _of_payloads(frame: DataFrame, pipeline: Pipeline, sink: Sink) -> DataFrame:
+    """Return outputs that begin with the number of their input, with their digests and totals."""
+    expected = pipeline.expectation
+    whole = expected.identity == CONTENT  # TopicSource has computed this digest
+    columns = ["digest"] if whole else [f"{expected.identity} AS digest", "digest AS content"]
+    columns += ["told_0", "told_1", *(["told_2"] if pipeline.traced else [])]
+    if right := expected.aggregate:
+        total = right.state if right.state and sink.name == expected.changelog else right.total
+        columns += [f"{total} AS total", "xxhash64(key) AS grouping"]
+    return frame.selectExpr("partition", "offset", "number", *columns)
+
+
+def _identified(frame: DataFrame, context: FaultContext, sink: Sink, ledger: Path) -> DataFrame:
+    """Return the outputs of an application with the columns of tables/outputs.parquet.
 
     `number` is null if no input has the output's id. Raises WorkloadError when two inputs have the same id.
     """
+    pipeline = context.names.pipeline
     columns = ["partition", "offset", "0L AS digest", "digest AS content", "told_0", "told_1"]
-    columns += ["key", "value", "header"] if contract.model else []
-    told = contract.ids.get(topic)
-    if told is None:
+    columns += ["key", "value", "header"] if pipeline.expectation.modelled or sink.encoded else []
+    if sink.input is None:
         return frame.selectExpr(*columns, "cast(NULL AS bigint) AS number")
-    if not contract.id:
-        return frame.selectExpr(*columns, f"try_cast({told.sql} AS bigint) AS number")
-    known = _known(frame.sparkSession, contract.id, ledger)
-    return (
-        frame.selectExpr(*columns, f"cast({told.sql} AS string) AS id")
-        .join(F.broadcast(known), "id", "left")
-        .drop("id")
-    )
+    known = schemas.of_records(context.workers.schema_registry, [(sink, frame)]) if sink.encoded else {}
+    named = frame.withColumn("id", selection.text(sink.input, sink, known))
+    named = named.selectExpr(*columns, "id", "id IS NULL AS without_id")
+    sources = [each for each in pipeline.sources if each.name in sink.sources]
+    if sources[0].id:
+        return named.join(F.broadcast(_ids(frame.sparkSession, context, sources, ledger)), "id", "left").drop("id")
+    number = "try_cast(id AS bigint)"
+    if len(sources) == 1 and sources[0].first_number:  # a function knows the number of an input in its own source
+        number = f"{number} + IF({number} BETWEEN 0 AND {STRIDE - 1}, {sources[0].first_number}L, 0L)"
+    return named.withColumn("number", F.expr(number)).drop("id")
 
 
-def _known(spark: SparkSession, sql: str, ledger: Path) -> DataFrame:
-    """Return the number and the id of each input."""
+def _ids(spark: SparkSession, context: FaultContext, sources: list[Source], ledger: Path) -> DataFrame:
+    """Return the number and the id of each input of these sources that has an id."""
     load = spark.read.schema(LOAD.spark).parquet(str(ledger.absolute() / "load-*.parquet"))
-    known = load.selectExpr("number", f"cast({sql} AS string) AS id").where("id IS NOT NULL")
-    twice = rows(known.groupBy("id").agg(F.count("*").alias("n")).where("n > 1").limit(1))
+    frames = []
+    for source in sources:
+        mine = selection.of_source(load, source)
+        assert source.id is not None  # all sources of a sink have one, or none
+        known = schemas.of_records(context.workers.schema_registry, [(source, mine)])
+        frames.append(mine.select("number", selection.text(source.id, source, known).alias("id")))
+    ids = reduce(DataFrame.unionAll, frames).where("id IS NOT NULL")
+    twice = rows(ids.groupBy("id").agg(F.count("*").alias("n")).where("n > 1").limit(1))
     if twice:
-        raise WorkloadError(f"load.id: {twice[0]['n']} inputs have the id {twice[0]['id']!r:.80}; allowed: one id each")
-    return known
+        key = f"inputs.{sources[0].name}" if context.plan.scenario.inputs else "load"
+        raise WorkloadError(
+            f"{key}.id: {twice[0]['n']} inputs have the id {twice[0]['id']!r:.80}; allowed: one id each"
+        )
+    return ids

@@ -2,6 +2,7 @@
 
 aborted-read, torn-transaction, zombie-write    explain the outputs that they name
 inconsistent-read                               explains the record at its place, and what either reader read there
+corrupted, by its format                        explains the output, and missing ones of its transaction's inputs
 input-lost                                      explains the outputs of the acknowledged input, and of the record
                                                 that the log holds instead
 
@@ -16,7 +17,14 @@ from functools import reduce
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.evidence import inconsistent_reads, input_ledger, visibility, zombie_writes
+from onceproof.verifiers.evidence import (
+    blind_spots,
+    contents,
+    inconsistent_reads,
+    input_ledger,
+    visibility,
+    zombie_writes,
+)
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
 
@@ -30,7 +38,7 @@ def outputs(tables: Tables) -> DataFrame | None:
     Columns: topic, partition, offset, number.
     """
     frames = [each.select(*PLACE, "number") for each in zombie_writes.outputs(tables)]
-    for each in (visibility.aborted(tables), visibility.torn_outputs(tables)):
+    for each in (visibility.aborted(tables), visibility.torn_outputs(tables), contents.undecodable(tables)):
         if each is not None:
             frames.append(each.select(*PLACE, "number"))
     differ = inconsistent_reads.inconsistent(tables)
@@ -45,11 +53,11 @@ def outputs(tables: Tables) -> DataFrame | None:
 
 @cached
 def standing(tables: Tables) -> DataFrame:
-    """Return the outputs that no finding explains; `tables.outputs` itself if no output is explained."""
-    explained = outputs(tables)
+    """Return outputs that can be compared and that no finding explains; `tables.outputs` itself if these are all."""
+    explained, compared = outputs(tables), blind_spots.compared(tables, tables.outputs)
     if explained is None:
-        return tables.outputs
-    return tables.gathered(tables.outputs.join(explained.select(*PLACE).distinct(), PLACE, "left_anti"))
+        return compared
+    return tables.gathered(compared.join(explained.select(*PLACE).distinct(), PLACE, "left_anti"))
 
 
 def _spans(tables: Tables, torn: DataFrame) -> DataFrame:
@@ -64,9 +72,11 @@ def _spans(tables: Tables, torn: DataFrame) -> DataFrame:
         .selectExpr("worker", "cast(source AS int) AS p", "span[0] AS first", "span[1] AS after")
         .distinct()
     )
-    if not tables.workload.intermediate_topic:
+    if not tables.pipeline.traced:
         return read.drop("worker")
-    own, between = (read.where(f"worker % 2 = {stage}").drop("worker") for stage in (0, 1))
+    period = len(tables.pipeline.schedule)
+    first = (F.col("worker") % period).isin(list(filter(tables.pipeline.reads_input, range(period))))
+    own, between = read.where(first).drop("worker"), read.where(~first).drop("worker")
     beside = (
         tables.outputs.join(F.broadcast(between), F.expr("intermediate_partition = p"))
         .groupBy("p", "first", "after", "source_partition")
@@ -85,8 +95,9 @@ def without_excused(tables: Tables, missing: DataFrame) -> DataFrame:
     explained = outputs(tables)
     if explained is not None:
         missing = missing.join(explained.select(*KEY).distinct(), KEY, "left_anti")
-    torn = visibility.torn(tables)
-    if torn is not None:
+    refused = contents.undecodable(tables)
+    nameless = None if refused is None else tables.outputs.join(refused.where("number IS NULL"), PLACE, "left_semi")
+    for torn in (each for each in (visibility.torn(tables), nameless) if each is not None):
         within = (F.col("input.partition") == F.col("p")) & F.expr("input.offset >= first AND input.offset < after")
         missing = missing.join(F.broadcast(_spans(tables, torn)), within, "left_anti")
     lost = input_ledger.lost(tables)

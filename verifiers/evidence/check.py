@@ -10,20 +10,28 @@ result is `not judged` as well.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from onceproof.harness.record.results import NOT_RECORDED, CheckResult, Finding, Reason
+from onceproof.harness.record.results import NOT_RECORDED, CheckResult, Finding, Limit, Reason
 from onceproof.verifiers.evidence.tables import Tables
+
+# The classes that are no anomalies under a weaker guarantee.
+ALLOWED: Mapping[str, tuple[str, ...]] = {
+    "exactly-once": (),
+    "at-least-once": ("duplicate", "reset-reprocess"),
+    "at-most-once": ("lost", "reset-skip"),
+}
 
 
 @dataclass(frozen=True, kw_only=True)
 class Judged:
     """The outcome of a check: its findings, reasons why the verdict is `unknown`, and the number of things it compared.
 
-    `compared` maps a unit in the plural, such as "outputs", to a number.
+    `compared` maps a unit in the plural, such as "outputs", to a number. `limits` says what it could not have found.
     """
 
     compared: Mapping[str, int]
     findings: Sequence[Finding] = ()
     reasons: Sequence[Reason] = ()
+    limits: Sequence[Limit] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -63,10 +71,13 @@ class Check:
                 return CheckResult(name=self.name, claim=self.claim, reasons=reasons, not_judged=need.says)
         judged = self.run(tables)
         nothing = "" if any(judged.compared.values()) or judged.findings or judged.reasons else "nothing to compare"
+        guarantee = tables.pipeline.guarantee
+        allowed = [each for each in judged.findings if each.cls in ALLOWED[guarantee]]
         return CheckResult(
             name=self.name,
             claim=self.claim,
-            findings=judged.findings,
+            findings=[each for each in judged.findings if each not in allowed],
+            limits=[*judged.limits, *(Limit(says=f"{guarantee} allows {each.line}") for each in allowed)],
             reasons=judged.reasons,
             compared=dict(judged.compared),
             not_judged=nothing,
@@ -94,29 +105,30 @@ INPUT_TOPIC = Need(
     says="ledger mode does not read the input topic and trusts what the brokers acknowledged",
     met=lambda tables: tables.full,
 )
+SOURCE_TOPIC = Need(says="no input is a topic", met=lambda tables: bool(tables.pipeline.input_topics))
 AGGREGATE = Need(
     says="this pipeline has no aggregate",
-    met=lambda tables: tables.workload.aggregate is not None,
+    met=lambda tables: tables.pipeline.expectation.aggregate is not None,
 )
 COMMITTED = Need(
     says="offsets are not committed to a group",
-    met=lambda tables: tables.workload.claim.position not in ("database", "none"),
+    met=lambda tables: tables.pipeline.claim.position not in ("database", "none"),
 )
 IDENTITY = Need(
     says="the scenario does not say which input an output comes from",
-    met=lambda tables: tables.workload.identified,
+    met=lambda tables: tables.pipeline.identified,
 )
 IN_ORDER = Need(
     says="the scenario says that outputs may be in any order",
-    met=lambda tables: tables.workload.contract is None or tables.workload.contract.in_order,
+    met=lambda tables: any(each.ordered for each in tables.pipeline.sinks if each.compared),
 )
 MODEL = Need(
     says="the scenario has no model",
-    met=lambda tables: tables.workload.contract is not None and bool(tables.workload.contract.model),
+    met=lambda tables: tables.pipeline.expectation.modelled or any(each.encoded for each in tables.pipeline.sinks),
 )
 TRANSACTIONAL = Need(
     says="this pipeline does not claim to use transactions",
-    met=lambda tables: tables.workload.claim.transactional,
+    met=lambda tables: tables.pipeline.claim.transactional,
 )
 HIDDEN_RECORDS = Need(
     says="the scenario did not ask for the records that a read_committed reader does not see",
@@ -135,6 +147,6 @@ KNOWN_TRANSACTIONS = Need(
 OBSERVER = Need(
     says="no live observer read the outputs during the run",
     met=lambda tables: (
-        tables.observed is not None or (tables.plan.scenario.workload.observer and bool(tables.workload.judged))
+        tables.observed is not None or (tables.plan.scenario.workload.observer and bool(tables.pipeline.judged))
     ),
 )

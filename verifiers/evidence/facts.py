@@ -8,9 +8,9 @@ from typing import Any
 
 import pyarrow.parquet as pq
 
-from onceproof.harness.model import declaration
+from onceproof.harness.migration import pipeline_file
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
-from onceproof.harness.model.workload import Declaration
 from onceproof.harness.record import collected, undecodable
 from onceproof.harness.record.events import DeletedTo, Event, Outcome, ProcessEvent, RecordsDeleted
 from onceproof.harness.record.history import Events
@@ -35,7 +35,8 @@ class Facts:
             table.check(folder.glob(f"tables/{name}.parquet"))
         self.results: dict[Any, Any] = {}
         self.locks: dict[Any, RLock] = {}
-        self.workload: Declaration = declaration.read(folder)
+        self.pipeline: Pipeline = pipeline_file.read(folder)
+        self.workload = self.pipeline  # its earlier name
         self.undecodable: list[Reason] = undecodable.reasons(folder / "tables" / "requests.parquet")
 
     @property
@@ -61,32 +62,47 @@ class Facts:
 
     @property
     def input_topic(self) -> str:
-        """Return the name of the input topic on the cluster; its partitions are the first ones in `pinned`."""
-        name: str = self.pinned[0]["topic"]
-        return name
+        """Return the name on the cluster of the first input topic."""
+        return self.pipeline.sources[0].location
+
+    @property
+    @cached
+    def pinned_inputs(self) -> dict[int, dict[str, Any]]:
+        """Return the entries of `pinned` of the sources, by partition index."""
+        first = {each.location: each.first_index for each in self.pipeline.sources if each.kind == "topic"}
+        return {first[each["topic"]] + each["partition"]: each for each in self.pinned if each["topic"] in first}
+
+    def input_index(self, topic: str, partition: int) -> int | None:
+        """Return the partition index of a partition by its location; None if it belongs to no source."""
+        return next((each.first_index + partition for each in self.pipeline.sources if each.location == topic), None)
+
+    def input_place(self, index: int, offset: int | None) -> dict[str, Any]:
+        """Return the coordinates of an input by its partition index: topic (its location), partition, offset."""
+        source, partition = self.pipeline.source_at(index)
+        return {"topic": source.location, "partition": partition, "offset": offset}
 
     @property
     def from_the_first(self) -> bool:
         """Return whether every input partition has log start 0, so that no input was deleted."""
-        return not any(each["start"] for each in self.pinned if each["topic"] == self.input_topic)  # speed
+        return not any(each["start"] for each in self.pinned_inputs.values())  # speed
 
     @property
     def lane(self) -> str:
         """Return Spark SQL for the partition in which an output is compared; -1 if it may be in any."""
-        return "partition" if self.workload.placed else "-1"  # as `Declaration.expected` has it
+        return "partition" if self.pipeline.expectation.placed else "-1"  # as `Expectation.outputs` has it
 
     def topic(self, role: str) -> str:
-        """Return the name on the cluster of a topic, from the workload's own name of it."""
-        return self.input_topic.removesuffix("input") + role
+        """Return the name on the cluster of a topic, from the pipeline's own name of it."""
+        return self.pipeline.location(role)
 
     def role(self, topic: str) -> str:
-        """Return the workload's own name of a topic."""
-        return topic.removeprefix(self.topic(""))
+        """Return the pipeline's own name of a topic."""
+        return self.pipeline.name_of(topic)
 
     @property
     def input_ends(self) -> dict[int, int]:
-        """Return the high watermark of each input partition."""
-        return {each["partition"]: each["high_watermark"] for each in self.pinned if each["topic"] == self.input_topic}
+        """Return the high watermark of each input partition, by partition index."""
+        return {index: each["high_watermark"] for index, each in self.pinned_inputs.items()}
 
     @property
     @cached
@@ -155,12 +171,16 @@ class Facts:
 
     @property
     def deletes(self) -> list[DeletedTo]:
-        """Return the input partitions whose records a fault deleted, with committed offset and low watermark."""
-        return self.deletes_of("input")
+        """Return input partitions (indexes) whose records a fault deleted, with committed offset and low watermark."""
+        return [
+            mark.model_copy(update={"partition": source.first_index + mark.partition})
+            for source in self.pipeline.sources
+            for mark in self.deletes_of(source.name)
+        ]
 
     def reads_input(self, event: Event) -> bool:
-        """Return whether the worker of an event reads the input topic; in a chain, every second one does not."""
-        return not self.workload.intermediate_topic or event.worker % 2 == 0
+        """Return whether the worker of an event reads a source, and not only what other stages write."""
+        return self.pipeline.reads_input(event.worker)
 
     def deletes_of(self, role: str) -> list[DeletedTo]:
         """Return the partitions of a topic, by the workload's own name of it, whose records a fault deleted."""

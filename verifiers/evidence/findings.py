@@ -61,10 +61,24 @@ def place(tables: Tables, row: Any) -> Sample:
     return {"topic": tables.topic(row["topic"]), "partition": row["partition"], "offset": row["offset"]}
 
 
-def told(row: Any) -> Sample:
-    """Return an output's provenance header: source_partition, source_offset, worker, incarnation, transaction."""
-    names = ("source_partition", "source_offset", "worker", "incarnation", "transaction")
-    return {name: row[name] for name in names}
+def source(tables: Tables, index: int | None, offset: int | None) -> Sample:
+    """Return where the input of an output is, by its partition index; with `topic` if there are several sources."""
+    if index is None or len(tables.pipeline.sources) == 1:
+        return {"partition": index, "offset": offset}
+    return tables.input_place(index, offset)
+
+
+def told(row: Any, tables: Tables | None = None) -> Sample:
+    """Return an output's provenance header: source_partition, source_offset, worker, incarnation, transaction.
+
+    With `tables`, source_partition is the partition in its topic, and not the partition index.
+    """
+    header = {name: row[name] for name in ("source_partition", "source_offset", "worker", "incarnation", "transaction")}
+    return (
+        header
+        if tables is None
+        else {**header, "source_partition": source(tables, row["source_partition"], None)["partition"]}
+    )
 
 
 def position(tables: Tables, row: Any) -> Sample:
@@ -73,10 +87,10 @@ def position(tables: Tables, row: Any) -> Sample:
     `commit_offset` is the offset of the commit in the group's partition of __consumer_offsets; worker, incarnation and
     transaction are those that committed.
     """
+    at = {"topic": row["topic"], "partition": row["partition"]} if "topic" in row.asDict() else {}
     return {
-        "topic": row.asDict().get("topic", tables.input_topic),
-        "partition": row["partition"],
-        "offset": row["position"],
+        **tables.input_place(row["partition"], row["position"]),
+        **at,
         "commit_offset": row["offset"],
         "worker": row["worker"],
         "incarnation": row["incarnation"],
@@ -86,12 +100,13 @@ def position(tables: Tables, row: Any) -> Sample:
 
 def _with_transactions(tables: Tables, sample: Sample) -> Sample:
     """Return the sample with the events of the transactions that read its input."""
-    place = sample if sample["topic"] == tables.input_topic else sample.get("input")
+    place = sample.get("input") if tables.input_index(sample["topic"], 0) is None else sample
     if place is None or place["offset"] is None:
         return sample
+    index = tables.input_index(place.get("topic", tables.input_topic), place["partition"])
     found: list[Sample] = []
     for event in tables.events.of(OfTransaction):
-        first, after = event.sources.get(str(place["partition"]), (0, 0))
+        first, after = event.sources.get(str(index), (0, 0))
         if first <= place["offset"] < after and tables.reads_input(event):
             found.append(_said(event))
     return {**sample, "transactions": found[:_AROUND_MAX]}

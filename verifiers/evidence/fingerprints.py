@@ -87,6 +87,8 @@ def logs(tables: Tables) -> dict[tuple[str, int, str], Log]:
 def contents(tables: Tables) -> dict[tuple[str, str, int], Fingerprint]:
     """Return the readers' tables: (kind, the workload's own name of the topic, partition) → fingerprint.
 
+    Of the first two kinds, the topic is `input` and the partition is the partition index.
+
     ledger               the acknowledged inputs at or above their partition's log start, which the log must hold
     inputs               the input topic; full proof only
     outputs              the columns of the outputs that must be as expected (`output_row`)
@@ -125,10 +127,9 @@ def output_row(partition: str, offset: str) -> str:
 
 def held(tables: Tables) -> DataFrame:
     """Return the rows of the ledger that the log must hold: acknowledged inputs at or above their log start."""
-    if tables.from_the_first:  # speed
+    if tables.from_the_first and len(tables.pipeline.input_topics) == len(tables.pipeline.sources):  # speed
         return tables.ledger.where("offset IS NOT NULL")
-    starts = tables.starts.where("topic = 'input'").drop("topic")
-    return tables.ledger.join(F.broadcast(starts), "partition").where("offset >= start")
+    return tables.ledger.join(F.broadcast(tables.input_starts), "partition").where("offset >= start")
 
 
 def of_kind(tables: Tables, kind: str) -> dict[tuple[str, int], Fingerprint]:

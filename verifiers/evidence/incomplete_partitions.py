@@ -31,17 +31,18 @@ def _problem(tables: Tables, each: dict[str, Any]) -> str | None:
     length = each["end"] - each["start"]
     log = fingerprints.logs(tables).get((each["topic"], partition, each["leader"]))
     offsets = log.offsets if log else dict.fromkeys(fingerprints.FATES, 0)
-    between = role == tables.workload.intermediate_topic
-    if role != "input" and each["start"] > (deleted_to(tables, role, partition) if between else 0):
+    index = tables.input_index(each["topic"], partition)
+    between = index is None and role not in tables.pipeline.compared
+    if index is None and each["start"] > (deleted_to(tables, role, partition) if between else 0):
         return f"it starts at {each['start']}: somebody deleted records that no fault deleted"
     if each["end"] != each["high_watermark"]:
         return f"the LSO {each['end']} is below the high watermark {each['high_watermark']}"
     if sum(offsets.values()) != length:
         return f"{length} offsets, the log's batches account for {sum(offsets.values())}"
-    if between or (role == "input" and not tables.full):
+    if between or (index is not None and not tables.full):
         return None  # the topic was not read, so there is no count of records to compare
-    kind = "inputs" if role == "input" else "outputs"
-    seen = fingerprints.contents(tables).get((kind, role, partition), fingerprints.NOTHING).rows
+    read = ("outputs", role, partition) if index is None else ("inputs", "input", index)
+    seen = fingerprints.contents(tables).get(read, fingerprints.NOTHING).rows
     if seen != offsets["visible"]:
         return f"{offsets['visible']} visible in the log, the reader saw {seen} records"
     return None
@@ -56,3 +57,10 @@ def deleted_to(tables: Tables, role: str, partition: int) -> int:
 def frame(tables: Tables) -> DataFrame:
     """Return the incomplete partitions as a frame: topic, partition, and `hole`, which is true in every row."""
     return small(tables.spark, list(incomplete(tables)), "topic string, partition int").withColumn("hole", F.lit(True))
+
+
+def of_inputs(tables: Tables) -> DataFrame:
+    """Return the incomplete partitions of the sources as a frame: partition (index), hole."""
+    indexes = [tables.input_index(tables.topic(role), partition) for role, partition in incomplete(tables)]
+    found = small(tables.spark, [(each,) for each in indexes if each is not None], "partition int")
+    return found.withColumn("hole", F.lit(True))

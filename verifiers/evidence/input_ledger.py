@@ -24,10 +24,10 @@ def lost(tables: Tables) -> DataFrame | None:
     if not tables.unplaced and fingerprints.same(tables, "ledger", "inputs"):  # speed: what follows finds none
         return None
     log = tables.inputs.select("partition", "offset", F.col("number").alias("found"), F.col("digest").alias("there"))
-    holes = F.broadcast(incomplete_partitions.frame(tables).where("topic = 'input'").drop("topic"))
+    holes = F.broadcast(incomplete_partitions.of_inputs(tables))
     both = fingerprints.held(tables).join(log, ["partition", "offset"], "left").join(holes, "partition", "left")
     wrong = both.where("there != digest OR there IS NULL AND hole IS NULL").select(*_LOST)
-    whole = tables.starts.where("topic = 'input' AND start = 0").join(holes, "partition", "left_anti")
+    whole = tables.input_starts.where("start = 0").join(holes, "partition", "left_anti")
     nowhere = (
         tables.ledger.where("offset IS NULL AND acknowledged")
         .join(F.broadcast(whole), "partition", "left_semi")

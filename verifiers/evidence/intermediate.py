@@ -8,6 +8,8 @@ read and wrote as many records of a partition, without a gap:
     input/0 offset 103 has no output                                        middle/0 offset 210 was made of it
 """
 
+from functools import reduce
+
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
@@ -18,18 +20,20 @@ from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 def read_of(tables: Tables, inputs: DataFrame) -> DataFrame:
     """Return the places at which these inputs were read: their own, and those of the records made of them.
 
-    `inputs` has from_p and from_o, their partition and offset. Columns of the result: from (the name of the topic on
-    the cluster), from_p, from_o.
+    `inputs` has from_p and from_o, their partition index and offset. Columns of the result: from (the name of the
+    topic on the cluster), from_p, from_o.
     """
-    places = inputs.select(F.lit(tables.input_topic).alias("from"), "from_p", "from_o")
-    middle = tables.workload.intermediate_topic
-    if not middle:  # speed: no manifest lists a record of it
-        return places
+    first = tables.of_source("from_p", lambda each: each.first_index)
+    topic = tables.of_source("from_p", lambda each: each.location)
+    places = inputs.select(topic.alias("from"), (F.col("from_p") - first).alias("from_p"), "from_o")
+    return reduce(DataFrame.unionAll, (_made_of(tables, places, each.name) for each in tables.pipeline.traced), places)
+
+
+def _made_of(tables: Tables, places: DataFrame, middle: str) -> DataFrame:
     read = tables.transactions.selectExpr(*TRANSACTION, "explode(sources) AS (p, span)").distinct()
     made = visibility.told_parts(tables).where(F.col("topic") == middle).join(read, TRANSACTION)
     made = made.where("cast(p AS int) = partition AND records = last - first + 1 AND records = span[1] - span[0]")
     inside = F.expr("from_p = partition AND from_o >= span[0] AND from_o < span[1]")
-    there = places.join(tables.hash_join_side(made), inside).select(
+    return places.join(tables.hash_join_side(made), inside).select(
         F.lit(tables.topic(middle)).alias("from"), "from_p", F.expr("first + from_o - span[0] AS from_o")
     )
-    return places.unionAll(there)

@@ -28,7 +28,7 @@ BUCKET = 256  # offsets; ranges of offsets are joined by equal buckets
 
 @dataclass(frozen=True, kw_only=True)
 class Stage:
-    """A stage: the topic on the cluster that it reads, its outputs, and the pieces of them.
+    """A stage: the topics on the cluster that it reads, its outputs, and the pieces of them.
 
     The outputs have `PLACE`, number, source_partition, source_offset and `TRANSACTION`. They are those that no finding
     explains, and that are no suspects. The pieces lie in one batch each; their columns are topic, partition,
@@ -36,7 +36,7 @@ class Stage:
     (the number of the decision; null if none is known).
     """
 
-    reads: str
+    reads: tuple[str, ...]
     outputs: DataFrame
     pieces: DataFrame
 
@@ -44,10 +44,11 @@ class Stage:
 @cached
 def stages(tables: Tables) -> list[Stage]:
     """Return the stages of the pipeline, the one that writes the judged topics last."""
-    middle, last = tables.workload.intermediate_topic, suspects.fitting(tables)
-    if not middle:
+    sources, last = tuple(each.location for each in tables.pipeline.sources), suspects.fitting(tables)
+    if not tables.pipeline.traced:
         made = _pieces(tables, last, suspects.contiguous_ranges(tables))
-        return [Stage(reads=tables.input_topic, outputs=last, pieces=made)]
+        return [Stage(reads=sources, outputs=last, pieces=made)]
+    [middle] = (each.name for each in tables.pipeline.traced)  # a provenance header names one
     unknown = {name: F.lit(None).cast("int") for name in TRANSACTION}
     at = {"topic": F.lit(middle), "partition": F.col("intermediate_partition"), "offset": F.col("intermediate_offset")}
     first = last.withColumns({**at, **unknown})
@@ -55,8 +56,8 @@ def stages(tables: Tables) -> list[Stage]:
     last = last.withColumns(read)
     before, made = (_pieces(tables, each, tables.gathered(contiguous_ranges(each))) for each in (first, last))
     return [
-        Stage(reads=tables.input_topic, outputs=first, pieces=_told(tables, before)),
-        Stage(reads=tables.topic(middle), outputs=last, pieces=made),
+        Stage(reads=sources, outputs=first, pieces=_told(tables, before)),
+        Stage(reads=(tables.topic(middle),), outputs=last, pieces=made),
     ]
 
 
@@ -133,7 +134,7 @@ def commits(tables: Tables) -> DataFrame:
     )
 
 
-def setters(tables: Tables, reads: str) -> DataFrame:
+def setters(tables: Tables, reads: str | tuple[str, ...]) -> DataFrame:
     """Return the commits that moved the committed offset of a partition of `reads` forward, as they stand in the log.
 
     Commits whose transaction is open count, since it may still be committed. Columns: source_partition, before and
@@ -141,8 +142,11 @@ def setters(tables: Tables, reads: str) -> DataFrame:
     those of `TRANSACTION`.
     """
     earlier = "OVER (PARTITION BY partition ORDER BY offset ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)"
-    end = max(each["high_watermark"] for each in tables.pinned)
-    mine = commits(tables).where((F.col("topic") == reads) & F.expr("fate IN ('visible', 'open')"))
+    end = max((each["high_watermark"] for each in tables.pinned), default=0)
+    read = F.col("topic").isin([reads] if isinstance(reads, str) else list(reads))
+    mine = (
+        commits(tables).where(read).where("fate IN ('visible', 'open')").withColumn("partition", tables.partition_index)
+    )
     mine = mine.withColumn("position", F.least("position", F.lit(end)))  # beyond every end there is nothing to cover
     return mine.selectExpr(
         "partition AS source_partition",

@@ -13,10 +13,10 @@ def batches(tables: Tables) -> DataFrame | None:
 
     None as well if the pipeline does not claim to write its outputs in transactions.
     """
-    if not tables.workload.claim.transactional:  # speed: nothing asks then
+    if not tables.pipeline.claim.transactional:  # speed: nothing asks then
         return None
     found = tables.log.where("NOT transactional")  # a marker is transactional
-    found = found.where(F.col("topic").isin(*tables.workload.topics))  # speed: workers write no others
+    found = found.where(F.col("topic").isin(*tables.pipeline.topics))  # speed: workers write no others
     return tables.unless_empty(found)
 
 
@@ -31,10 +31,10 @@ def outputs(tables: Tables) -> DataFrame | None:
 
 
 def between(tables: Tables) -> DataFrame | None:
-    """Return the offsets (`PLACE`) of the intermediate topic that are in no transaction; None if there are none."""
+    """Return the offsets (`PLACE`) of topics between stages that are in no transaction; None if there are none."""
     found = batches(tables)
-    middle = tables.workload.intermediate_topic
-    return None if found is None else tables.unless_empty(offsets(found).where(F.col("topic") == middle))
+    middle = [each.name for each in tables.pipeline.sinks if not each.compared]
+    return None if found is None else tables.unless_empty(offsets(found).where(F.col("topic").isin(middle)))
 
 
 def offsets(batches: DataFrame) -> DataFrame:

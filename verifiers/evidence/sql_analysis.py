@@ -5,23 +5,27 @@ SELECT 'output' AS topic, partition, numbr, digest, input FROM inputs
 """
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from functools import partial
+from typing import TypeVar
 
 from pyspark.errors import PySparkException
-from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.contract import Contract
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.workload import Workload
-from onceproof.verifiers.evidence import modelled
+from onceproof.verifiers.collect import selection
+from onceproof.verifiers.evidence import contents, model_rows
+from onceproof.verifiers.spark import values
 
+T = TypeVar("T")
 _PLACE = re.compile(r"[.;]? \(?line [0-9]+,? pos [0-9]+\)?;?$")  # in the SQL around the workload's
 _INPUTS = "partition int, offset bigint, number bigint, digest bigint, grouping bigint, least int, input struct<{}>"
 _INPUT = "partition: int, offset: bigint, least: int"
 _OUTPUT = "topic string, partition int, number bigint, key binary, value binary"
 _CONTENT = "key binary, value binary, header binary"
-_LOAD = "number bigint, partition int, offset bigint, key binary, value binary"
+_LOAD = "number bigint, partition int, offset bigint, key binary, value binary, timestamp_ms bigint"
 _WHOLE = ("tinyint", "smallint", "int", "bigint")
 _EXPECTED = {
     "topic": ("string",),
@@ -35,18 +39,18 @@ _EXPECTED = {
 def analyse(spark: SparkSession, scenario: Scenario) -> None:
     """Raise BadInput with the part of a scenario's workload that Spark does not accept, and the reason."""
     apart = spark.newSession()  # with views of its own
-    contract = scenario.pipeline.contract
-    if contract is not None:
-        _analyse_contract(apart, contract, scenario.pipeline.compared)
+    if scenario.outputs:
+        _analyse_application(apart, scenario.pipeline, bool(scenario.inputs))
     else:
         _analyse_workload(apart, f"workload {scenario.workload.name!r}: ", scenario.pipeline)
 
 
-def _analyse_workload(apart: SparkSession, named: str, workload: Workload) -> None:
+def _analyse_workload(apart: SparkSession, named: str, pipeline: Pipeline) -> None:
+    workload = pipeline.expectation
     empty = apart.createDataFrame([], _INPUTS.format(_INPUT))
     empty.createOrReplaceTempView("inputs")
     outputs = apart.createDataFrame([], _OUTPUT)
-    expected = _analysed(named, "expected", lambda: apart.sql(f"SELECT * FROM (\n{workload.expected}\n)"))
+    expected = _analysed(named, "expected", lambda: apart.sql(f"SELECT * FROM (\n{workload.outputs}\n)"))
     types = dict(expected.dtypes)
     if sorted(expected.columns) != sorted(_EXPECTED):
         allowed = ", ".join(_EXPECTED)
@@ -63,33 +67,37 @@ def _analyse_workload(apart: SparkSession, named: str, workload: Workload) -> No
         _require(named, name, dict(found.dtypes)["it"], allowed_types)
 
 
-def _analyse_contract(apart: SparkSession, contract: Contract, topics: Sequence[str]) -> None:
-    """Raise BadInput when Spark does not accept the SQL of the tables `[load]`, `[outputs]` and `[model]`."""
+def _analyse_application(apart: SparkSession, pipeline: Pipeline, named_inputs: bool) -> None:
+    """Raise BadInput when Spark does not accept the SQL of the tables `[inputs]`, `[outputs]` and `[model]`."""
     outputs, load = apart.createDataFrame([], _CONTENT), apart.createDataFrame([], _LOAD)
-    if contract.id:
-        _analysed("load.", "id", lambda: load.selectExpr(f"cast({contract.id} AS string)"))
-    for topic, each in contract.ids.items():
-        _analysed(f"outputs.{topic}.", "input", lambda each=each: outputs.selectExpr(f"cast({each.sql} AS string)"))  # type: ignore[misc]
-    if not contract.model:
+    for source in pipeline.sources:
+        if source.id is not None:
+            key = f"inputs.{source.name}." if named_inputs else "load."
+            _analysed(key, "id", partial(load.select, selection.text(source.id, source, {})))
+    for sink in pipeline.sinks:
+        for name, each in {"input": sink.input, **{f"columns.{name}": at for name, at in sink.columns.items()}}.items():
+            if each is not None and each.kind == "sql":
+                _analysed(f"outputs.{sink.name}.", name, partial(outputs.selectExpr, f"(\n{each.text}\n)"))
+    compare = pipeline.expectation.compare
+    if not pipeline.expectation.model:
         return
-    modelled.inputs(load, contract).createOrReplaceTempView("inputs")
-    columns = _analysed("model.", "sql", lambda: apart.sql(f"SELECT * FROM (\n{contract.model}\n)")).columns
-    needed = ["number"] if contract.compare == "each" else ["number", "key"] if contract.compare == "steps" else ["key"]
-    needed += ["topic"] if len(topics) > 1 else []
-    compared = modelled.compared(contract, columns)
-    if not compared or set(needed) - set(columns):
-        allowed = f"{', '.join(needed)}, and at least one column that is compared with the outputs"
-        raise BadInput(f"model.sql: columns {', '.join(columns)}; allowed: {allowed}")
-    for topic in topics:
-        for name in (*compared, *(["key"] if "key" in needed else [])):
-            sql = contract.column(topic, name).sql
-            _analysed(f"outputs.{topic}.columns.", name, lambda sql=sql: outputs.selectExpr(f"cast({sql} AS string)"))  # type: ignore[misc]
+    found = _analysed("model.", "sql", partial(model_rows.query, pipeline, load, {}))
+    needed = ["number"] if compare == "each" else ["number", "key"] if compare == "steps" else ["key"]
+    needed += ["topic"] if len(pipeline.compared) > 1 else []
+    compared = model_rows.compared(compare, found.columns)
+    if not compared or set(needed) - set(found.columns) or len(set(found.columns)) < len(found.columns):
+        allowed = f"{', '.join(needed)}, and at least one column that is compared with the outputs, each name once"
+        raise BadInput(f"model.sql: columns {', '.join(found.columns)}; allowed: {allowed}")
+    for sink in pipeline.sinks:
+        for name in compared:
+            _analysed(f"outputs.{sink.name}.columns.", name, partial(contents.locator, sink, name))
+    _analysed("model.", "sql", lambda: found.select(values.model_row(found.schema, compared)))
 
 
-def _analysed(named: str, name: str, make: Callable[[], DataFrame]) -> DataFrame:
+def _analysed(named: str, name: str, make: Callable[[], T]) -> T:
     try:
         return make()
-    except PySparkException as error:
+    except (PySparkException, BadInput) as error:
         says = _PLACE.sub("", str(error).strip().splitlines()[0])
         raise BadInput(f"{named}{name}: {says[:300]}") from None
 

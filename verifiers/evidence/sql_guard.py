@@ -15,7 +15,9 @@ from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.declaration import FILE
+from onceproof.harness.migration import pipeline_file
+from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.workload import Declaration
 
 _CALL_JAVA = ("reflect", "java_method", "try_reflect")
@@ -54,34 +56,33 @@ _OPERATORS = frozenset(
 )
 
 
-def check(spark: SparkSession, declared: Declaration, folder: Path) -> None:
+def check(spark: SparkSession, declared: Pipeline | Declaration, folder: Path) -> None:
     """Check the SQL of a workload that a verdict executes. Raises BadInput with the file and the key."""
     state: Any = spark._jsparkSession.sessionState()
     functions = state.functionRegistry().listFunction()  # newer versions of Spark qualify them: system.builtin.reflect
     for index, name in enumerate(functions.mkString("\n").split("\n")):
         if name.rpartition(".")[2] in _CALL_JAVA:
             state.functionRegistry().dropFunction(functions.apply(index))
-    for key, sql in _queries(declared).items():
+    for key, sql in _queries(pipeline_of(declared)).items():
         try:
             problem = _problem(state.sqlParser().parsePlan(sql))
         except (PySparkException, Py4JError) as error:
             problem = " ".join(str(error).split())[:300]
         if problem:
-            raise BadInput(f"{folder / FILE}: {key}: not a query on the inputs: {problem}")
+            raise BadInput(f"{pipeline_file.path(folder)}: {key}: not a query on the inputs: {problem}")
 
 
-def _queries(declared: Declaration) -> Mapping[str, str]:
+def _queries(pipeline: Pipeline) -> Mapping[str, str]:
     """Return the SQL that a verdict executes, by key; an expression is put into a query."""
-    queries = {"expected": declared.expected} if declared.expected else {}
-    if declared.contract is not None and declared.contract.model:
-        queries["contract.model"] = declared.contract.model
-        for topic, columns in declared.contract.columns.items():
-            for name, each in columns.items():
-                queries[f"contract.columns.{topic}.{name}"] = f"SELECT (\n{each.sql}\n) FROM inputs"
-    if declared.aggregate is not None:
-        queries["aggregate.amount"] = f"SELECT (\n{declared.aggregate.amount}\n) FROM inputs"
-        queries["aggregate.over"] = f"SELECT (\n{declared.aggregate.over}\n) FROM inputs"
-    return queries
+    expectation = pipeline.expectation
+    selectors = {f"{each.name}.id": each.id for each in pipeline.sources}
+    selectors |= {f"{sink.name}.columns.{name}": each for sink in pipeline.sinks for name, each in sink.columns.items()}
+    expressions = {key: each.text for key, each in selectors.items() if each is not None and each.kind == "sql"}
+    if expectation.aggregate is not None:
+        expressions |= {"aggregate.amount": expectation.aggregate.amount, "aggregate.over": expectation.aggregate.over}
+    queries = {"expected": expectation.outputs, "model": expectation.model}
+    queries |= {key: f"SELECT (\n{sql}\n) FROM inputs" for key, sql in expressions.items()}
+    return {key: sql for key, sql in queries.items() if sql}
 
 
 def _problem(plan: Any) -> str:

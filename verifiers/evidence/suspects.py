@@ -8,12 +8,13 @@ is a suspect, which the checks examine.
 """
 
 from collections.abc import Mapping
+from functools import reduce
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.model.workload import one_on_each
-from onceproof.verifiers.evidence import causes, fingerprints, input_ledger, modelled
+from onceproof.verifiers.evidence import blind_spots, causes, fingerprints, input_ledger, model_rows, reference_runs
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.tables import Tables
@@ -30,8 +31,9 @@ def expected(tables: Tables) -> DataFrame:
     everything = tables.expected_inputs
     strange = input_ledger.records_not_in_ledger(tables)
     if strange is not None:
-        everything = everything.unionByName(strange.withColumn("least", F.lit(1)))
-    return outputs_of(tables, everything)
+        # An application may take a further copy of an input for the input that it has processed already.
+        everything = everything.unionByName(strange.withColumn("least", F.lit(int(tables.plan.scenario.app is None))))
+    return blind_spots.excused(tables, outputs_of(tables, everything))
 
 
 def outputs_of(tables: Tables, some: DataFrame) -> DataFrame:
@@ -41,7 +43,28 @@ def outputs_of(tables: Tables, some: DataFrame) -> DataFrame:
     `least` is 1 if the output must exist, 0 if it may be absent.
     """
     named = some.withColumn("input", F.struct("partition", "offset", "least"))
-    return views.query(tables.spark, tables.workload.expected, inputs=named, **modelled.views_of(tables))
+    if len(tables.pipeline.sources) > 1:
+        named = named.withColumn(
+            "partition", F.col("partition") - tables.of_source("partition", lambda each: each.first_index)
+        )
+    return views.query(tables.spark, tables.pipeline.expectation.outputs, inputs=named, **_views(tables))
+
+
+def _views(tables: Tables) -> dict[str, DataFrame]:
+    """Return what the query for the expected outputs may name besides the inputs, each with topic and number."""
+    expectation, found = tables.pipeline.expectation, {}
+    if expectation.model and expectation.compare == "each":
+        found["modelled"] = model_rows.rows(tables).selectExpr("topic", "cast(number AS bigint) AS number")
+    elif expectation.reference and expectation.compare == "each":
+        sinks = reference_runs.of_sinks(tables).items()
+        each = (
+            of.groups.select(F.lit(name).alias("topic"), F.col("step").alias("number"), F.explode("expected"))
+            for name, of in sinks
+        )
+        found["modelled"] = reduce(DataFrame.unionAll, (frame.select(*KEY) for frame in each))
+    if any(each.instead_of for each in tables.pipeline.sinks):
+        found["written"] = tables.outputs.select(*KEY).distinct()
+    return found
 
 
 @cached
@@ -51,7 +74,7 @@ def suspects(tables: Tables) -> DataFrame | None:
     Columns: topic, number, from_p and from_o (the input's partition and offset), position (the committed offset of
     that partition), and missing (whether an output that must exist is not there).
     """
-    if not tables.workload.identified:
+    if not tables.pipeline.identified:
         return None
     if _all_fit(tables) and causes.outputs(tables) is None:  # speed: what follows finds nothing then
         return None
@@ -112,7 +135,7 @@ def _all_fit(tables: Tables) -> bool:
     """
     due = _due(tables)  # comes first, since it may read the ledger itself
     there = fingerprints.of_kind(tables, "outputs")
-    return (there if tables.workload.placed else _by_topic(there)) == due  # speed
+    return (there if tables.pipeline.expectation.placed else _by_topic(there)) == due  # speed
 
 
 def _by_topic(
@@ -135,7 +158,7 @@ def _due(tables: Tables) -> dict[tuple[str, int], fingerprints.Fingerprint] | No
         for (_, partition), told in fingerprints.of_kind(tables, "ledger").items():
             if told.highest >= tables.positions.get(partition, 0):
                 return None
-            found |= {(topic, partition): told for topic in tables.workload.compared}
+            found |= {(topic, partition): told for topic in tables.pipeline.compared}
         return found
     made = fingerprints.fingerprint(fingerprints.output_row("input.partition", "input.offset"))
     highest = "coalesce(max(input.offset), -1L) AS highest"
@@ -154,7 +177,7 @@ def _due(tables: Tables) -> dict[tuple[str, int], fingerprints.Fingerprint] | No
 
 def _alike(tables: Tables) -> bool:
     """Return whether the expected outputs on each topic are copies of the acknowledged inputs in the ledger."""
-    if tables.workload.expected != one_on_each(*tables.workload.compared) or tables.unplaced:
+    if tables.pipeline.expectation.outputs != one_on_each(*tables.pipeline.compared) or tables.unplaced:
         return False
     return tables.from_the_first and input_ledger.records_not_in_ledger(tables) is None
 

@@ -18,6 +18,7 @@ from typing import Any
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
+from onceproof.harness.model.pipeline import Source
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.provenance import parts_sql
@@ -118,8 +119,32 @@ class Tables(Facts):
     @property
     @cached
     def commits(self) -> DataFrame:
-        """Return the offsets that the group of the input committed (`position`); `offset` is the commit's own."""
-        return self.gathered(self.all_commits.where(F.col("topic") == self.input_topic).drop("topic"))
+        """Return the sources' committed offsets (`position`), by partition index; `offset` is the commit's own."""
+        mine = self.all_commits.where(F.col("topic").isin(*(each.location for each in self.pipeline.sources)))
+        return self.gathered(mine.withColumn("partition", self.partition_index).drop("topic"))
+
+    @property
+    def partition_index(self) -> Column:
+        """Return the partition index of a row with `topic` (on the cluster) and `partition`."""
+        index = F.col("partition")
+        for topic, each in self.pipeline.on_cluster.items():
+            if each.first_index:
+                index = F.when(F.col("topic") == topic, F.col("partition") + each.first_index).otherwise(index)
+        return index
+
+    def of_source(self, index: str, value: Callable[[Source], Any]) -> Column:
+        """Return a value of the source to which the partition index in the column `index` belongs."""
+        found = F.lit(value(self.pipeline.sources[0]))
+        for each in self.pipeline.sources[1:]:
+            found = F.when(F.col(index) >= each.first_index, value(each)).otherwise(found)
+        return found
+
+    @property
+    @cached
+    def input_starts(self) -> DataFrame:
+        """Return the log start of each input partition: partition (index), start."""
+        starts = [(index, each["start"]) for index, each in self.pinned_inputs.items()]
+        return small(self.spark, starts, "partition int, start bigint")
 
     @property
     @cached
@@ -215,25 +240,37 @@ class Tables(Facts):
         return small(self.spark, list(self.positions.items()), "partition int, position bigint")
 
     def role_of(self, topic: Column) -> Column:
-        """Return `role` as a column. A known topic becomes a literal, so that no string is made for each row."""
-        role = F.substring(topic, len(self.topic("")) + 1, 1_000)
-        for name in {each["topic"] for each in self.pinned}:
-            role = F.when(topic == name, self.role(name)).otherwise(role)  # speed
+        """Return `role` as a column; null for a topic that the pipeline does not have."""
+        role = F.lit(None).cast("string")
+        for name, each in self.pipeline.on_cluster.items():
+            role = F.when(topic == name, each.name).otherwise(role)
         return role
 
     @property
     @cached
     def positions(self) -> dict[int, int]:
-        """Return the group's committed offset on each input partition.
+        """Return how far each input partition was processed, by partition index: its committed offset.
 
-        Of an application that commits none it is the offset after the last input that has an output: whether it has
-        read the inputs behind it cannot be known.
+        Where the application commits none, it is the offset after the last input that has an output: whether it has
+        read the inputs behind it cannot be known. A source whose inputs have no outputs of their own is taken as read.
         """
-        if self.workload.claim.position == "none":
-            done = self.expected_inputs.join(self.outputs.select("number").distinct(), "number", "left_semi")
-            last = done.groupBy("partition").agg(F.max("offset").alias("offset"))
-            return {row["partition"]: row["offset"] + 1 for row in rows(last)}
-        return {e["partition"]: e["offset"] for e in self.facts["positions"] if e["topic"] == self.input_topic}
+        pipeline = self.pipeline
+        committed = (
+            (self.input_index(each["topic"], each["partition"]), each["offset"]) for each in self.facts["positions"]
+        )
+        found = {
+            index: offset for index, offset in committed if index is not None and pipeline.source_at(index)[0].tracked
+        }
+        if all(each.tracked for each in pipeline.sources):
+            return found
+        answered = {name for each in pipeline.sinks if each.compared for name in each.sources}
+        known = self.expected_inputs.where(~self.of_source("partition", lambda each: each.tracked)).where(
+            "offset IS NOT NULL"
+        )
+        silent = known.where(self.of_source("partition", lambda each: each.name not in answered))
+        done = known.join(self.outputs.select("number").distinct(), "number", "left_semi").unionByName(silent)
+        last = done.groupBy("partition").agg(F.max("offset").alias("offset"))
+        return found | {row["partition"]: row["offset"] + 1 for row in rows(last)}
 
     def gathered(self, frame: DataFrame) -> DataFrame:
         """Keep a frame in memory that is smaller than the outputs.

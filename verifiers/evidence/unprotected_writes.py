@@ -16,10 +16,10 @@ def offsets(tables: Tables) -> DataFrame | None:
 
     None if there are none.
     """
-    if not tables.workload.commits_in_transactions:
+    if not tables.pipeline.commits_in_transactions:
         return None
     commits = membership.commits(tables)
-    apart = _apart(tables) if tables.workload.sends_positions else None
+    apart = _apart(tables) if tables.pipeline.sends_positions else None
     # A commit that leaves the position where it is, as a consumer's at its beginning, does nothing to any input.
     last = f"last(IF(fate = 'visible', position, NULL), true) {over_earlier(('topic', 'partition'), 'offset')}"
     moves = commits.selectExpr("*", f"coalesce({last}, 0L) AS last").where("position != last")
@@ -56,7 +56,7 @@ def in_wrong_transaction(tables: Tables) -> DataFrame | None:
 
     Columns: worker, incarnation, transaction, and tx (the other transaction). None if there is nothing.
     """
-    apart = _apart(tables) if tables.workload.sends_positions else None
+    apart = _apart(tables) if tables.pipeline.sends_positions else None
     if apart is None:
         return None
     return tables.unless_empty(apart.where("shared").select(*TRANSACTION, F.col("other").alias("tx")).distinct())

@@ -8,7 +8,7 @@ from functools import reduce
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.model.contract import BAIT
+from onceproof.harness.model.numbering import BAIT
 from onceproof.harness.record.events import AtPhase, WentOn
 from onceproof.verifiers.evidence import fingerprints, incomplete_partitions, non_transactional
 from onceproof.verifiers.evidence.cached import cached
@@ -34,11 +34,10 @@ def aborted(tables: Tables) -> DataFrame | None:
     found = _seen_too_soon(tables, hidden)
     if _near_hidden(tables, hidden):  # speed: otherwise no output is in a hidden batch
         found.append(tables.outputs.join(F.broadcast(offsets), PLACE, "left_semi"))
-    if tables.workload.intermediate_topic:  # speed: otherwise there is no intermediate topic
-        found.append(_made_of_hidden(tables, offsets))
-    if tables.workload.contract is not None:
+    found += [_made_of_hidden(tables, offsets, each.name) for each in tables.pipeline.traced]
+    if tables.pipeline.sources[0].load:  # speed: payloads have no bait
         found.append(tables.outputs.where(f"number >= {BAIT}"))
-    if tables.workload.claim.transactional:
+    if tables.pipeline.claim.transactional:
         found += _never_committed(tables)
     seen = [each.select(*PLACE, "number") for each in found]
     everything = reduce(DataFrame.unionAll, seen).distinct() if seen else None
@@ -59,7 +58,7 @@ def _seen_too_soon(tables: Tables, hidden: DataFrame) -> list[DataFrame]:
     if tables.observed is None:
         return []
     spans = hidden.selectExpr("*", *(f"cast(NULL AS {kind}) AS {name}" for name, kind in _CALLED.items()))
-    if tables.workload.claim.transactional:
+    if tables.pipeline.claim.transactional:
         called = tables.transactions.where("event = 'invoke'").groupBy(*TRANSACTION).agg(F.expr("min(t) AS called"))
         own = told_parts(tables).join(tables.hash_join_side(called), TRANSACTION)
         spans = spans.unionByName(own.drop("records"))
@@ -88,9 +87,9 @@ def _sighted(tables: Tables, spans: DataFrame) -> DataFrame:
     return both.selectExpr("*", f"explode(transform({bits}, bit -> bit + span * {SPAN})) AS offset")
 
 
-def _made_of_hidden(tables: Tables, hidden: DataFrame) -> DataFrame:
+def _made_of_hidden(tables: Tables, hidden: DataFrame, middle: str) -> DataFrame:
     """Return outputs made from an aborted record of the intermediate topic, which its reader must not have read."""
-    there = hidden.where(F.col("topic") == tables.workload.intermediate_topic).select(
+    there = hidden.where(F.col("topic") == middle).select(
         F.col("partition").alias("intermediate_partition"), F.col("offset").alias("intermediate_offset")
     )
     return tables.outputs.join(F.broadcast(there), ["intermediate_partition", "intermediate_offset"], "left_semi")

@@ -61,7 +61,7 @@ def _by_group(tables: Tables) -> DataFrame | None:
     order = Window.partitionBy("partition").orderBy("offset")
     owner = F.struct(*OWNER)
     seen = tables.commits.where("fate = 'visible' AND worker IS NOT NULL")
-    if tables.workload.wiring.assignment != "group":
+    if tables.pipeline.wiring.assignment != "group":
         return _by_incarnation(tables, seen)
     following = seen.withColumn("before", F.lag(owner).over(order))
     turns = following.where(~F.col("before").eqNullSafe(owner))  # speed: further commits of one owner are no new turn

@@ -11,7 +11,7 @@ from typing import Any
 
 from confluent_kafka import KafkaException, Producer
 
-from onceproof.harness.model.contract import BAIT
+from onceproof.harness.model.numbering import BAIT
 from onceproof.harness.record.tables import LOAD
 from onceproof.workloads.load import Load
 from onceproof.workloads.processes import parts
@@ -30,10 +30,12 @@ class Bait:
     def __init__(self, config: Mapping[str, Any], load: Load, producer: Mapping[str, Any]) -> None:
         """Prepare a share `aborted` of a generator's inputs. `producer` is the configuration of its own producer."""
         self._config, self._load = config, load
+        self._first_number = config.get("first_number", 0)
+        self._suffix = f"-{config['name']}" if self._first_number else ""
         self._each = max(1, round(config["aborted"] * config["records_per_s"] * _EVERY_S))
-        own = {"transactional.id": f"{config['prefix']}-bait", "transaction.timeout.ms": _TIMEOUT_MS}
+        own = {"transactional.id": f"{config['prefix']}-bait{self._suffix}", "transaction.timeout.ms": _TIMEOUT_MS}
         self._producer = Producer({**producer, **own, "message.timeout.ms": _TIMEOUT_MS})
-        self._rows: list[tuple[int, bytes | None, bytes | None]] = []
+        self._rows: list[tuple[int, bytes | None, bytes | None, None]] = []
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run, name="bait", daemon=True)
         self.sent = 0
@@ -46,7 +48,7 @@ class Bait:
         """Stop sending, and write what was sent as a part of the load."""
         self._ended.set()
         self._thread.join(3 * _CALL_S)
-        parts.write(self._rows, LOAD.arrow, Path(self._config["ledger"]) / "load-bait.parquet")
+        parts.write(self._rows, LOAD.arrow, Path(self._config["ledger"]) / f"load-bait{self._suffix}.parquet")
 
     def _run(self) -> None:
         try:
@@ -63,6 +65,6 @@ class Bait:
 
     def _send(self, number: int) -> None:
         record = self._load.record(number)
-        self._rows.append((number, record.key, record.value))
+        self._rows.append((self._first_number + number, record.key, record.value, None))
         partition = number % int(self._config["partitions"])
         self._producer.produce(self._config["input"], record.value, record.key, partition, headers=list(record.headers))

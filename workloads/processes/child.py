@@ -28,7 +28,7 @@ class Child:
     """The process itself, as the harness sees it.
 
     - `config`: the configuration.
-    - `begun`: set by the command `begin`.
+    - `begun`: set by the command `begin`, and `began_ms` the wall-clock time that it names.
     - `stopping`: set by the command `stop`, or when stdin is closed.
     - `alone`: set when stdin is closed, as it is when the harness has ended.
     """
@@ -36,6 +36,7 @@ class Child:
     def __init__(self, config: dict[str, Any]) -> None:
         self.config = config
         self.begun = threading.Event()
+        self.began_ms = 0
         self.stopping = threading.Event()
         self.alone = threading.Event()
         self._go: dict[str, threading.Event] = {}
@@ -110,6 +111,7 @@ class Child:
                     self._abort.add(command["fault"])
                 self._go.setdefault(command["fault"], threading.Event()).set()
             elif command["command"] == "begin":
+                self.began_ms = command.get("began_ms", 0)
                 self.begun.set()
             elif command["command"] == "stop":
                 self.stopping.set()

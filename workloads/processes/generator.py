@@ -5,9 +5,11 @@ the harness sends when the last fault is healed. Then it sends a tail of `tail_s
 idle pipeline. It sends `records_max` at most. Each file of the ledger is written in full and then renamed. A generator
 that is killed leaves no partial file and no end mark (`finished`), and the run is then `unknown`.
 
-    ledger/sent-00000.parquet    number, partition, offset (null: not reported), digest, grouping,
-                                acknowledged
-    ledger/load-00000.parquet    number, key, value; only if an application has a contract of its own
+These figures are of the first source; the others keep pace with it. With `preload`, the process creates the sources
+that are files or tables, writes those that are preloaded, and ends.
+
+    ledger/sent-00000.parquet    number, partition (index), offset (null: not reported), digest, grouping, acknowledged
+    ledger/load-00000.parquet    number, key, value, timestamp_ms; only of an application's own inputs
 """
 
 import gc
@@ -18,20 +20,24 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-import xxhash
-from confluent_kafka import KafkaError, Producer
+from confluent_kafka import Producer
 
-from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.record import payload
 from onceproof.harness.record.tables import LEDGER, LOAD
 from onceproof.workloads import load
 from onceproof.workloads.processes.bait import Bait
 from onceproof.workloads.processes.child import Child
+from onceproof.workloads.processes.destinations import destination
 from onceproof.workloads.processes.parts import Parts
 
+_PART_BYTES = 8 << 20
+_PRELOADED_AT_ONCE = 1_000
+_PRELOADED_MS = 1  # the timestamp of a preloaded input without one: a join by event time sees it before any other
 _PART_RECORDS = 50_000
 _TICK_S = 0.02
 _BEGIN_DEADLINE_S = 300
+_OF_ANY_SIZE = {"queue.buffering.max.kbytes": 32_768, "queue.buffering.max.messages": 50_000}  # bound the memory
 _FLUSH_DEADLINE_S = 150
 
 
@@ -57,96 +63,117 @@ class Ledger:
         self._parts.write()
 
 
-class Generator:
-    """The generator, with its producer and its ledger.
+class _Stream:
+    """The inputs of one source.
 
-    - `sent`: how many inputs were sent.
+    - `sent`: how many were sent.
+    - `ended`: whether its file has no more.
     """
+
+    def __init__(self, source: Mapping[str, Any], producer: Producer, ledger: Ledger, contents: Parts | None) -> None:
+        self._source, self._ledger, self._contents = source, ledger, contents
+        self._load, self._destination = load.load(source), destination(source, producer)
+        self._bytes = 0
+        self.rate: int = source["records_per_s"]
+        self.bait = Bait(source, self._load, producer_config(source)) if source["aborted"] else None
+        self.sent, self.ended = 0, False
+
+    def send_until(self, due: int, began_ms: int) -> None:
+        """Send the inputs below a number. One without a timestamp gets the time at which it is due after `began_ms`."""
+        first_number, spaced = self._source["first_number"], not self._source["preloaded"]
+        for number in range(self.sent, 0 if self.ended else due):
+            try:
+                record = self._load.record(number)
+            except IndexError:
+                self.ended = True
+                break
+            timestamp_ms = 0
+            if self._contents is not None:
+                timestamp_ms = getattr(record, "timestamp_ms", began_ms + spaced * number * 1000 // self.rate)
+                self._keep(self._contents, first_number + number, record, timestamp_ms)
+            hashes = payload.digest(record.key, record.value), payload.key_hash(record.key)
+            self._destination.write(number, record, timestamp_ms, partial(self._stored, first_number + number, *hashes))
+            self.sent = number + 1
+        self._destination.flush()
+
+    def _keep(self, contents: Parts, number: int, record: load.Record, timestamp_ms: int) -> None:
+        contents.add(number, record.key, record.value, timestamp_ms)
+        self._bytes += len(record.key or b"") + len(record.value or b"")
+        if self._bytes > _PART_BYTES:
+            contents.write()
+            self._bytes = 0
+
+    def _stored(self, number: int, digest: int, grouping: int, partition: int, offset: int | None, known: bool) -> None:
+        self._ledger.add(number, self._source["first_index"] + partition, offset, digest, grouping, acknowledged=known)
+
+
+class Generator:
+    """The generator, with its producer and its ledger."""
 
     def __init__(self, child: Child) -> None:
         config = child.config
         self._child, self._config = child, config
-        self._ledger = Ledger(Path(config["ledger"]))
-        self._load = load.load(config)
-        kept = Parts(Path(config["ledger"]), "load", LOAD.arrow, most=_PART_RECORDS) if config["load"] else None
-        self._kept = kept  # the content of the inputs, if an application has a contract of its own
-        self._partition_of: dict[bytes, int] = {}
-        self._grouping_of: dict[bytes | None, int] = {}
-        self._sent: dict[int, tuple[int, int, int]] = {}  # not acknowledged yet: number → partition, digest, grouping
-        self._producer = Producer(producer_config(config))
-        self._bait = Bait(config, self._load, producer_config(config)) if config["aborted"] else None
-        self.sent = 0
+        folder, suffix = Path(config["ledger"]), "-preloaded" if config["preload"] else ""
+        self._ledger = Ledger(folder, f"sent{suffix}")
+        sources = [{**config, **each} for each in config["sources"]]
+        self._contents = Parts(folder, f"load{suffix}", LOAD.arrow, most=_PART_RECORDS) if sources[0]["load"] else None
+        self._producer = Producer(producer_config(sources[0]))
+        for source in sources if config["preload"] else ():
+            destination(source, self._producer)
+        self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
+        self._streams = [_Stream(each, self._producer, self._ledger, self._contents) for each in self._sources]
+
+    @property
+    def sent(self) -> int:
+        """How many inputs were sent."""
+        return sum(each.sent for each in self._streams)
 
     def run(self) -> None:
         """Wait for `begin`, send all inputs, and finish the ledger. Exits with an error after 300 s without `begin`."""
-        config = self._config
-        rate, least, most = config["records_per_s"], config["records"], config["records_max"]
-        most = min(most, self._load.records_max or most)
-        tail = round(rate * config["tail_s"])
-        if not self._child.begun.wait(_BEGIN_DEADLINE_S):
+        if self._config["preload"]:
+            self._preload()
+        elif self._child.begun.wait(_BEGIN_DEADLINE_S):
+            self._send()
+        else:
             sys.exit(f"the command `begin` did not come within {_BEGIN_DEADLINE_S} s")
-        if self._bait is not None:
-            self._bait.start()
-        started = time.monotonic()
+        self._finish()
+
+    def _preload(self) -> None:
+        for source, stream in zip(self._sources, self._streams, strict=True):
+            most = source["records"] or sys.maxsize
+            while not stream.ended and stream.sent < most:
+                stream.send_until(min(most, stream.sent + _PRELOADED_AT_ONCE), _PRELOADED_MS)
+
+    def _send(self) -> None:
+        config, first = self._config, self._streams[0]
+        least, most = config["records"], config["records_max"]
+        tail = round(first.rate * config["tail_s"])
+        for stream in self._streams:
+            if stream.bait is not None:
+                stream.bait.start()
+        started, began_ms = time.monotonic(), self._child.began_ms
         reported = 0.0
         end = most
-        while self.sent < min(end, most):
+        while first.sent < min(end, most) and not first.ended:
             now = time.monotonic()
-            due = min(int((now - started) * rate) + 1, end, most)
-            self._send_until(due)
+            # More than a second behind (a stalled cluster): catch up in steps, so that commands are still processed.
+            first.send_until(min(int((now - started) * first.rate) + 1, end, most, first.sent + first.rate), began_ms)
+            for other in self._streams[1:]:
+                other.send_until(-(-first.sent * other.rate // first.rate), began_ms)
             if end == most and self._child.stopping.is_set():
-                end = max(least, self.sent + tail)
+                end = max(least, first.sent + tail)
             if self._ledger.acknowledged and now - reported >= 1:
                 self._child.emit("sent", records=self.sent, acknowledged=self._ledger.acknowledged)
                 reported = now
-            self._producer.poll(0)
             time.sleep(_TICK_S)  # poll(_TICK_S) would return at the first acknowledgement, and the loop would spin
-        self._finish()
-
-    def _send_until(self, due: int) -> None:
-        config = self._config
-        # More than a second behind (a stalled cluster): catch up in steps, so that commands are still processed.
-        for number in range(self.sent, min(due, self.sent + config["records_per_s"])):
-            record = self._load.record(number)
-            partition = self._partition(number, record.key)
-            self._sent[number] = (partition, payload.digest(record.key, record.value), self._grouping(record.key))
-            told, headers = partial(self._delivered, number), list(record.headers)
-            if self._kept is not None:
-                self._kept.add(number, record.key, record.value)
-            while True:
-                try:
-                    self._producer.produce(
-                        config["input"], record.value, record.key, partition, on_delivery=told, headers=headers
-                    )
-                    break
-                except BufferError:
-                    self._producer.poll(0.1)
-            self.sent = number + 1
-
-    def _partition(self, number: int, key: bytes | None) -> int:
-        if key is None:
-            return number % int(self._config["partitions"])
-        found = self._partition_of.get(key)
-        if found is None:
-            found = self._partition_of[key] = xxhash.xxh64_intdigest(key) % self._config["partitions"]
-        return found
-
-    def _grouping(self, key: bytes | None) -> int:
-        found = self._grouping_of.get(key)
-        if found is None:
-            found = self._grouping_of[key] = payload.key_hash(key)
-        return found
-
-    def _delivered(self, number: int, error: KafkaError | None, message: Any) -> None:
-        partition, digest, grouping = self._sent.pop(number)
-        # A batch that the broker already had is acknowledged without its offset. The log then shows where it is.
-        known = error is None and message.offset() >= 0
-        offset = message.offset() if known else None
-        self._ledger.add(number, partition, offset, digest, grouping, acknowledged=error is None)
+        if not reported:  # all of a short file may be sent before the first acknowledgement
+            self._producer.flush(_FLUSH_DEADLINE_S)
+            self._child.emit("sent", records=self.sent, acknowledged=self._ledger.acknowledged)
 
     def _finish(self) -> None:
-        if self._bait is not None:
-            self._bait.finish()
+        baits = [each.bait for each in self._streams if each.bait is not None]
+        for each in baits:
+            each.finish()
         left = self._producer.flush(_FLUSH_DEADLINE_S)
         if left:  # these inputs are missing from the ledger, so there must be no end mark
             self._child.emit(
@@ -154,9 +181,9 @@ class Generator:
             )
             sys.exit(1)
         self._ledger.write()
-        if self._kept is not None:
-            self._kept.write()
-        bait = {} if self._bait is None else {"bait": self._bait.sent}
+        if self._contents is not None:
+            self._contents.write()
+        bait = {"bait": min(each.sent for each in baits)} if baits else {}
         self._child.emit("finished", records=self.sent, acknowledged=self._ledger.acknowledged, **bait)
 
 
@@ -172,6 +199,7 @@ def producer_config(config: Mapping[str, Any]) -> dict[str, Any]:
         "max.in.flight.requests.per.connection": 1,
         "compression.type": config["compression"],
         "queue.buffering.max.messages": 1_000_000,
+        **(_OF_ANY_SIZE if config.get("load") else {}),
         "retry.backoff.ms": 50,
         "reconnect.backoff.max.ms": 1000,
         "log_level": 3,
@@ -182,11 +210,12 @@ def producer_config(config: Mapping[str, Any]) -> dict[str, Any]:
 
 def main() -> None:
     """Run the generator with the configuration that the harness sends."""
-    gc.disable()  # there are no reference cycles, and looking for them takes a fifth of the time
     child = Child.begin()
+    if not child.config["sources"][0]["load"]:
+        gc.disable()  # payloads have no reference cycles, and looking for them takes a fifth of the time
     try:
         Generator(child).run()
-    except BadInput as error:
+    except (BadInput, HarnessError) as error:
         sys.exit(str(error))
 
 

@@ -16,6 +16,12 @@ class Facts {
     return (this.data.facts?.[place] ?? []).filter(([first, last]) => first <= offset && offset <= last);
   }
 
+  /** Return `topic/partition` for the partition index by which inputs and transactions name a partition. */
+  partition(index) {
+    const [topic, first] = (this.data.indexes ?? []).findLast(([, first]) => first <= index) ?? ["input", 0];
+    return `${topic}/${index - first}`;
+  }
+
   /** Return the steps of an input's story: [witness, text, milliseconds or null]; null if there is no such input. */
   input(number) {
     const {sent, outputs, words} = this.data, mine = this.sentOf.get(number);
@@ -24,12 +30,12 @@ class Facts {
     for (const row of mine) {
       const partition = sent.partition[row], offset = sent.offset[row];
       const known = offset !== null && offset !== undefined;
-      steps.push(["generator", `sent to input/${partition}, ` + (known ? `acknowledged at offset ${offset}`
+      steps.push(["generator", `sent to ${this.partition(partition)}, ` + (known ? `acknowledged at offset ${offset}`
         : sent.acknowledged[row] ? "acknowledged without an offset" : "not acknowledged, so it may be in the log")]);
       if (known) places.push([partition, offset]);
     }
     for (const [partition, offset] of places) {
-      const told = this.of(`input/${partition}`, offset).map(step);
+      const told = this.of(this.partition(partition), offset).map(step);
       steps.push(...told.filter(([witness]) => witness !== "group"));
       const covers = told.filter(([witness]) => witness === "group");
       covering.push(...(covers.length || !this.data.grouped ? covers : [["group", words.not_covered]]));
@@ -55,8 +61,8 @@ class Facts {
     const table = outputs?.places.indexOf(place) ?? -1;
     const row = table < 0 ? -1 : outputs.offset.findIndex((each, at) => each === offset && outputs.place[at] === table);
     let number = row < 0 ? null : outputs.number[row];
-    if (place.startsWith("input/") && sent) {
-      const at = sent.offset.findIndex((each, at) => each === offset && sent.partition[at] === +place.slice(6));
+    if (table < 0 && sent) {
+      const at = sent.offset.findIndex((each, at) => each === offset && this.partition(sent.partition[at]) === place);
       number = at < 0 ? null : sent.number[at];
     }
     if (number !== null) {
@@ -81,7 +87,7 @@ class Facts {
 
   /** Return the stories that a text asks for: a number, a place such as output/3:19, a key, or a transactional id. */
   asked(text) {
-    const place = text.match(/^([a-z][a-z-]*\/\d+)[: ](\d+)$/);
+    const place = text.match(/^([\w.-]+\/\d+)[: ](\d+)$/);
     const one = place ? this.place(place[1], +place[2]) : /^\d+$/.test(text) ? this.input(+text) : null;
     return one ? [one] : [...this.key(text), ...this.id(text)];
   }
@@ -122,8 +128,8 @@ function detailed(data, facts, at) {
   steps.push(["outcome", OUTCOMES[all.outcome[at]], all.end[at]]);
   for (const error of all.errors[at] ?? []) steps.push(["error", error]);
   for (const [partition, first, after] of all.sources[at]) {
-    steps.push(["inputs", after > first ? `partition ${partition}: offsets ${first} to ${after - 1}`
-      : `partition ${partition}: none`]);
+    const name = data.indexes?.length > 1 ? facts.partition(partition) : `partition ${partition}`;
+    steps.push(["inputs", after > first ? `${name}: offsets ${first} to ${after - 1}` : `${name}: none`]);
   }
   for (const [topic, partition, count, first, last] of all.outputs[at]) {
     const place = `${topic}/${partition}`;

@@ -1,0 +1,70 @@
+"""The record of what a run and its application have created on the cluster. Nothing else is ever deleted.
+
+A topic is the run's if it did not exist when the run began, and the run created it, or a request of the application
+asked for it to be created or wrote to it.
+"""
+
+import threading
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from typing import Any
+
+from onceproof.harness.cluster.admin import Admin, AdminError
+from onceproof.harness.cluster.described import Partition
+
+_PRODUCE, _CREATE_TOPICS = 0, 19
+_INTERNAL = ("__consumer_offsets", "__transaction_state")
+
+
+class Created:
+    """The record of one run. It is safe to use from several threads.
+
+    `log_starts` has the ends of the internal topics when the run began. What is below them is of earlier runs, which
+    may have had the same topics, group and transactional ids.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._before: frozenset[str] = frozenset()
+        self._named: set[str] = set()  # names and ids of topics
+        self._groups: set[str] = set()
+        self.log_starts: Mapping[Partition, int] = {}
+
+    def begin(self, admin: Admin, groups: Iterable[str]) -> None:
+        """Note what exists before an application is started, and which `groups` it is going to use."""
+        self._before = frozenset(admin.topics())
+        self._groups = set(groups) - admin.groups()
+        logs = [(topic, number) for topic in _INTERNAL if topic in self._before for number in admin.partitions(topic)]
+        self.log_starts = admin.offsets(logs, "latest", "read_uncommitted")
+
+    def existed(self, topic: str) -> bool:
+        """Return whether a topic existed when the run began."""
+        return topic in self._before
+
+    def add(self, topics: Iterable[str]) -> None:
+        """Record topics, by name or id."""
+        with self._lock:
+            self._named.update(topics)
+
+    def on_request(self, api: int, body: Mapping[str, Any]) -> None:
+        """Record the topics that a request may create."""
+        if api == _CREATE_TOPICS and not body.get("validateOnly"):
+            self.add(each["name"] for each in body.get("topics", ()))
+        elif api == _PRODUCE:
+            self.add(each.get("topic") or each.get("topicId", "") for each in body.get("batches", ()))
+
+    def topics(self, admin: Admin) -> set[str]:
+        """Return the names of the run's topics that exist now."""
+        with self._lock:
+            named = set(self._named)
+        there = admin.topic_names() if named else {}
+        return {name for id_, name in there.items() if named & {id_, name}} - self._before
+
+    def delete(self, admin: Admin) -> None:
+        """Delete the topics and groups. Raises AdminError when the topics cannot be deleted."""
+        if topics := self.topics(admin):
+            admin.delete_topics(topics)
+        for group in self._groups:
+            with suppress(AdminError):  # it was never joined, or has lost its offsets with the topics and is gone
+                admin.delete_group(group)
+        self._named, self._groups = set(), set()

@@ -1,0 +1,46 @@
+"""What the generator is told of each source of a run."""
+
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.scenario import Scenario
+
+_OF_WORKLOAD = {"records", "records_per_s", "record_bytes", "compression", "keys", "key_skew"}
+_OF_LOAD = {"aborted", "layout", "key_field", "timestamp_field"}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Replay:
+    """The load of an earlier run, to be sent again without bait.
+
+    `records` is the number of inputs of its first source, `began_ms` the time from which their timestamps count, and
+    `schema_registry` the URL of its registry.
+    """
+
+    records: int
+    began_ms: int
+    schema_registry: str
+
+
+def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[str, Any]]:
+    """Return the configuration of each source's load (`workloads/load.py`), in the order of the sources.
+
+    `records` is 0 for a source that is preloaded with all of a file.
+    """
+    found = []
+    for source in pipeline.sources:
+        spec = scenario.loads[source.name]
+        found.append(
+            {
+                **scenario.workload.model_dump(include=_OF_WORKLOAD),
+                **spec.model_dump(include=_OF_LOAD),
+                **asdict(source),
+                "input": source.location,
+                "seed": seed,
+                "where": f"inputs.{source.name}" if scenario.inputs else "load",
+                **({"records": spec.records or 0} if source.preloaded else {}),
+                **({"records_per_s": spec.records_per_s} if spec.records_per_s else {}),
+            }
+        )
+    return found

@@ -1,0 +1,68 @@
+"""Writes the pipeline of a run into its folder, and reads it: pipeline.json, or an earlier release's workload.json.
+
+A verdict needs no code of the workload. So a folder can be judged without the file that defines the workload, and no
+Python file that a folder names is ever loaded.
+"""
+
+import json
+from dataclasses import asdict
+from pathlib import Path
+
+from pydantic import TypeAdapter
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model import declaration, plan
+from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.pipeline import PREFIX, Pipeline
+from onceproof.harness.model.workload import Declaration
+from onceproof.harness.record import collected, documents
+
+SCHEMA_VERSION = 1
+FILE = "pipeline.json"
+_PIPELINE = TypeAdapter(Pipeline)
+
+
+def write(pipeline: Pipeline, folder: Path) -> None:
+    """Write pipeline.json into a run folder."""
+    document = {"schema_version": SCHEMA_VERSION, **asdict(pipeline)}
+    (folder / FILE).write_text(json.dumps(document, indent=1, sort_keys=True) + "\n")
+
+
+def path(folder: Path) -> Path:
+    """Return the file of a run folder that has its pipeline."""
+    older = folder / declaration.FILE
+    return older if older.exists() and not (folder / FILE).exists() else folder / FILE
+
+
+def read(folder: Path) -> Pipeline:
+    """Read the pipeline of a run folder with tables. Raises BadInput with the file and the key when it is damaged."""
+    file = path(folder)
+    if file.name != FILE:
+        partitions = plan.read(folder / "plan.json").scenario.workload.partitions
+        return in_folder(declaration.read(folder), folder, partitions=partitions)
+    raw = documents.read(file, schema_version=SCHEMA_VERSION, missing=f"a run folder has a {FILE}")
+    pipeline = documents.parse(file, {key: each for key, each in raw.items() if key != "schema_version"}, _PIPELINE)
+    if problem := _problem(pipeline):
+        raise BadInput(f"{file}: {problem}")
+    return pipeline
+
+
+def in_folder(declared: Declaration | Pipeline, folder: Path, *, partitions: int = 1) -> Pipeline:
+    """Return the pipeline of a declaration with the names that its run generated, as far as its tables tell them."""
+    pipeline = pipeline_of(declared, partitions=partitions)
+    if pipeline.prefix != PREFIX or not (folder / "tables" / "collect.json").exists():
+        return pipeline
+    return pipeline.of_run(collected.read(folder)["partitions"][0]["topic"].removesuffix("-input"))
+
+
+def _problem(pipeline: Pipeline) -> str:
+    """Return the first part of a pipeline that names what it does not have, as `key: problem`."""
+    for key in ("sources", "sinks", "stages", "schedule"):
+        if not getattr(pipeline, key):
+            return f"{key}: empty; allowed: at least one"
+    named = {*pipeline.read_topics, *(name for each in pipeline.sinks for name in (*each.sources, each.instead_of))}
+    if unknown := sorted(named - {"", *pipeline.endpoints}):
+        return f"{unknown[0]!r:.80}: no such source or sink; allowed: {', '.join(pipeline.endpoints)}"
+    if not set(pipeline.schedule) <= set(range(len(pipeline.stages))):
+        return f"schedule: allowed: numbers from 0 to {len(pipeline.stages) - 1}"
+    return ""

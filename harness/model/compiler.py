@@ -1,0 +1,196 @@
+"""Compiles a workload, or the description of an application, to a pipeline.
+
+Its generated names begin with `{prefix}`, for which `Pipeline.of_run` puts that of a run.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model import selector
+from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model.description import Description
+from onceproof.harness.model.descriptors import inline_descriptors
+from onceproof.harness.model.endpoints import EndpointSpec
+from onceproof.harness.model.numbering import STRIDE
+from onceproof.harness.model.pipeline import PREFIX, Expectation, Pipeline, Sink, Source, Stage
+from onceproof.harness.model.selector import PAYLOAD, Selector
+from onceproof.harness.model.spec import WorkloadSpec
+from onceproof.harness.model.workload import Declaration, Wiring
+
+_GROUP, _TRANSACTIONAL_ID = f"{PREFIX}-group", f"{PREFIX}-worker-{{instance}}"
+_OPTIONAL = "named_struct('partition', input.partition, 'offset', input.offset, 'least', 0)"
+
+
+def generated(name: str, kind: str = "topic") -> str:
+    """Return the location that a run generates for a source or sink."""
+    return f"{PREFIX}_{name.replace('-', '_').replace('.', '_').lower()}" if kind == "table" else f"{PREFIX}-{name}"
+
+
+def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: AppSpec | None = None) -> Pipeline:
+    """Return the pipeline of a workload that a scenario names by `key`. `app` runs in the place of its workers."""
+    first, middle = _stage("", app, ("input",)), workload.intermediate_topic
+    stages = (first, replace(first, name=middle, group=f"{_GROUP}-{middle}", reads=(middle,))) if middle else (first,)
+    fixed = app is not None and app.names_are == "fixed"
+
+    def topic(name: str) -> dict[str, Any]:
+        return {"name": name, "location": name if fixed else generated(name), "partitions": partitions}
+
+    made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",)}
+    topics = (Sink(**topic(name), compared=name != middle, **made) for name in workload.topics)
+    tables = (Sink(name=name, location=generated(name, "table"), kind="table", **made) for name in workload.tables)
+    return Pipeline(
+        name=workload.name,
+        about=workload.about,
+        workload=key,
+        sources=(Source(**topic("input"), tracked=workload.claim.position != "none"),),
+        sinks=(*topics, *tables),
+        stages=stages,
+        schedule=tuple(range(len(stages))),
+        expectation=Expectation(
+            outputs=workload.expected,
+            identity=workload.identity,
+            aggregate=workload.aggregate,
+            changelog=workload.changelog,
+        ),
+        guarantee="exactly-once" if app is None else app.guarantee,
+        claim=workload.claim,
+        wiring=workload.wiring,
+    )
+
+
+def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
+    """Return the pipeline of an application. Raises BadInput when a schema cannot be read."""
+    app, model = described.app, described.model
+    sources = tuple(_sources(described, work))
+    sinks = tuple(_sinks(described, work, sources[-1].first_index + sources[-1].partitions))
+    expectation = Expectation(
+        outputs="",
+        identity="",
+        placed=next(iter(described.compared.values())).partition == "input",
+    )
+    if model is not None:
+        sql = inline_descriptors(model.sql or "", Path())
+        chosen = model.model_dump(include={"compare", "tolerance", "ignore"})
+        expectation = replace(expectation, model=sql, reference=bool(model.reference), **chosen)
+    tracked = tuple(each.name for each in sources if each.tracked or (each.kind == "topic" and app.position == "none"))
+    stages = [_stage(name, app.of_stage(name), each.reads) for name, each in app.stages.items()]
+    return Pipeline(
+        name="application",
+        about="What the tables [outputs] and [model] of the scenario say.",
+        sources=sources,
+        sinks=sinks,
+        stages=tuple(stages) or (_stage("", app, tracked),),
+        schedule=app.schedule,
+        expectation=replace(expectation, outputs=_expected(sources, sinks, expectation)),
+        guarantee=app.guarantee,
+        claim=described.claim,
+        wiring=Wiring(assignment=app.assignment),
+    )
+
+
+def _stage(name: str, app: AppSpec | None, reads: tuple[str, ...]) -> Stage:
+    group = (app and app.group) or (f"{_GROUP}-{name}" if name else _GROUP)
+    return Stage(
+        name=name, group=group, reads=reads, transactional_id=(app and app.transactional_id) or _TRANSACTIONAL_ID
+    )
+
+
+def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: EndpointSpec, kind: str) -> dict[str, Any]:
+    """Return the fields of `Endpoint`, but for `first_index`."""
+    app = described.app
+    location = name if kind == "file" or (kind == "topic" and app.names_are == "fixed") else generated(name, kind)
+    codecs = {}
+    for part, form in (("key", spec.key_format), ("value", spec.value_format)):
+        try:
+            codecs[part] = form.codec()
+        except BadInput as error:
+            raise BadInput(f"{described.key_of(name)}.{part}_format: {error}") from None
+    return {
+        "name": name,
+        "location": spec.topic.replace("{group}", app.group or _GROUP) or location,
+        "kind": kind,
+        "url": spec.jdbc,
+        "partitions": (spec.partitions or work.partitions) if kind == "topic" else 1,
+        "config": spec.settings,
+        **codecs,
+    }
+
+
+def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
+    index = 0
+    for number, (name, load) in enumerate(described.loads.items()):
+        source = Source(
+            **_endpoint(described, work, name, load, load.kind),
+            first_index=index,
+            load=load.value,
+            first_number=number * STRIDE,
+            id=_selector(load.id) if load.id else None,
+            tracked=described.tracked(name),
+            preloaded=load.preload,
+        )
+        index += source.partitions
+        yield source
+
+
+def _sinks(described: Description, work: WorkloadSpec, index: int) -> Iterator[Sink]:
+    for name, each in described.outputs.items():
+        sink = Sink(
+            **_endpoint(described, work, name, each, "table" if each.jdbc else "topic"),
+            first_index=index,
+            compared=not each.internal,
+            input=_selector(each.input) if each.input else None,
+            sources=described.origins(name),
+            least=each.least,
+            most=each.most,
+            instead_of=each.instead_of,
+            ordered=each.order == "per-partition" and not each.jdbc,
+            columns={column: _selector(text) for column, text in each.columns.items()},
+        )
+        index += sink.partitions
+        yield sink
+
+
+def _selector(text: str) -> Selector:
+    found = selector.parse(text)
+    return replace(found, text=inline_descriptors(found.text, Path())) if found.kind == "sql" else found
+
+
+def _expected(sources: Sequence[Source], sinks: Sequence[Sink], expectation: Expectation) -> str:
+    """Return `Expectation.outputs`. What outputs contain is compared by the check `model`, so their digest is 0.
+
+    The query may name `modelled`, the rows of the model, and `written`, the sinks on which each input has outputs.
+    """
+    partition = "partition" if expectation.placed else "-1 AS partition"
+    if expectation.modelled and expectation.compare == "each":
+        return f"SELECT topic, {partition}, number, 0L AS digest, input FROM inputs JOIN modelled USING (number)"
+    return " UNION ALL ".join(
+        f"SELECT '{sink.name}' AS topic, {partition}, number, 0L AS digest, {which} AS input FROM inputs"
+        + _whose(sink, sources, sinks)
+        for sink in sinks
+        if sink.compared
+        for which in ["input"] * sink.least + [_OPTIONAL] * (sink.most - sink.least)
+    )
+
+
+def _whose(sink: Sink, sources: Sequence[Source], sinks: Sequence[Sink]) -> str:
+    """Return the WHERE clause for the inputs that have outputs on a sink.
+
+    Of alternatives, an input is due on each that it was written to, and on the first one if it was written to none.
+    """
+
+    def written(*names: str) -> str:
+        topics = ", ".join(f"'{name}'" for name in names)
+        return f"EXISTS (SELECT 1 FROM written w WHERE w.number = inputs.number AND w.topic IN ({topics}))"
+
+    conditions = []
+    if len(sources) > 1:
+        numbers = ", ".join(str(each.first_number // STRIDE) for each in sources if each.name in sink.sources)
+        conditions.append(f"number div {STRIDE}L IN ({numbers})")
+    if sink.instead_of:
+        conditions.append(written(sink.name))
+    elif others := [each.name for each in sinks if each.instead_of == sink.name]:
+        conditions.append(f"({written(sink.name)} OR NOT {written(*others)})")
+    return f" WHERE {' AND '.join(conditions)}" if conditions else ""

@@ -1,0 +1,136 @@
+"""The tables of a scenario that describe an application, and whether they fit together."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.outputs import ModelSpec, OutputSpec
+from onceproof.harness.model.progress import DoneSpec
+from onceproof.harness.model.workload import Claim
+
+
+@dataclass(frozen=True, kw_only=True)
+class Description:
+    """`[app]`, `[load]` or `[inputs]`, `[outputs]`, `[model]` and `[done]`."""
+
+    app: AppSpec
+    load: LoadSpec
+    inputs: Mapping[str, LoadSpec] = field(default_factory=dict)
+    outputs: Mapping[str, OutputSpec]
+    model: ModelSpec | None
+    done: DoneSpec = field(default_factory=DoneSpec)
+
+    @property
+    def loads(self) -> dict[str, LoadSpec]:
+        """The inputs by name; those that are preloaded come last."""
+        return dict(sorted((self.inputs or {"input": self.load}).items(), key=lambda each: each[1].preload))
+
+    def key_of(self, name: str) -> str:
+        """Return the key of an input's or output's table, for messages."""
+        return f"outputs.{name}" if name in self.outputs else f"inputs.{name}" if self.inputs else "load"
+
+    def tracked(self, name: str) -> bool:
+        """Return whether the application commits offsets of an input."""
+        load = self.loads[name]
+        return load.kind == "topic" and load.offsets == "group" and self.app.position != "none"
+
+    def origins(self, name: str) -> tuple[str, ...]:
+        """Return the inputs whose records have outputs on an output."""
+        return self.outputs[name].from_inputs or (next(iter(self.loads)),)
+
+    @property
+    def claim(self) -> Claim:
+        """What the application promises. The offsets of the first of several stages are not in the last one's."""
+        claim = self.app.claim
+        if not any(map(self.tracked, self.loads)):
+            return Claim(transactional=claim.transactional, position="none")
+        return Claim(position="transactional") if claim == Claim() and len(self.app.stages) > 1 else claim
+
+    @property
+    def compared(self) -> dict[str, OutputSpec]:
+        """The outputs that are not internal."""
+        return {name: each for name, each in self.outputs.items() if not each.internal}
+
+    def problem(self) -> str:
+        """Return what does not fit together, as `key: problem`; empty if everything does."""
+        rules = (self._of_inputs, self._of_outputs, self._of_ids, self._of_model, self._of_stages, self._of_progress)
+        return next((problem for rule in rules for problem in rule()), "")
+
+    def _of_inputs(self) -> Iterator[str]:
+        if self.inputs and self.load != LoadSpec():
+            yield "load: not with tables [inputs.NAME]; allowed: its keys in one of them"
+        for name in self.loads.keys() & self.outputs.keys():
+            yield f"outputs.{name}: an input has this name; allowed: different names"
+        views = Counter(name.lower().replace(".", "_").replace("-", "_") for name in self.loads)
+        if max(views.values()) > 1 or "inputs" in list(views)[1:]:
+            yield "inputs: two views of a model would have one name; allowed: names with other letters or digits"
+        yield from (f"{self.key_of(name)}.{wrong}" for name, each in self.loads.items() if (wrong := each.problem()))
+        name, first = next(iter(self.loads.items()))
+        if first.preload:
+            yield f"{self.key_of(name)}.preload: allowed beside another input, which is sent while the faults happen"
+        if first.records_per_s:
+            yield f"{self.key_of(name)}.records_per_s: allowed for further inputs; the first has that of [workload]"
+
+    def _of_outputs(self) -> Iterator[str]:
+        if not self.compared:
+            yield "outputs: all are internal; allowed: at least one that is not"
+        for name, each in self.outputs.items():
+            if wrong := each.problem():
+                yield f"outputs.{name}.{wrong}"
+            if len(each.headers) > 1:
+                yield f"outputs.{name}: headers {', '.join(sorted(each.headers))}; allowed: one header for each topic"
+            if each.jdbc and "order" in each.model_fields_set and each.order != "none":
+                yield f"outputs.{name}.order: not with jdbc, since rows have no order and no partition"
+            for unknown in sorted(set(each.from_inputs) - set(self.loads)):
+                yield f"outputs.{name}.from_inputs: {unknown}; allowed: {', '.join(self.loads)}"
+            allowed = [other for other, its in self.compared.items() if other != name and not its.instead_of]
+            if each.instead_of and each.instead_of not in allowed:
+                yield f"outputs.{name}.instead_of: {each.instead_of:.80}; allowed: {', '.join(allowed) or 'no output'}"
+            if each.instead_of and self.origins(name) != self.origins(each.instead_of):
+                yield f"outputs.{name}.from_inputs: allowed: the same as for {each.instead_of}"
+        if len({each.partition for each in self.compared.values()}) > 1:
+            yield "outputs: partition: allowed: the same for all topics"
+
+    def _of_ids(self) -> Iterator[str]:
+        without = [name for name, each in self.compared.items() if not each.input]
+        if without and len(without) < len(self.compared):
+            yield f"outputs.{without[0]}.input: missing; allowed: in every table of outputs, or in none"
+        for name in (name for name, each in self.loads.items() if each.id and without):
+            yield f"{self.key_of(name)}.id: not without `input` in [outputs], which says what is compared with it"
+        for name in self.compared:
+            if len({bool(self.loads[origin].id) for origin in self.origins(name)}) > 1:
+                yield f"outputs.{name}.from_inputs: allowed: inputs of which all have an `id`, or none"
+
+    def _of_model(self) -> Iterator[str]:
+        if self.model is None:
+            return
+        name, first = next(iter(self.compared.items()))
+        if self.model.compare == "each" and not first.input:
+            by_key = 'or compare = "final-per-key"'
+            yield f"outputs.{name}.input: missing; a model that is compared with each output needs it, {by_key}"
+        if self.model.compare == "steps" and any(each.jdbc for each in self.outputs.values()):
+            yield "model.compare: steps; allowed with jdbc: each, final-per-key, since rows have no order"
+        if self.claim.position == "none" and not first.input:
+            says = "if each table of outputs has `input`, which shows the position"
+            yield f"app.position: none; allowed with a model: {says}"
+
+    def _of_stages(self) -> Iterator[str]:
+        readable = [*filter(self.tracked, self.loads), *(name for name, each in self.outputs.items() if not each.jdbc)]
+        read = Counter(name for stage in self.app.stages.values() for name in stage.reads)
+        for name, stage in self.app.stages.items():
+            for wrong in (each for each in stage.reads if each not in readable or read[each] > 1):
+                yield f"app.stages.{name}.reads: {wrong}; allowed, each in one stage: {', '.join(readable)}"
+        for name in (name for name in self.loads if self.app.stages and self.tracked(name) and name not in read):
+            yield f"app.stages: no stage reads {name}; allowed: its name in `reads` of one of them"
+
+    def _of_progress(self) -> Iterator[str]:
+        if self.app.assignment == "fixed" and self.app.ready == "group":
+            yield "app.ready: group; allowed with app.assignment fixed: log: REGEX, tcp: PORT"
+        if not self.tracked(next(iter(self.loads))) and self.done.by == "group":
+            yield "done.by: group; allowed with app.position none: sentinel, quiet: 10s"
+        if self.done.by == "sentinel" and any(not each.input or not each.least for each in self.compared.values()):
+            yield "done.by: sentinel; allowed: if each table of outputs has `input`, and each input at least one output"
+        if self.app.ready == "group" and all(each.kind != "topic" for each in self.loads.values()):
+            yield "app.ready: group; allowed if no input is a topic: log: REGEX, tcp: PORT"

@@ -1,0 +1,112 @@
+"""The keys that inputs and outputs of a scenario have in common: where their records are, and how they are encoded."""
+
+import re
+from pathlib import Path
+from typing import Annotated, Any
+
+from pydantic import AfterValidator, Field, field_validator, model_validator
+
+from onceproof.harness.codecs import schema_files
+from onceproof.harness.codecs.codec import Codec, Format
+from onceproof.harness.model import selector, templates
+from onceproof.harness.model.spec import TOPIC, Strict
+
+PARTITIONS_MAX = 64
+# With these the brokers would remove records that are yet to be judged.
+_REMOVING = ("retention.ms", "retention.bytes", "min.compaction.lag.ms", "max.compaction.lag.ms")
+
+
+def _selects(text: str) -> str:
+    if text:
+        selector.parse(text)
+    return text
+
+
+def _topic(text: str) -> str:
+    name = templates.fill(text, {"prefix": "p", "group": "g"})
+    if text and (not re.fullmatch(TOPIC, name) or name in (".", "..") or name.startswith("__")):
+        raise ValueError("allowed: up to 249 of a-z, A-Z, 0-9, ., _ and -, with {prefix} and {group}, and no __ first")
+    return text
+
+
+Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$")]
+Text = Annotated[str, Field(min_length=1, max_length=10_000, pattern=r"^[^\x00]*$")]
+Selects = Annotated[str, AfterValidator(_selects)]
+
+
+class FormatSpec(Strict):
+    """A key `key_format` or `value_format`: the name of a format, or a table with these keys.
+
+    - `name`: `bytes`, `text` (UTF-8), `json`, the serdes of Kafka for numbers (`short`, `integer`, `long`, `float`,
+      `double`), `avro` or `protobuf`. `raw` declares nothing.
+    - `schema`: the file of the schema: `.avsc`, `.proto`, or a descriptor set. An output with `registry` needs none.
+    - `message`: the name of the Protobuf message, if the file has several.
+    - `registry`: whether records are in the wire format of Confluent's Schema Registry, with the id of their schema.
+    """
+
+    name: Format = "raw"
+    file: Annotated[str, Field(alias="schema", max_length=4_000)] = ""
+    message: Annotated[str, Field(max_length=400)] = ""
+    registry: bool = False
+    model_config = Strict.model_config | {"serialize_by_alias": True}
+
+    @model_validator(mode="before")
+    @classmethod
+    def _by_name(cls, given: Any) -> Any:
+        return {"name": given} if isinstance(given, str) else given
+
+    @model_validator(mode="after")
+    def _fits(self) -> "FormatSpec":
+        if self.file and self.name not in ("avro", "protobuf"):
+            raise ValueError("schema: allowed with avro and protobuf")
+        if self.message and self.name != "protobuf":
+            raise ValueError("message: allowed with protobuf")
+        if self.registry and self.name not in ("avro", "protobuf", "json"):
+            raise ValueError("registry: allowed with avro, protobuf and json")
+        return self
+
+    def codec(self) -> Codec:
+        """Return the codec, with its schema. Raises BadInput when the file cannot be used."""
+        return schema_files.load(self.name, Path(self.file) if self.file else None, self.message, self.registry)
+
+
+class EndpointSpec(Strict):
+    """The keys of every input and output.
+
+    - `topic`: the name of the topic on the cluster, which may contain `{prefix}` and `{group}`. By default the run
+      generates one, or takes the name of the table with `app.names = "fixed"`.
+    - `partitions`: its number of partitions (default: `workload.partitions`).
+    - `config`: its settings, such as `{ "cleanup.policy" = "compact" }`. Retention and compaction are held off, since
+      every record is judged.
+    - `jdbc`: the JDBC URL of a PostgreSQL database, for rows of a table in the place of a topic. `{env:NAME}` in the
+      URL, or in its place, is an environment variable, whose value is recorded nowhere; `{database}` is the database of
+      the run (`workload.database`). The name of the table is `{table:NAME}` in `[app]`.
+    - `key_format`: how keys are encoded.
+    - `value_format`: how values are encoded.
+    """
+
+    topic: Annotated[str, AfterValidator(_topic)] = ""
+    partitions: Annotated[int, Field(ge=1, le=PARTITIONS_MAX)] | None = None
+    config: dict[Annotated[str, Field(pattern=r"^[a-z][a-z0-9.]{0,99}$")], str | int | float | bool] = Field(default={})
+    jdbc: Annotated[str, Field(pattern=r"^(jdbc:postgresql:.+|\{env:\w+\}|\{database\})?$", max_length=1_000)] = ""
+    key_format: FormatSpec = FormatSpec()
+    value_format: FormatSpec = FormatSpec()
+
+    @field_validator("config")
+    @classmethod
+    def _keeps_records(cls, config: dict[str, Any]) -> dict[str, Any]:
+        if name := next((name for name in _REMOVING if name in config), ""):
+            raise ValueError(f"{name}: would remove records before they are judged; allowed: other topic settings")
+        return config
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """`config` as Kafka takes it."""
+        return {name: str(each).lower() if isinstance(each, bool) else str(each) for name, each in self.config.items()}
+
+    def key_of_topics(self) -> str:
+        """Return the first key that is set and that only a topic can have; empty if there is none."""
+        given = (self.topic, self.partitions, self.config, self.key_format.name != "raw")
+        return next(
+            (key for key, each in zip(("topic", "partitions", "config", "key_format"), given, strict=True) if each), ""
+        )

@@ -1,0 +1,320 @@
+"""A pipeline: what a run reads, what it writes, who does so, and what is right.
+
+    sources ─► stages ─► sinks              and one expectation
+
+A built-in workload and the description of an application both compile to it (`compiler`). It is data, and all that a
+verdict needs to know of either. A run folder has it as pipeline.json.
+
+Each source and sink has a `name`, by which scenarios and tables know it, and a `location`: its name on the cluster or
+in the database. An input is (topic, partition, offset). Tables and events give topic and partition as one integer, the
+*partition index*: the partitions of the sources, counted through in their order. With one source it is the partition.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Literal
+
+from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.model.selector import NO_OTHER_FIELDS, PAYLOAD, Selector
+from onceproof.harness.model.workload import CONTENT, Aggregate, Claim, Wiring
+
+PREFIX = "{prefix}"  # in the names of a pipeline that belongs to no run yet
+Level = Literal[0, 1, 2]
+Compare = Literal["each", "final-per-key", "steps"]
+Guarantee = Literal["exactly-once", "at-least-once", "at-most-once"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Endpoint:
+    """A topic, table or file.
+
+    `url` is the JDBC URL of a table's database, `config` has the settings of a topic, and `key` and `value` say how its
+    records are encoded. `first_index` is the partition index of its partition 0, if a stage reads it.
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    name: str
+    location: str
+    kind: Literal["topic", "table", "file"] = "topic"
+    url: str = ""
+    partitions: int = 1
+    first_index: int = 0
+    config: Mapping[str, str] = field(default_factory=dict)
+    key: Codec = field(default_factory=Codec)
+    value: Codec = field(default_factory=Codec)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Source(Endpoint):
+    """What the run fills with inputs.
+
+    `load`          what makes them: `json`, a function or a file; empty for onceproof's own payloads
+    `first_number`  the number of its first input (`numbering`)
+    `id`            what identifies an input; None if its number does
+    `tracked`       whether committed offsets show how far it was processed
+    `preloaded`     whether it is filled before the application starts
+    """
+
+    load: str = ""
+    first_number: int = 0
+    id: Selector | None = None
+    tracked: bool = True
+    preloaded: bool = False
+
+    @property
+    def view(self) -> str:
+        """The name of its view in a model."""
+        return self.name.replace(".", "_").replace("-", "_")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Sink(Endpoint):
+    """What the stages write.
+
+    `compared`       whether its records are compared with the expectation; the log of a topic is judged in any case
+    `input`          where an output has the id of its input; None if that is not known
+    `sources`        the names of the sources whose inputs have outputs here
+    `least`, `most`  how many outputs such an input has, unless a model says so
+    `instead_of`     the sink in whose place an input may have its outputs here
+    `ordered`        whether the outputs of an input partition are in its order, in each partition
+    `columns`        where an output has the columns of the model that are not where `column` assumes them
+    """
+
+    compared: bool = True
+    input: Selector | None = None
+    sources: tuple[str, ...] = ()
+    least: int = 1
+    most: int = 1
+    instead_of: str = ""
+    ordered: bool = True
+    columns: Mapping[str, Selector] = field(default_factory=dict)
+
+    def column(self, name: str) -> Selector:
+        """Return where an output has a column of the model."""
+        own = {"key": Selector(kind="key"), "value": Selector(kind="value")}
+        return self.columns.get(name) or own.get(name) or Selector(kind="value", text=f"$.{name}")
+
+    @property
+    def header(self) -> str:
+        """The name of the header that is read; empty if there is none."""
+        return next((each.text for each in (self.input, *self.columns.values()) if each and each.kind == "header"), "")
+
+    @property
+    def encoded(self) -> bool:
+        """Whether a codec is declared that can refuse a record."""
+        return any(codec.format not in ("raw", "bytes") for codec in (self.key, self.value))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Stage:
+    """A read-process-write step: a consumer group, and the names of the sources and sinks that it reads.
+
+    In `transactional_id`, `{instance}` is the number of a worker.
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    name: str
+    group: str
+    reads: tuple[str, ...]
+    transactional_id: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Expectation:
+    """What is right.
+
+    `outputs`    Spark SQL that returns a row for each output that the inputs must or may have, as `Workload.expected`
+    `identity`   Spark SQL for the digest of an output, which that row has too; empty if no digest is compared
+    `placed`     whether that row says in which partition the output must be
+    `aggregate`  the expected totals, whose state is in the sink `changelog`
+    `model`      Spark SQL over the views of the sources: what the outputs contain
+    `reference`  whether runs without faults take the place of that model; `ignore` has paths that they do not compare
+    `compare`    what is compared with the model: the outputs of each input, the last one of each key, or all of a key
+    `tolerance`  by how much numbers that are no integers may differ
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    outputs: str
+    identity: str = CONTENT
+    placed: bool = True
+    aggregate: Aggregate | None = None
+    changelog: str = ""
+    model: str = ""
+    reference: bool = False
+    ignore: tuple[str, ...] = ()
+    compare: Compare = "each"
+    tolerance: float = 0.0
+
+    @property
+    def modelled(self) -> bool:
+        """Whether the fields of outputs are compared, with a model or with a reference run."""
+        return bool(self.model) or self.reference
+
+
+@dataclass(frozen=True, kw_only=True)
+class Pipeline:
+    """The pipeline of a run.
+
+    `workload` is the key `workload.name` of its scenario. The first of `sources` sets the pace of the load. `schedule`
+    has the number of each worker's stage, and repeats itself for further workers.
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    name: str
+    about: str
+    workload: str = ""
+    prefix: str = PREFIX
+    sources: tuple[Source, ...]
+    sinks: tuple[Sink, ...]
+    stages: tuple[Stage, ...]
+    schedule: tuple[int, ...] = (0,)
+    expectation: Expectation
+    guarantee: Guarantee = "exactly-once"
+    claim: Claim = field(default_factory=Claim)
+    wiring: Wiring = field(default_factory=Wiring)
+
+    def of_run(self, prefix: str) -> "Pipeline":
+        """Return the pipeline with the names of a run, all of whose generated names begin with `prefix`."""
+
+        def located(each: Any) -> Any:
+            own = prefix.replace("-", "_") if each.kind == "table" else prefix
+            return replace(each, location=each.location.replace(PREFIX, own))
+
+        def named(stage: Stage) -> Stage:
+            group, name = (text.replace(PREFIX, prefix) for text in (stage.group, stage.transactional_id))
+            return replace(stage, group=group, transactional_id=name)
+
+        sources, sinks = tuple(map(located, self.sources)), tuple(map(located, self.sinks))
+        return replace(self, prefix=prefix, sources=sources, sinks=sinks, stages=tuple(map(named, self.stages)))
+
+    # Sources and sinks
+
+    @cached_property
+    def endpoints(self) -> Mapping[str, Endpoint]:
+        """The sources, and then the sinks, by name."""
+        return {each.name: each for each in (*self.sources, *self.sinks)}
+
+    @cached_property
+    def on_cluster(self) -> Mapping[str, Endpoint]:
+        """The topics among them, by their names on the cluster."""
+        return {each.location: each for each in self.endpoints.values() if each.kind == "topic"}
+
+    def sink(self, name: str) -> Sink:
+        """Return a sink by its name."""
+        return next(each for each in self.sinks if each.name == name)
+
+    def location(self, name: str) -> str:
+        """Return the location of a source or sink; of any other name, such as `__consumer_offsets`, that name."""
+        return self.endpoints[name].location if name in self.endpoints else name
+
+    def name_of(self, topic: str) -> str:
+        """Return the name of a source or sink by its location; for any other topic, its name on the cluster."""
+        return self._names.get(topic, topic)
+
+    @cached_property
+    def _names(self) -> Mapping[str, str]:
+        return {each.location: each.name for each in (*self.endpoints.values(), *self.on_cluster.values())}
+
+    def partitions(self, *names: str) -> list[tuple[str, int]]:
+        """Return the partitions on the cluster of those of these sources and sinks that are topics."""
+        topics = (each for each in self.on_cluster.values() if each.name in names)
+        return [(each.location, number) for each in topics for number in range(each.partitions)]
+
+    @property
+    def input_topics(self) -> tuple[str, ...]:
+        """The names of the sources that are topics."""
+        return tuple(each.name for each in self.sources if each.kind == "topic")
+
+    @property
+    def topics(self) -> tuple[str, ...]:
+        """The names of the sinks that are topics."""
+        return tuple(each.name for each in self.sinks if each.kind == "topic")
+
+    @property
+    def tables(self) -> tuple[str, ...]:
+        """The names of the sinks that are tables."""
+        return tuple(each.name for each in self.sinks if each.kind == "table")
+
+    @property
+    def compared(self) -> tuple[str, ...]:
+        """The names of the sinks whose records or rows are compared with the expectation."""
+        return tuple(each.name for each in self.sinks if each.compared)
+
+    @property
+    def judged(self) -> tuple[str, ...]:
+        """The topics among them."""
+        return tuple(name for name in self.compared if name in self.topics)
+
+    def alternatives(self, name: str) -> tuple[str, ...]:
+        """Return the sinks, this one among them, on exactly one of which an input has its outputs."""
+        first = self.sink(name).instead_of or name
+        return tuple(each.name for each in self.sinks if first in (each.name, each.instead_of))
+
+    def source_at(self, index: int) -> tuple[Source, int]:
+        """Return the source and its partition for a partition index."""
+        source = next((each for each in reversed(self.sources) if each.first_index <= index), self.sources[0])
+        return source, index - source.first_index
+
+    # Stages
+
+    def stage_of(self, worker: int) -> Stage:
+        """Return the stage to which a worker belongs."""
+        return self.stages[self.schedule[worker % len(self.schedule)]]
+
+    def reads(self, stage: Stage) -> dict[str, int]:
+        """Return the topics on the cluster that a stage reads, each with the partition index of its partition 0."""
+        return {self.endpoints[name].location: self.endpoints[name].first_index for name in stage.reads}
+
+    def reads_input(self, worker: int) -> bool:
+        """Return whether a worker reads a source, and not only what other stages write."""
+        return any(each.name in self.stage_of(worker).reads for each in self.sources)
+
+    def group_reading(self, name: str) -> str:
+        """Return the group that reads a source or sink; empty if none does."""
+        return next((stage.group for stage in self.stages if name in stage.reads), "")
+
+    @property
+    def read_topics(self) -> tuple[str, ...]:
+        """The names of the topics that groups read."""
+        return tuple(name for stage in self.stages for name in stage.reads)
+
+    @property
+    def traced(self) -> tuple[Sink, ...]:
+        """The sinks between two stages whose records the provenance headers of the outputs name."""
+        return tuple(each for each in self.sinks if not each.compared and each.input == PAYLOAD)
+
+    # What can be judged
+
+    @property
+    def identified(self) -> bool:
+        """Whether every output that is compared names its input."""
+        return all(each.input for each in self.sinks if each.compared)
+
+    @property
+    def level(self) -> Level:
+        """The level of proof: 2 if contents are compared, 1 if outputs name their inputs, otherwise 0."""
+        return 2 if self.expectation.identity or self.expectation.modelled else 1 if self.identified else 0
+
+    @property
+    def sends_positions(self) -> bool:
+        """Whether it claims that the offsets of the records it read are in the transaction of its outputs."""
+        return self.claim.transactional and self.claim.position == "in-transaction"
+
+    @property
+    def commits_in_transactions(self) -> bool:
+        """Whether it claims that every offset is committed in a transaction, of whichever outputs."""
+        return self.claim.transactional and self.claim.position in ("in-transaction", "transactional")
+
+    @property
+    def in_database(self) -> bool:
+        """Whether the workers keep their offsets in a database, with the outputs."""
+        return self.claim.position == "database"
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            """Return an attribute of the `Workload` that earlier releases had in the place of a pipeline."""
+            from onceproof.harness.model.legacy import declarations
+
+            return declarations.attribute(self, name)

@@ -1,0 +1,47 @@
+"""A selector says where a record has a value, such as the id of its input or a column of the model.
+
+key                  value                  the whole key or value, as its codec decodes it
+key: $.region        json: $.order.id       a field of the decoded key or value, in whichever format it is written
+header: source                              the last header of that name
+sql: hex(value)                             Spark SQL over the bytes `key` and `value`
+"""
+
+import re
+from dataclasses import dataclass
+from typing import Literal
+
+# `__pydantic_config__` of a class. Workers load the class but not pydantic, which would double their start.
+NO_OTHER_FIELDS = {"extra": "forbid"}
+_FORMS = "key, value, json: $.PATH, header: NAME, key: $.PATH, sql: EXPRESSION"
+_PATH = re.compile(r"\$[^\\\x00-\x1f]+")
+_HEADER = re.compile(r"[^\x00-\x1f]{1,200}")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Selector:
+    """A place in a record.
+
+    `text` is the path in a key or value (empty for all of it), the name of a header, or the SQL. `payload` is the
+    number at the start of a payload of onceproof's own (`harness/record/payload.py`).
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    kind: Literal["key", "value", "header", "sql", "payload"]
+    text: str = ""
+
+
+PAYLOAD = Selector(kind="payload")
+
+
+def parse(text: str) -> Selector:
+    """Return the selector that a scenario writes in one of the forms above. Raises ValueError for any other text."""
+    kind, _, rest = (part.strip() for part in text.partition(":"))
+    if kind == "key" and (not rest or _PATH.fullmatch(rest)):
+        return Selector(kind="key", text=rest)
+    if (kind == "value" and not rest) or (kind == "json" and _PATH.fullmatch(rest)):
+        return Selector(kind="value", text=rest)
+    if kind == "header" and _HEADER.fullmatch(rest):
+        return Selector(kind="header", text=rest)
+    if kind == "sql" and rest:
+        return Selector(kind="sql", text=rest)
+    raise ValueError(f"{text!r:.80}: allowed: {_FORMS}")

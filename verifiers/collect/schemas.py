@@ -1,0 +1,68 @@
+"""Fetch the schemas that records in the Schema Registry's wire format name, and keep them in the run folder.
+
+    tables/schemas.json    id → codec; only if a source or sink has that format
+
+An id that the registry does not have is left out, and its records cannot be decoded.
+"""
+
+import json
+from collections.abc import Iterable, Mapping
+from dataclasses import asdict
+from pathlib import Path
+
+from pydantic import TypeAdapter
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.harness.codecs import registry_client
+from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model.pipeline import Endpoint
+from onceproof.harness.record import documents
+from onceproof.harness.record.tables import CONTENTS, LOAD, REFERENCES, SCHEMA_VERSION
+from onceproof.verifiers.collect.selection import of_source
+from onceproof.verifiers.spark.frames import rows
+from onceproof.verifiers.spark.session import session
+
+FILE = "schemas.json"
+_IDS_MAX = 1_000  # in one topic; records that are garbage have any id
+_SCHEMAS = TypeAdapter(dict[int, Codec])
+
+
+def of_records(url: str, frames: Iterable[tuple[Endpoint, DataFrame]]) -> dict[int, Codec]:
+    """Return the schemas that keys and values name. Raises HarnessError when the registry does not answer."""
+    ids = set()
+    for endpoint, frame in frames:
+        for part in (name for name, codec in (("key", endpoint.key), ("value", endpoint.value)) if codec.registry):
+            framed = frame.where(f"length({part}) >= 5 AND substring({part}, 1, 1) = X'00'")
+            counted = framed.groupBy(
+                F.expr(f"cast(conv(hex(substring({part}, 2, 4)), 16, 10) AS bigint) AS id")
+            ).count()
+            ids |= {row["id"] for row in rows(counted.orderBy(F.desc("count")).limit(_IDS_MAX))}
+    return registry_client.schemas(url, sorted(each for each in ids if each < 2**31)) if ids else {}
+
+
+def collect(context: FaultContext, folder: Path, master: str) -> Path | None:
+    """Write the file for the load and the outputs in a run folder, and return it; None if no schema has an id."""
+    pipeline, spark, folder = context.names.pipeline, session(master), folder.resolve()
+    if not any(each.key.registry or each.value.registry for each in pipeline.endpoints.values()):
+        return None
+    load = spark.read.schema(LOAD.spark).parquet(str(folder / "ledger" / "load-*.parquet"))
+    frames: list[tuple[Endpoint, DataFrame]] = [(each, of_source(load, each)) for each in pipeline.sources]
+    for table in filter(Path.exists, (folder / "tables" / name for name in ("outputs.parquet", *REFERENCES))):
+        outputs = spark.read.schema(CONTENTS.spark).parquet(str(table))
+        frames += [(each, outputs.where(F.col("topic") == each.name)) for each in pipeline.sinks]
+    found = {id_: asdict(codec) for id_, codec in of_records(context.workers.schema_registry, frames).items()}
+    target = folder / "tables" / FILE
+    target.write_text(json.dumps({"schema_version": SCHEMA_VERSION, "schemas": found}, indent=1) + "\n")
+    return target
+
+
+def read(folder: Path) -> Mapping[int, Codec]:
+    """Return the schemas of a run folder by id. Raises BadInput when their file is damaged."""
+    path = folder / "tables" / FILE
+    if not path.exists():
+        return {}
+    return documents.parse(
+        path, documents.read(path, schema_version=SCHEMA_VERSION, missing="").get("schemas"), _SCHEMAS
+    )

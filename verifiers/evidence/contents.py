@@ -1,0 +1,93 @@
+"""Give the keys and values of an application's inputs and outputs, and the outputs that their formats refuse."""
+
+from collections.abc import Sequence
+from functools import reduce
+
+from pyspark.sql import Column, DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.harness.codecs.spark_types import spark_type
+from onceproof.harness.model.pipeline import Sink, Source
+from onceproof.harness.record.tables import CONTENTS, LOAD
+from onceproof.verifiers.collect import schemas as stored
+from onceproof.verifiers.collect import selection
+from onceproof.verifiers.collect.selection import Schemas
+from onceproof.verifiers.evidence.cached import cached
+from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.spark import values
+
+OUTPUTS = "outputs.parquet"
+_FIELD = "get_json_object(value, '$.{}')"
+
+
+@cached
+def schemas(tables: Tables) -> Schemas:
+    """Return the schemas that the records name, by id."""
+    return stored.read(tables.folder)
+
+
+def load(tables: Tables) -> DataFrame:
+    """Return what the generator sent, bait included: number, key, value, timestamp_ms."""
+    return tables.parquet("ledger/load-*.parquet", LOAD.spark)
+
+
+def outputs(tables: Tables, sink: Sink, table: str = OUTPUTS) -> DataFrame:
+    """Return the outputs on a sink, of the run or of a reference run: `PLACE`, key, value, header, number."""
+    return tables.parquet(f"tables/{table}", f"{CONTENTS.spark}, number bigint").where(F.col("topic") == sink.name)
+
+
+def view(inputs: DataFrame, source: Source, known: Schemas, *, timestamps: bool = True) -> DataFrame:
+    """Return a model's view of a source, of its rows of `load` with their partition index and offset."""
+    decoded = [_typed(decoder, F.col(part)).alias(part) for part, decoder in selection.decoders(source, known).items()]
+    place = F.col("number"), (F.col("partition") - source.first_index).alias("partition"), F.col("offset")
+    frame = inputs.select(*place, *decoded, *([F.expr("timestamp_millis(timestamp_ms) AS timestamp")] * timestamps))
+    if source.load != "json" or source.value.format not in ("raw", "text", "json"):
+        return frame
+    return frame.selectExpr(
+        "*", f"try_cast({_FIELD.format('amount')} AS bigint) AS amount", f"{_FIELD.format('text')} AS text"
+    )
+
+
+def _typed(decoder: values.Decoder, data: Column) -> Column:
+    """Return bytes as they are, text and JSON as text, and any other format in the type of its schema."""
+    if decoder.codec.format == "bytes":
+        return data
+    text = values.as_json(decoder, data)
+    if decoder.codec.format in ("raw", "text", "json"):
+        return text
+    return F.from_json(F.concat(F.lit('{"it":'), text, F.lit("}")), f"it {spark_type(decoder.codec)}")["it"]
+
+
+def records(frame: DataFrame, sink: Sink, columns: Sequence[str]) -> DataFrame:
+    """Add `record` to outputs: the struct that `values` takes, with partition, offset and these columns of a model."""
+    sql = {name: at.text for name in columns if (at := sink.column(name)).kind == "sql"}
+    parts = [F.col(name) for name in ("partition", "offset", "key", "value", "header")]
+    if not sql:
+        return frame.withColumn("record", F.struct(*parts))
+    own = frame.select(
+        F.struct("*").alias("output"), *(F.expr(f"(\n{text}\n)").alias(name) for name, text in sql.items())
+    )
+    computed = own.select("output.*", values.computed_row(own.schema, sql).alias("computed"))
+    return computed.withColumn("record", F.struct(*parts, "computed")).drop("computed")
+
+
+def locator(sink: Sink, column: str) -> values.Locator:
+    """Return where `values` finds a column of a model in a record of `records`."""
+    at = sink.column(column)
+    assert at.kind != "payload"  # no column is
+    return values.Locator(at.kind, at.text if at.kind in ("key", "value") else "")
+
+
+@cached
+def undecodable(tables: Tables) -> DataFrame | None:
+    """Return outputs that are not in the format of their sink: `PLACE`, number, problem, bytes; None without any."""
+    frames = []
+    for sink in (each for each in tables.pipeline.sinks if each.compared and each.encoded):
+        decoders = selection.decoders(sink, schemas(tables))
+        said = {
+            part: F.concat(F.lit(f"{part}: "), values.problem(each, F.col(part))) for part, each in decoders.items()
+        }
+        found = outputs(tables, sink).withColumn("problem", F.coalesce(*said.values())).where("problem IS NOT NULL")
+        begins = "hex(substring(IF(startswith(problem, 'key'), key, value), 1, 64)) AS bytes"
+        frames.append(found.selectExpr(*PLACE, "number", "problem", begins))
+    return tables.unless_empty(reduce(DataFrame.unionAll, frames)) if frames else None

@@ -1,0 +1,147 @@
+"""Where the generator writes the inputs of a source: a topic, a file or a table.
+
+The offset of a line or a row is its number in its source.
+"""
+
+from collections.abc import Callable, Mapping
+from functools import lru_cache, partial
+from pathlib import Path
+from typing import Any, Protocol
+
+import xxhash
+from confluent_kafka import KafkaError, Producer
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.databases import SQLITE_URL, address
+from onceproof.workloads.load import Record
+
+Stored = Callable[[int, int | None, bool], None]  # is told partition, offset (None: not known) and whether acknowledged
+_KEYS_REMEMBERED = 100_000
+_DATABASE_TIMEOUT_S = 30
+_MASK = 0xFFFFFFFF
+
+
+class Destination(Protocol):
+    """Takes the inputs of one source."""
+
+    def write(self, number: int, record: Record, timestamp_ms: int, stored: Stored, /) -> None:
+        """Write an input, and call `stored` now or later. A timestamp of 0 is the present time."""
+        ...
+
+    def flush(self) -> None:
+        """Let readers see what was written, or pass on the acknowledgements that have come."""
+        ...
+
+
+def destination(source: Mapping[str, Any], producer: Producer) -> Destination:
+    """Return the destination of a source's configuration; a file or table is created."""
+    kind = source["kind"]
+    return _Topic(source, producer) if kind == "topic" else _File(source) if kind == "file" else _Table(source)
+
+
+def murmur2(data: bytes) -> int:
+    """Return the positive hash of a key by which the default partitioner of Kafka's Java producer chooses."""
+    factor, whole = 0x5BD1E995, len(data) // 4 * 4
+    hashed = 0x9747B28C ^ len(data)
+    for at in range(0, whole, 4):
+        word = int.from_bytes(data[at : at + 4], "little") * factor & _MASK
+        hashed = (hashed * factor ^ (word ^ word >> 24) * factor) & _MASK
+    if rest := data[whole:]:
+        hashed = (hashed ^ int.from_bytes(rest, "little")) * factor & _MASK
+    hashed = (hashed ^ hashed >> 13) * factor & _MASK
+    return (hashed ^ hashed >> 15) & 0x7FFFFFFF
+
+
+class _Topic:
+    """A topic. An application's keys are where the Java producer puts them, as joins after a repartition assume."""
+
+    def __init__(self, source: Mapping[str, Any], producer: Producer) -> None:
+        self._topic, self._producer = source["input"], producer
+        self._partitions: int = source["partitions"]
+        self._hash: Callable[[bytes], int] = lru_cache(_KEYS_REMEMBERED)(
+            murmur2 if source["load"] else xxhash.xxh64_intdigest
+        )
+
+    def write(self, number: int, record: Record, timestamp_ms: int, stored: Stored, /) -> None:
+        partition = (number if record.key is None else self._hash(record.key)) % self._partitions
+        told, headers = partial(_delivered, stored, partition), list(record.headers)
+        while True:  # until `message.timeout.ms` has made room, at the latest
+            try:
+                self._producer.produce(
+                    self._topic,
+                    record.value,
+                    record.key,
+                    partition,
+                    on_delivery=told,
+                    timestamp=timestamp_ms,
+                    headers=headers,
+                )
+                return
+            except BufferError:
+                self._producer.poll(0.1)
+
+    def flush(self) -> None:
+        self._producer.poll(0)
+
+
+def _delivered(stored: Stored, partition: int, error: KafkaError | None, message: Any) -> None:
+    # A batch that the broker already had is acknowledged without its offset. The log then shows where it is.
+    known = error is None and message.offset() >= 0
+    stored(partition, message.offset() if known else None, error is None)
+
+
+class _File:
+    """A file with a value on each line, to which whole lines are appended."""
+
+    def __init__(self, source: Mapping[str, Any]) -> None:
+        self._path, self._where = Path(source["path"]), source["where"]
+        self._lines: list[bytes] = []
+        self._path.parent.mkdir(parents=True, exist_ok=True)
+        self._path.touch()
+
+    def write(self, number: int, record: Record, _timestamp_ms: int, stored: Stored, /) -> None:
+        if record.value is None or b"\n" in record.value or b"\r" in record.value:
+            raise BadInput(f"{self._where}.value: input {number}: allowed for a file: a value of one line")
+        self._lines.append(record.value + b"\n")
+        stored(0, number, True)
+
+    def flush(self) -> None:
+        with self._path.open("ab") as file:
+            file.write(b"".join(self._lines))
+        self._lines.clear()
+
+
+class _Table:
+    """A table with the columns number, key and value; rows are committed in the order of their numbers."""
+
+    def __init__(self, source: Mapping[str, Any]) -> None:
+        self._source, url = source, address(source["url"])
+        self._rows: list[tuple[int, str | None, str | None]] = []
+        self._connection: Any
+        if url.startswith(SQLITE_URL):
+            import sqlite3
+
+            self._connection = sqlite3.connect(url.removeprefix(SQLITE_URL), timeout=_DATABASE_TIMEOUT_S)
+        else:
+            import psycopg
+
+            self._connection = psycopg.connect(url.removeprefix("jdbc:"), connect_timeout=_DATABASE_TIMEOUT_S)
+        places = ", ".join(["?" if url.startswith(SQLITE_URL) else "%s"] * 3)
+        self._insert = f'INSERT INTO "{source["input"]}" VALUES ({places})'
+        columns = "number bigint PRIMARY KEY, key text, value text"
+        self._connection.execute(f'CREATE TABLE IF NOT EXISTS "{source["input"]}" ({columns})')
+        self._connection.commit()
+
+    def write(self, number: int, record: Record, _timestamp_ms: int, stored: Stored, /) -> None:
+        try:
+            key, value = (None if each is None else each.decode() for each in (record.key, record.value))
+        except UnicodeDecodeError:
+            raise BadInput(f"{self._source['where']}.value: input {number}: allowed for a table: text") from None
+        self._rows.append((self._source["first_number"] + number, key, value))
+        stored(0, number, True)
+
+    def flush(self) -> None:
+        if self._rows:
+            self._connection.cursor().executemany(self._insert, self._rows)
+            self._connection.commit()
+            self._rows.clear()
