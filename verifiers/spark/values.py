@@ -220,4 +220,5 @@ def _call(function: str, settings: Mapping[str, Any], *arguments: Column) -> Col
             _registered.add(spark)
     text = json.dumps(settings).encode()
     digest = hashlib.sha256(function.encode() + text).digest()
-    return F.call_udf(f"onceproof_{function}", F.lit(digest + text), *arguments)
+    # Without an alias, Spark would name the column by its SQL, which contains the schemas.
+    return F.call_udf(f"onceproof_{function}", F.lit(digest + text), *arguments).alias(function)

@@ -20,8 +20,8 @@ import org.apache.avro.io.DecoderFactory;
 /**
  * Reads Avro's binary encoding with the writer's schema.
  *
- * GenericDatumReader is too tolerant for a verdict: it replaces invalid UTF-8, reads any byte as a boolean, and allocates
- * whatever length a damaged record claims.
+ * GenericDatumReader is too tolerant for a verdict: it replaces invalid UTF-8, reads any byte as a boolean, and
+ * allocates whatever length a damaged record claims.
  */
 final class AvroReader implements Decoder.Reader {
     private static final int EMPTY_ITEMS_MAX = 1_000_000; // items such as null take no bytes

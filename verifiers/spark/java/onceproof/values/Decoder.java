@@ -114,10 +114,12 @@ final class Decoder {
 
     private static int schemaId(byte[] data) {
         if (data.length > 0 && data[0] != 0) {
-            throw new DecodeException(String.format("magic byte 0x%02x; the Schema Registry's wire format has 0x00", data[0]));
+            throw new DecodeException(
+                String.format("magic byte 0x%02x; the Schema Registry's wire format has 0x00", data[0]));
         }
         if (data.length < HEADER_BYTES) {
-            throw new DecodeException(data.length + " bytes; the Schema Registry's wire format has at least " + HEADER_BYTES);
+            throw new DecodeException(
+                data.length + " bytes; the Schema Registry's wire format has at least " + HEADER_BYTES);
         }
         return ByteBuffer.wrap(data).getInt(1);
     }

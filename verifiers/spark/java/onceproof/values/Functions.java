@@ -88,14 +88,16 @@ public final class Functions {
     public static final class ModelDifferences implements UDF3<byte[], Object, Object, List<Row>> {
         @Override
         public List<Row> call(byte[] settings, Object expected, Object actual) {
-            return configured(settings, ModelComparison::new).compare(SparkValues.list(expected), SparkValues.list(actual));
+            return configured(settings, ModelComparison::new)
+                .compare(SparkValues.list(expected), SparkValues.list(actual));
         }
     }
 
     public static final class ReferenceDifferences implements UDF3<byte[], Object, Object, List<Row>> {
         @Override
         public List<Row> call(byte[] settings, Object expected, Object actual) {
-            return configured(settings, ReferenceComparison::new).compare(SparkValues.list(expected), SparkValues.list(actual));
+            return configured(settings, ReferenceComparison::new)
+                .compare(SparkValues.list(expected), SparkValues.list(actual));
         }
     }
 

@@ -54,7 +54,8 @@ final class Json {
             }
             return value;
         } catch (JsonProcessingException error) {
-            String reason = error.getOriginalMessage().replaceAll("(?s)( \\((start marker|for \\w+ starting)|: enable `).*", "");
+            String reason = error.getOriginalMessage()
+                .replaceAll("(?s)( \\((start marker|for \\w+ starting)|: enable `).*", "");
             throw new DecodeException("invalid JSON: " + reason);
         } catch (IOException error) {
             throw DecodeException.of("invalid JSON", error);
@@ -145,7 +146,8 @@ final class Json {
             return text.string() != null ? text.string() : hex(text.bytes);
         }
         if (value instanceof Bytes bytes) {
-            return style == Style.DATA || style == Style.SPARK ? bytes.base64() : string(new Text(bytes.bytes()), style);
+            boolean data = style == Style.DATA || style == Style.SPARK;
+            return data ? bytes.base64() : string(new Text(bytes.bytes()), style);
         }
         if (value instanceof Unreadable unreadable) {
             return "(" + unreadable.problem() + ") " + string(new Text(unreadable.bytes()), style);
@@ -164,7 +166,8 @@ final class Json {
             return plain(Scalars.decimal(value).stripTrailingZeros());
         }
         if (value instanceof JsonNumber number) {
-            return style == Style.SPARK && !number.integral() ? Double.toString(number.value().doubleValue()) : number.text();
+            boolean rounded = style == Style.SPARK && !number.integral();
+            return rounded ? Double.toString(number.value().doubleValue()) : number.text();
         }
         return value instanceof BigDecimal decimal ? plain(decimal) : Scalars.shortest((Number) value);
     }

@@ -12,7 +12,10 @@ import onceproof.values.Values.*;
 /**
  * Gives each key one text, so that Spark can group by it. The key of a model or an output is read as the model's type.
  *
- *     k7    42    {"id":7}    hex:ff00 (not UTF-8)    "hex:ff00" (text with a reserved prefix)    invalid:abc (not of the type)
+ *     k7    42    {"id":7}
+ *     hex:ff00       bytes that are not UTF-8
+ *     "hex:ff00"     text that begins like one of these forms
+ *     invalid:abc    a key that cannot be read as the type
  */
 final class Keys {
     private static final String INVALID = "invalid:";
@@ -42,7 +45,8 @@ final class Keys {
         }
         if (value instanceof Selection selection) {
             List<Object> items = selection.items();
-            return convert(kind.equals("array") || items.size() > 1 ? items : items.isEmpty() ? null : items.get(0), type);
+            boolean array = kind.equals("array") || items.size() > 1;
+            return convert(array ? items : items.isEmpty() ? null : items.get(0), type);
         }
         if (value == null) {
             return null;
@@ -97,7 +101,10 @@ final class Keys {
 
     /** The float 0.1 is the key of the double 0.1. */
     private static Double wide(Object number) {
-        return number instanceof Float single ? Double.valueOf(Scalars.shortest(single)) : required(Scalars.rounded(number, false));
+        if (number instanceof Float single) {
+            return Double.valueOf(Scalars.shortest(single));
+        }
+        return required(Scalars.rounded(number, false));
     }
 
     private static Time time(Instant instant, String kind) {

@@ -41,13 +41,14 @@ record Locator(String column, String kind, ValuePath path) {
         if (kind.equals("sql")) {
             Row computed = output.record.getAs("computed");
             Object value = computed == null ? null : SparkValues.of(computed.getAs(column));
-            return value instanceof Bytes bytes ? new Text(bytes.bytes()) : value; // like the raw value that it comes from
+            return value instanceof Bytes bytes ? new Text(bytes.bytes()) : value; // as a raw value
         }
         Object whole = output.part(kind);
         if (path == null) {
             return whole;
         }
-        Object root = whole instanceof Text text ? text.json() : whole instanceof Document document ? document.value() : whole;
+        Object root = whole instanceof Text text ? text.json()
+            : whole instanceof Document document ? document.value() : whole;
         return root instanceof Unreadable ? root : path.select(root);
     }
 }

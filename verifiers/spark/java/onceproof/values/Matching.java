@@ -84,7 +84,8 @@ final class Matching {
                 }
             }
             for (int row : bucket.rows) {
-                if (hasOutput(row) && !wantedBy.containsKey(row) && !bucket.exhausted.contains(row) && equal.test(row, output)) {
+                boolean visited = wantedBy.containsKey(row) || bucket.exhausted.contains(row);
+                if (hasOutput(row) && !visited && equal.test(row, output)) {
                     wantedBy.put(row, output);
                     outputs.add(outputOf[row]);
                 }

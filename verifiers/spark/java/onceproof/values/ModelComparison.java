@@ -50,7 +50,8 @@ final class ModelComparison {
                 && all(outputs, column, each -> !(each instanceof Selection || each instanceof Variant))) {
                 integers.add(column);
             } else if (all(rows, column, each -> each instanceof Text)
-                && all(outputs, column, each -> each instanceof Text || each instanceof String || each instanceof Unreadable)) {
+                && all(outputs, column,
+                    each -> each instanceof Text || each instanceof String || each instanceof Unreadable)) {
                 texts.add(column);
             }
         }

@@ -36,7 +36,8 @@ final class ProtobufReader implements Decoder.Reader {
         Map<String, FileDescriptor> files = new HashMap<>();
         Map<String, Descriptor> messages = new HashMap<>();
         FileDescriptor file = null;
-        for (FileDescriptorProto proto : FileDescriptorSet.parseFrom(Base64.getDecoder().decode(base64)).getFileList()) {
+        FileDescriptorSet set = FileDescriptorSet.parseFrom(Base64.getDecoder().decode(base64));
+        for (FileDescriptorProto proto : set.getFileList()) {
             FileDescriptor[] imports = proto.getDependencyList().stream()
                 .map(name -> Objects.requireNonNull(files.get(name), "the import " + name + " is missing"))
                 .toArray(FileDescriptor[]::new);
@@ -47,7 +48,8 @@ final class ProtobufReader implements Decoder.Reader {
             index(file.getMessageTypes(), messages);
         }
         lastFile = Objects.requireNonNull(file, "it has no file");
-        declared = messageName == null ? null : Objects.requireNonNull(messages.get(messageName), "no message " + messageName);
+        declared = messageName == null ? null
+            : Objects.requireNonNull(messages.get(messageName), "no message " + messageName);
     }
 
     private static void index(List<Descriptor> types, Map<String, Descriptor> byName) {
@@ -122,7 +124,8 @@ final class ProtobufReader implements Decoder.Reader {
             case "google.protobuf.Timestamp" -> timestamp(fields);
             case "google.protobuf.DoubleValue", "google.protobuf.FloatValue", "google.protobuf.Int64Value",
                 "google.protobuf.UInt64Value", "google.protobuf.Int32Value", "google.protobuf.UInt32Value",
-                "google.protobuf.BoolValue", "google.protobuf.StringValue", "google.protobuf.BytesValue" -> fields.get("value");
+                "google.protobuf.BoolValue", "google.protobuf.StringValue",
+                "google.protobuf.BytesValue" -> fields.get("value");
             default -> fields;
         };
     }

@@ -31,7 +31,8 @@ final class ReferenceComparison {
     List<Row> compare(List<?> expected, List<?> actual) {
         List<Object[]> rows = expected.stream().filter(Objects::nonNull).map(each -> columns((Row) each)).toList();
         List<Object[]> outputs = actual.stream().map(each -> each == null ? null : columns((Row) each)).toList();
-        return differences.find(rows, outputs, each -> rows.size() > 1 ? 31 * structure.hash(each[0]) + structure.hash(each[1]) : 0);
+        return differences.find(rows, outputs,
+            each -> rows.size() > 1 ? 31 * structure.hash(each[0]) + structure.hash(each[1]) : 0);
     }
 
     List<String> varyingPaths(Row first, Row second) {
@@ -59,6 +60,9 @@ final class ReferenceComparison {
         if (decoded instanceof Document document) {
             return document.value() == null ? document : document.value(); // a decoded null is not a tombstone
         }
-        return decoder.raw() && decoded instanceof Text text && Structure.container(text.json()) ? text.json() : decoded;
+        if (decoder.raw() && decoded instanceof Text text && Structure.container(text.json())) {
+            return text.json();
+        }
+        return decoded;
     }
 }

@@ -17,7 +17,8 @@ final class Samples {
         }
         StringJoiner out = new StringJoiner(",", "{", "}");
         for (int column = 0; column < values.length; column++) {
-            out.add(Json.quote(columns.get(column)) + ":" + show(values[column], others == null ? null : others[column]));
+            Object other = others == null ? null : others[column];
+            out.add(Json.quote(columns.get(column)) + ":" + show(values[column], other));
         }
         return out.toString();
     }
@@ -59,7 +60,8 @@ final class Samples {
     }
 
     private static Object content(Object value) {
-        return value instanceof Document document ? document.value() : value instanceof Variant variant ? variant.json() : value;
+        return value instanceof Document document ? document.value()
+            : value instanceof Variant variant ? variant.json() : value;
     }
 
     private static byte[] bytes(Object value) {

@@ -16,8 +16,8 @@ import onceproof.values.Values.*;
 /** Reads a value as a number, boolean or instant, also from text that spells one. Each returns null if it is none. */
 final class Scalars {
     private static final Pattern NUMBER = Pattern.compile("-?(0|[1-9][0-9]*)(\\.[0-9]+)?([eE][+-]?[0-9]{1,8})?");
-    private static final Pattern TIME = Pattern.compile(
-        "([+-]?[0-9]{4,9}-[0-9]{2}-[0-9]{2})(?:[T ]([0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\\.[0-9]{1,9})?)?)(Z|[+-][0-9:]{2,8})?)?");
+    private static final Pattern TIME = Pattern.compile("([+-]?[0-9]{4,9}-[0-9]{2}-[0-9]{2})"
+        + "(?:[T ]([0-9]{2}:[0-9]{2}(?::[0-9]{2}(?:\\.[0-9]{1,9})?)?)(Z|[+-][0-9:]{2,8})?)?");
     private static final BigDecimal MILLIS_MAX = BigDecimal.valueOf(Long.MAX_VALUE);
 
     private Scalars() {}
@@ -144,7 +144,8 @@ final class Scalars {
         try {
             LocalTime time = parts.group(2) == null ? LocalTime.MIDNIGHT : LocalTime.parse(parts.group(2));
             ZoneOffset offset = parts.group(3) == null ? ZoneOffset.UTC : ZoneOffset.of(parts.group(3));
-            return LocalDate.parse(parts.group(1)).atTime(time).atOffset(offset).withOffsetSameInstant(ZoneOffset.UTC).toInstant();
+            return LocalDate.parse(parts.group(1)).atTime(time).atOffset(offset)
+                .withOffsetSameInstant(ZoneOffset.UTC).toInstant();
         } catch (DateTimeException error) {
             return null;
         }

@@ -14,7 +14,7 @@ import org.apache.spark.sql.Row;
 import scala.collection.Seq;
 import scala.jdk.javaapi.CollectionConverters;
 
-/** Converts the arguments of a UDF to values. A struct with one field named onceproof_KIND is a tag: see value_types.py. */
+/** Converts the arguments of a UDF to values. value_types.py says in which form they come. */
 final class SparkValues {
     private static final String TAG = "onceproof_";
 
@@ -39,7 +39,7 @@ final class SparkValues {
         if (value == null || value instanceof Number || value instanceof Boolean) {
             return value;
         }
-        throw new IllegalArgumentException(value.getClass().getName() + " was not prepared by model_row or computed_row");
+        throw new IllegalArgumentException(value.getClass().getName() + " was not encoded by value_types.py");
     }
 
     /** The items of an array; none of NULL. */

@@ -81,7 +81,7 @@ record Structure(BigDecimal tolerance, boolean sparkNumbers) {
         if (value instanceof Bytes bytes) {
             return text.equals(bytes.base64());
         }
-        return Scalars.floating(value) ? text.equals(Json.string(value, Json.Style.DATA)) : text.equals(Scalars.string(value));
+        return text.equals(Scalars.floating(value) ? Json.string(value, Json.Style.DATA) : Scalars.string(value));
     }
 
     static boolean sameItems(List<?> first, List<?> second, BiPredicate<Object, Object> same) {
@@ -107,7 +107,8 @@ record Structure(BigDecimal tolerance, boolean sparkNumbers) {
 
     /** Whether only {@code fields} has a field of this name. */
     private static boolean extra(Map<?, ?> fields, Map<?, ?> other, Object name) {
-        return fields.containsKey(name) && !other.containsKey(name) && !(fields instanceof Struct && fields.get(name) == null);
+        return fields.containsKey(name) && !other.containsKey(name)
+            && !(fields instanceof Struct && fields.get(name) == null);
     }
 
     /** Adds the deepest paths at which two values differ. Arrays of different lengths differ as a whole. */

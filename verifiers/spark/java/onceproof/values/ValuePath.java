@@ -15,7 +15,9 @@ final class ValuePath {
     private final List<Object> steps = new ArrayList<>();
 
     ValuePath(JsonNode steps) {
-        steps.forEach(step -> this.steps.add(step.isNull() ? null : step.isTextual() ? step.asText() : (Object) step.asInt()));
+        for (JsonNode step : steps) {
+            this.steps.add(step.isNull() ? null : step.isTextual() ? step.asText() : (Object) step.asInt());
+        }
     }
 
     /** The step to a field, as it is written in a path. */

@@ -1,9 +1,9 @@
 package onceproof.values;
 
+import java.math.BigDecimal;
 import java.nio.ByteBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
-import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.LocalDate;
 import java.time.LocalDateTime;
@@ -14,8 +14,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 
 /**
- * The kinds of values that are compared, besides null, Boolean, String, BigInteger (any integer type), BigDecimal, Float,
- * Double, List, and Map with keys of type String.
+ * The kinds of values that are compared, besides null, Boolean, String, BigInteger (any integer type), BigDecimal,
+ * Float, Double, List, and Map with keys of type String.
  */
 final class Values {
     private Values() {}
@@ -67,7 +67,7 @@ final class Values {
         }
     }
 
-    /** A timestamp or date; one without a zone is taken as UTC. {@code stored} is the number that Avro stores, or null. */
+    /** A timestamp or date; one without a zone is taken as UTC. {@code stored} is Avro's number, or null. */
     record Time(Instant instant, Kind kind, Long stored) {
         enum Kind { INSTANT, LOCAL, DATE }
 
