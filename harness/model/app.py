@@ -18,7 +18,7 @@ import os
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Literal
+from typing import Annotated, Literal, Protocol
 
 from pydantic import Field, ValidationError, field_validator, model_validator
 
@@ -27,12 +27,9 @@ from onceproof.harness.base import encodings, files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import progress, templates
 from onceproof.harness.model.endpoints import Name
-from onceproof.harness.model.pipeline import Guarantee
+from onceproof.harness.model.pipeline import Guarantee, Pipeline
 from onceproof.harness.model.spec import Strict
 from onceproof.harness.model.workload import Claim
-
-if TYPE_CHECKING:
-    from onceproof.harness.model.names import Names
 
 _TEMPLATE_BYTES_MAX = 1_000_000
 _WORKERS_MAX = 4
@@ -61,6 +58,15 @@ Command = Annotated[tuple[Word, ...], Field(strict=False, max_length=100)]
 Environment = dict[Variable, Annotated[str, Field(max_length=4_000)]]
 Image = Annotated[str, Field(max_length=400, pattern=_IMAGE)]
 Id = Annotated[str, Field(max_length=249, pattern=r"^[^\x00-\x1f]*$")]
+
+
+class _Run(Protocol):
+    """The names of a run (`harness/model/names.py`)."""
+
+    prefix: str
+    pipeline: Pipeline
+
+    def transactional_id(self, worker: int) -> str: ...
 
 
 class StageSpec(Strict):
@@ -295,7 +301,7 @@ class AppSpec(Strict):
         return next(filter(None, (templates.unknown(text, known) for text in self.texts())), "")
 
     def filled(
-        self, names: "Names", instance: int, *, bootstrap: str, database: str, state: Path, schema_registry: str = ""
+        self, names: _Run, instance: int, *, bootstrap: str, database: str, state: Path, schema_registry: str = ""
     ) -> tuple[list[str], Mapping[str, str]]:
         """Return command and environment of an instance, and write its configuration files next to its folder `state`.
 

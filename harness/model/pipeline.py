@@ -13,6 +13,7 @@ in the database. An input is (topic, partition, offset). Tables and events give 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from importlib import import_module
 from typing import TYPE_CHECKING, Any, Literal
 
 from onceproof.harness.codecs.codec import Codec
@@ -315,6 +316,4 @@ class Pipeline:
 
         def __getattr__(self, name: str) -> Any:
             """Return an attribute of the `Workload` that earlier releases had in the place of a pipeline."""
-            from onceproof.harness.model.legacy import declarations
-
-            return declarations.attribute(self, name)
+            return import_module("onceproof.harness.model.legacy.declarations").attribute(self, name)

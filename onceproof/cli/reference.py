@@ -153,7 +153,9 @@ def description(model: type[BaseModel], key: str) -> str:
     """What a key means, by its field or by the docstring of its model or of one that the model derives from. Empty if
     none of them says it.
     """
-    if says := model.model_fields[key].description:
+    field = next(each for name, each in model.model_fields.items() if key in (name, each.alias))
+    key = field.alias or key
+    if says := field.description:
         return says
     for each in model.__mro__:
         said = re.search(rf"^- `{key}`: (.*(?:\n  .*)*)", inspect.cleandoc(each.__doc__ or ""), re.MULTILINE)

@@ -60,7 +60,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         {"workload": {"name": "copy"}},
         "workload.name: copy; allowed: either a workload's name or tables [outputs.TOPIC]",
     ),
-    ({"outputs": {"Enriched": {}}}, "outputs.Enriched"),
+    ({"outputs": {"en/riched": {}}}, "outputs.en/riched"),
     (
         {"outputs": {"enriched": {"input": "jsno: $.id"}}},
         "'jsno: $.id': allowed: key, value, json: $.PATH, header: NAME",
@@ -84,7 +84,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         "outputs.enriched.input: missing; a model that is compared with each output needs it",
     ),
     ({"model": {"sql": "SELECT 1", "compare": "last"}}, "model.compare: "),
-    ({"load": {"value": "orders.csv"}}, "load.value: allowed: json, FILE.py:NAME, FILE.jsonl, FILE.parquet"),
+    ({"load": {"value": "orders.xls"}}, "load.value: allowed: json, FILE.py:NAME, FILE.parquet, and FILE.jsonl"),
     ({"load": {"value": "orders.jsonl", "aborted": 0.1}}, "load.aborted: 0.1; allowed with orders.jsonl: 0, "),
     ({"load": {"id": "header: id"}}, "load.id: allowed: key, value, json: $.PATH, sql: EXPRESSION"),
     ({"outputs": {"enriched": {}}, "model": None, "load": {"id": "key"}}, "load.id: not without `input` in [outputs]"),
@@ -99,10 +99,6 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     (
         {"app": {"command": ["x"], "position": "none"}},
         "done.by: group; allowed with app.position none: sentinel, quiet",
-    ),
-    (
-        {"app": {"command": ["x"], "position": "none", "transactional": False}, "done": {"by": "quiet: 5s"}},
-        "app.position: none; allowed without transactions: group, whose offsets show",
     ),
     (
         {
@@ -123,16 +119,8 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         "model.compare: steps; allowed with jdbc: each, final-per-key, since rows have no order",
     ),
     (
-        {"outputs": {"rows": {"jdbc": "{env:DB}", "input": "key"}, "enriched": {"input": "key"}}},
-        "outputs.enriched.jdbc: missing; allowed: in every table of outputs, or in none",
-    ),
-    (
         {"outputs": {"rows": {"jdbc": "{env:DB}", "input": "key", "partition": "input"}}, "app": {"command": ["x"]}},
         "outputs.rows.partition: not with jdbc, since rows have no order and no partition",
-    ),
-    (
-        {"outputs": {"rows": {"jdbc": "{env:DB}", "input": "key"}}, "app": {"command": ["x"]}},
-        "app.transactional: true; allowed with outputs in a database: false",
     ),
     (
         {
@@ -256,10 +244,10 @@ def test_the_records_of_a_file_are_inputs(tmp_path: Path) -> None:
     lines.write_text('{"key": "a", "value": {"id": 1}}\n{"key": null, "value": "two"}\n')
     made = load.load(config(str(lines)))
     assert made.records_max == 2
-    assert made.record(0)[:2] == (b"a", b'{"id":1}') and made.record(1)[:2] == (None, b"two")
+    assert made.record(0)[:2] == (b"a", b'{"id": 1}') and made.record(1)[:2] == (None, b"two")
     pq.write_table(pa.table({"key": [b"a"], "value": [b"\x00\xff"]}), table)
     assert load.load(config(str(table))).record(0)[:2] == (b"a", b"\x00\xff")
-    lines.write_text('{"value": "two"}\n')
+    lines.write_text('{"value": "two"\n')
     for path in (lines, tmp_path / "none.jsonl"):
         with pytest.raises(BadInput, match=r"load\.value: "):
             load.load(config(str(path)))

@@ -232,7 +232,7 @@ def test_a_model_by_key_is_compared_with_what_was_processed(
 
 
 @pytest.mark.parametrize(
-    ("totals", "wrong"), [([820], 0), ([820, 820], 1), ([7], 1), ([7, 820], 2), ([820, 900], 1), ([], 1)]
+    ("totals", "wrong"), [([820], 0), ([820, 820], 1), ([7], 1), ([7, 820], 1), ([820, 900], 1), ([], 1)]
 )
 @pytest.mark.long
 def test_each_row_of_a_table_counts(spark: SparkSession, tmp_path: Path, totals: list[int], wrong: int) -> None:

@@ -54,6 +54,8 @@ def test_no_partition_is_asked_for_records_when_there_is_no_lag(asked: list[obje
 def test_an_application_may_read_further_topics_of_its_own(asked: list[dict[Partition, tuple[int, int]]]) -> None:
     still = StillContext(app={"command": ["true"]})
     repartition = f"{still.names.prefix}-group-repartition"
+    still.admin.others |= {repartition, "audit"}
+    still.context.created.add([repartition])
     read = {(still.names.input, 0): 10, (still.names.input, 1): 10, (repartition, 1): 4, ("audit", 1): 2}
     still.admin.committed[still.names.group] = {place: (offset, "") for place, offset in read.items()}
     assert settled.lag(still.context) == 10

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
 
+import pyspark
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
@@ -19,6 +20,7 @@ from onceproof.verifiers.collect import selection
 from onceproof.verifiers.evidence import contents, model_rows
 from onceproof.verifiers.spark import values
 
+_BY_FORMAT = "a value_format with a schema, and `json: $.PATH` for its fields"
 T = TypeVar("T")
 _PLACE = re.compile(r"[.;]? \(?line [0-9]+,? pos [0-9]+\)?;?$")  # in the SQL around the workload's
 _INPUTS = "partition int, offset bigint, number bigint, digest bigint, grouping bigint, least int, input struct<{}>"
@@ -99,6 +101,8 @@ def _analysed(named: str, name: str, make: Callable[[], T]) -> T:
         return make()
     except (PySparkException, BadInput) as error:
         says = _PLACE.sub("", str(error).strip().splitlines()[0])
+        if "_NOT_LOADED_SQL_FUNCTIONS_UNUSABLE" in says:
+            says = f"Maven Central has no such module for Spark {pyspark.__version__}; allowed: {_BY_FORMAT}"
         raise BadInput(f"{named}{name}: {says[:300]}") from None
 
 
