@@ -41,7 +41,10 @@ class RunData:
     `commits` are those of the input's group, `other_commits` those of a chain's second one; `internal` are the
     partitions of internal topics that were read. `numbered` says that the numbers of events are kept; otherwise they
     are given anew, since what breaks a run adds and removes events. `hidden` is None when nobody looked. A row of the
-    ledger with an offset is acknowledged; one without is `info`, unless it says `acknowledged`."""
+    ledger with an offset is acknowledged; one without is `info`, unless it says `acknowledged`.
+
+    Of an application, `load` has number, key and value of each input and of the bait; if it has a model, each output
+    has its key, value and header."""
 
     def __init__(self) -> None:
         self.ledger: list[Row] = []
@@ -74,6 +77,7 @@ class RunData:
             if row["offset"] is not None:
                 row.pop("acknowledged", None)
         run.observed = [row for part in sorted(folder.glob("ledger/*/observed-*.parquet")) for row in _rows(part)]
+        run.load = [row for part in sorted(folder.glob("ledger/load-*.parquet")) for row in _rows(part)]
         run.inputs = _rows(tables / "inputs.parquet")
         run.outputs = list(map(_apart, _rows(tables / "outputs.parquet")))
         run.batches, run.states = _rows(tables / "batches.parquet"), _rows(tables / "states.parquet")
@@ -134,7 +138,7 @@ class RunData:
         return folder
 
     def content_of(self, row: Row) -> Row:
-        """Key, value and header of an output; empty if no model is compared with them."""
+        """Key, value and header of an output, in place of those in its row."""
         return {}
 
     def _told(self) -> list[Row]:

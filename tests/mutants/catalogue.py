@@ -19,6 +19,8 @@ from tests.rundata import Row, RunData
 RUNS = Path(__file__).parent / "runs"
 ZOMBIE, ABORTS, TOTALS, DELETES = "zombie", "aborts", "totals", "deletes"
 TWICE, BANK, CHAIN = "twice", "bank", "chain"
+# Runs of `application.py`. The last two have a model; the outputs of the first and the last one name no input.
+APP_LEVEL_0, APP_LEVEL_1, APP_EACH, APP_BY_KEY = "app-level-0", "app-level-1", "app-each", "app-by-key"
 # What of an output says where it comes from.
 ORIGIN = ("number", "digest", "source_partition", "source_offset")
 OFFSETS = "__consumer_offsets"
@@ -35,9 +37,9 @@ MUTANTS: dict[str, "Mutant"] = {}
 @dataclass(frozen=True, kw_only=True)
 class Mutant:
     """`run`: the recorded run that it changes; `about`: what happened to it; `pipeline`: whose the run shall be, when
-    it is not the one that was recorded; `alone`: no other can be in its folder, since what happened is a fact of the
-    whole folder, or since its keys are made of partition and number, as the bank's; `unknown`: a part of the reason
-    for which nothing is asserted."""
+    it is not the one that was recorded; `model`: the same of an application's table `[model]`; `alone`: no other can be
+    in its folder, since what happened is a fact of the whole folder, or since its keys are made of partition and
+    number, as the bank's; `unknown`: a part of the reason for which nothing is asserted."""
 
     name: str
     run: str
@@ -45,6 +47,7 @@ class Mutant:
     about: str
     change: Callable[[RunData], Expected]
     pipeline: str | None = None
+    model: Row | None = None
     alone: bool = False
     unknown: str = ""
 
@@ -55,7 +58,11 @@ class Mutant:
 
     @property
     def workload(self) -> str:
-        name: str = json.loads(_recorded(self.run).plan_json)["scenario"]["workload"]["name"]
+        """Equal for mutants whose runs have the same description."""
+        scenario = json.loads(_recorded(self.run).plan_json)["scenario"]
+        if scenario.get("outputs"):
+            return json.dumps([scenario["outputs"], self.model or scenario["model"]], sort_keys=True)
+        name: str = scenario["workload"]["name"]
         return self.pipeline or name
 
     def make(self) -> tuple[RunData, Expected]:
@@ -64,6 +71,10 @@ class Mutant:
         if self.pipeline:
             plan = json.loads(run.plan_json)
             plan["scenario"]["workload"]["name"] = self.pipeline
+            run.plan_json = json.dumps(plan)
+        if self.model:
+            plan = json.loads(run.plan_json)
+            plan["scenario"]["model"] = self.model
             run.plan_json = json.dumps(plan)
         if self.mode == "ledger":
             run.mode, run.inputs = "ledger", []
@@ -83,12 +94,19 @@ def _recorded(name: str) -> RunData:
 
 
 def mutant(
-    run: str, mode: str = "full", *, pipeline: str | None = None, alone: bool = False, unknown: str = ""
+    run: str,
+    mode: str = "full",
+    *,
+    pipeline: str | None = None,
+    model: Row | None = None,
+    alone: bool = False,
+    unknown: str = "",
+    prefix: str = "",
 ) -> Callable[[Callable[[RunData], Expected]], Callable[[RunData], Expected]]:
-    """Put a function into the catalogue; its docstring says what happened."""
+    """Put a function into the catalogue; its docstring says what happened. `prefix` is put before its name."""
 
     def add(change: Callable[[RunData], Expected]) -> Callable[[RunData], Expected]:
-        name = change.__name__.replace("_", "-")
+        name = prefix + change.__name__.replace("_", "-")
         assert name not in MUTANTS and change.__doc__
         about = " ".join(change.__doc__.split())
         MUTANTS[name] = Mutant(
@@ -98,6 +116,7 @@ def mutant(
             about=about,
             change=change,
             pipeline=pipeline,
+            model=model,
             alone=alone or run == BANK,
             unknown=unknown,
         )

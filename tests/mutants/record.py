@@ -2,7 +2,8 @@
 
     python -m tests.mutants.record [NAME …]
 
-Needs a container engine. Only what verify reads is kept.
+Needs a container engine, and the repository's root as the working folder. Only what verify reads is kept, without the
+requests of an application: its history has the transactions that they show.
 """
 
 import shutil
@@ -14,7 +15,8 @@ from typing import Any
 from onceproof.harness.cluster import pool
 from onceproof.harness.model import scenario
 from onceproof.run.run import Run
-from tests.mutants.catalogue import RUNS
+from tests.mutants import models
+from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, APP_LEVEL_0, APP_LEVEL_1, RUNS
 from tests.rundata import RunData
 
 _SMALL = {
@@ -25,6 +27,30 @@ _SMALL = {
     "transaction_records": 20,
     "keys": 50,
 }
+_APPLICATION = {
+    "about": "an application with running totals and bait in its load; an instance is killed with its transaction open",
+    "app": {
+        "command": ["{python}", "tests/mutants/application.py"],
+        "env": {
+            "BOOTSTRAP": "{bootstrap}",
+            "GROUP": "{group}",
+            "TRANSACTIONAL_ID": "{transactional_id}",
+            "SOURCE": "{topic:input}",
+            "TARGET": "{topic:output}",
+        },
+    },
+    "workload": {"workers": 2, "records": 700, "records_per_s": 60, "record_bytes": 64, "partitions": 3, "keys": 20},
+    "load": {"value": "json", "aborted": 0.05},
+    "faults": [
+        {
+            "name": "kill-worker",
+            "target": "worker-0",
+            "lasts_s": 1,
+            "when": {"worker": 0, "phase": "offsets-sent", "count": 8},
+        }
+    ],
+}
+_NUMBER = {"input": "json: $.number"}
 SCENARIOS: list[dict[str, Any]] = [
     {
         "name": "zombie",
@@ -113,6 +139,10 @@ SCENARIOS: list[dict[str, Any]] = [
             }
         ],
     },
+    {**_APPLICATION, "name": APP_LEVEL_0, "outputs": {"output": {}}},
+    {**_APPLICATION, "name": APP_LEVEL_1, "outputs": {"output": _NUMBER}},
+    {**_APPLICATION, "name": APP_EACH, "outputs": {"output": {**_NUMBER, "partition": "input"}}, "model": models.EACH},
+    {**_APPLICATION, "name": APP_BY_KEY, "outputs": {"output": {}}, "model": models.FINAL},
 ]
 
 

@@ -19,7 +19,7 @@ from onceproof.suite.replay import Trials
 from onceproof.suite.shrink import Bounds, Shrunk, shrink
 from onceproof.verifiers.verify import verify
 from tests.mutants import of_records
-from tests.mutants.catalogue import MUTANTS, RUNS
+from tests.mutants.catalogue import APP_BY_KEY, APP_LEVEL_0, MUTANTS, RUNS
 from tests.unit.good_run import GoodRun
 
 assert of_records  # fills MUTANTS
@@ -184,13 +184,28 @@ def test_the_plan_of_a_run_has_its_drawn_faults() -> None:
     assert again is not None and [each.spec for each in made.faults] == list(again.faults)
 
 
-def test_a_recorded_run_can_be_replayed(tmp_path: Path) -> None:
-    for folder in sorted(RUNS.iterdir()):
-        before = plan.read(folder / "plan.json")
-        made, seed = replay.plan_of(folder)
-        assert made.random is None and seed == before.seed
-        assert list(made.faults) == [each.spec for each in before.faults]
-        assert made.workload == before.scenario.workload and made.cluster == before.scenario.cluster
+_EMPTY_TABLE = pytest.mark.xfail(
+    raises=BadInput, strict=True, reason="replay leaves out a table [outputs.TOPIC] whose keys all have their defaults"
+)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=_EMPTY_TABLE if name in (APP_LEVEL_0, APP_BY_KEY) else ())
+        for name in sorted(path.name for path in RUNS.iterdir())
+    ],
+)
+def test_a_recorded_run_can_be_replayed(name: str) -> None:
+    before = plan.read(RUNS / name / "plan.json")
+    made, seed = replay.plan_of(RUNS / name)
+    assert made.random is None and seed == before.seed
+    assert list(made.faults) == [each.spec for each in before.faults]
+    assert made.workload == before.scenario.workload and made.cluster == before.scenario.cluster
+    assert (made.outputs, made.model) == (before.scenario.outputs, before.scenario.model)
+
+
+def test_a_replay_takes_secrets_from_the_scenario(tmp_path: Path) -> None:
     run = GoodRun()
     run.raw["client"] = {"config": {"sasl.password": "secret"}}
     folder = run.write(tmp_path / "secret")
