@@ -4,8 +4,8 @@
     found = judge(folder, spark, cases)    what the checks say, case by case
     each = judge_each(folder, spark, cases)        the same, of each check
 
-The verifiers know nothing of this: partitions, numbers, workers and producer ids of one case are made not to meet those
-of another. All runs of a pack have the same workload.
+The verifiers know nothing of this: partitions, numbers, keys, workers and producer ids of one case are made not to meet
+those of another. All runs of a pack have the same workload.
 """
 
 import re
@@ -33,6 +33,7 @@ _LEADER = "broker1"  # of the internal topics of a pack
 _SAMPLES_MAX = 100_000  # of a finding, in a whole folder; Spark takes memory for as many when it sorts them
 TABLES = (
     "ledger",
+    "load",
     "inputs",
     "outputs",
     "observed",
@@ -147,7 +148,8 @@ def _home(sample: Row) -> tuple[int, Place]:
     if sample["topic"] == _OFFSETS:
         case, offset = divmod(sample["offset"], NUMBERS)
         return case, (_OFFSETS, sample["partition"], offset)
-    case, partition = divmod(sample["partition"], PARTITIONS)
+    # A key without an output has the partition -1, which names no case: its run must be the only one in its folder.
+    case, partition = (0, -1) if sample["partition"] < 0 else divmod(sample["partition"], PARTITIONS)
     return case, (sample["topic"].removeprefix(PREFIX), partition, sample["offset"])
 
 
@@ -180,6 +182,8 @@ class _Move:
         for name, by in (("number", NUMBERS), ("producer_id", NUMBERS), ("worker", WORKERS)):
             if moved.get(name) is not None and moved[name] >= 0:
                 moved[name] += self._case * by
+        if moved.get("key") is not None:
+            moved["key"] += f" of case {self._case}".encode()
         if moved.get("topic") == _OFFSETS or "committed_ms" in moved:  # all cases share the groups' logs
             for name in ("first", "last", "offset", "marker"):
                 if moved.get(name) is not None:

@@ -15,6 +15,7 @@ from pyspark.sql import SparkSession
 from onceproof.verifiers.spark import session as sessions
 from tests.mutants import (
     damage,
+    of_applications,
     of_chain,
     of_claims,
     of_coordinators,
@@ -24,6 +25,7 @@ from tests.mutants import (
     of_logs,
     of_markers,
     of_memberships,
+    of_models,
     of_order,
     of_positions,
     of_records,
@@ -61,6 +63,8 @@ MODULES = (
     of_totals,
     of_chain,
     of_twice,
+    of_applications,
+    of_models,
 )
 _NUMBER = re.compile(r"\d+")
 _HEAD = """# Mutants

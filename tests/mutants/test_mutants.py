@@ -25,6 +25,8 @@ COVERING = (
     *("position-of-an-info-without-outputs", "decision-of-a-partition-without-a-marker", "made-of-an-aborted-record"),
     *("position-one-back-of-the-second-service", "ledger-mode-one-of-two-lost", "input-unread", "position-still-open"),
     *("info-committed", "offset-not-told", "replica-below-the-log-start"),
+    *("wrong-number-field", "level-2-output-lost", "level-2-bait-read", "level-2-zombie-commits"),
+    *("last-value-wrong", "last-value-missing", "step-wrong", "steps-swapped"),
 )
 
 

@@ -47,7 +47,8 @@ class Case:
     """`explained` are outputs, by place, and `excused` expected outputs, by topic and number, that a more telling
     finding has dealt with; `late` are committed offsets of zombies, by partition of the groups' log and offset, and
     `old` batches there of an older epoch than their transaction's, by first offset; `bad` are outputs with a finding of
-    their own when outputs were counted."""
+    their own when outputs were counted. Outputs that name no input are all `explained`; `reported` has only those of a
+    finding."""
 
     def __init__(self, run: RunData) -> None:
         self.run = run
@@ -62,8 +63,10 @@ class Case:
         self.old: set[tuple[int, int]] = set()
         self.outputs: list[Row] = run.outputs
         self.positions = run.positions if self.pipeline.commits else _after_outputs(run)
+        self.reported: set[Place] = set()
         if not self.pipeline.identified:
-            self.explain(run.outputs)
+            self.explained |= {place_of(row) for row in run.outputs}
+            self.excused |= {(row["topic"], row["number"]) for row in run.outputs}
         self.at_rest: dict[Place, Row] = {place_of(row): row for row in run.outputs}
 
     def add(self, cls: str, topic: str, partition: int, offset: int) -> None:
@@ -78,6 +81,7 @@ class Case:
     def explain(self, rows: Iterable[Row]) -> None:
         for row in rows:
             self.explained.add(place_of(row))
+            self.reported.add(place_of(row))
             self.excused.add((row["topic"], row["number"]))
 
     def whole(self, topic: str, partition: int) -> bool:

@@ -34,6 +34,8 @@ class Effects:
             rows += self._early(observed)
         if case.pipeline.between:
             rows += [row for row in case.run.outputs if self._made_of_hidden(row)]
+        bait = {row["number"] for row in case.run.load} - {row["number"] for row in case.run.ledger}
+        rows += [row for row in case.run.outputs if row["number"] in bait]
         for row in rows:
             case.add("aborted-read", *place_of(row))
         case.explain(rows)

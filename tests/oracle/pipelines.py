@@ -6,10 +6,12 @@ sums                   a record on two topics, identified by the hash of its key
 bank                   a record on three topics, identified by the hash of an account and the digest of its input
 anywhere, unnamed      a copy in any partition; of which the second one does not say of which input it is
 twice, spread          two copies on one topic; for a pair of inputs the second one is in another partition
+an application         as many outputs as `each` or its model says, whatever they contain; at level 0, none is due
 """
 
 import json
 import struct
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
@@ -17,6 +19,7 @@ import xxhash
 
 from onceproof.harness.model import registry
 from tests.mutants.twice import PAIR
+from tests.oracle import models
 from tests.rundata import Row, RunData
 
 _SEED = 42  # of Spark's xxhash64
@@ -43,6 +46,7 @@ class Pipeline:
     commits: bool
     in_database: bool
     expected: Callable[[Row], Expected]
+    model: models.Model | None = None
 
     def stage_of(self, worker: int) -> int:
         """Which of two services a worker belongs to."""
@@ -52,6 +56,8 @@ class Pipeline:
 def pipeline_of(run: RunData) -> Pipeline:
     scenario = json.loads(run.plan_json)["scenario"]
     planned = scenario["workload"]
+    if scenario.get("outputs"):
+        return _application(run, scenario)
     declared = registry.workload(planned["name"])
     return Pipeline(
         name=declared.name,
@@ -70,6 +76,39 @@ def pipeline_of(run: RunData) -> Pipeline:
         commits=declared.claim.position != "none",
         in_database=declared.claim.position == "database",
         expected=_OF.get(declared.name) or _copies(declared.topics, declared.intermediate_topic),
+    )
+
+
+def _application(run: RunData, scenario: Row) -> Pipeline:
+    """The pipeline that the tables `[app]`, `[outputs]` and `[model]` describe; of one topic, whose order counts."""
+    app, [(topic, output)] = scenario["app"], scenario["outputs"].items()
+    assert output["order"] == "per-partition" and not output["jdbc"]
+    model = models.of(scenario["model"]) if scenario["model"] else None
+    each = Counter(row["number"] for row in model.rows(models.inputs(run))) if model and not model.by_key else None
+
+    def expected(row: Row) -> Expected:
+        if output["input"]:
+            for _ in range(int(output["each"]) if each is None else each[row["number"]]):
+                yield topic, row["partition"], 0
+
+    return Pipeline(
+        name="application",
+        topics=(topic,),
+        judged=(topic,),
+        between="",
+        transactional=app["transactional"],
+        claims_transactions=app["transactional"],
+        claims_positions=app["transactional"] and app["position"] == "in-transaction",
+        each_topic=False,
+        fixed=app["assignment"] == "fixed",
+        workers=scenario["workload"]["workers"],
+        observer=scenario["workload"]["observer"],
+        placed=output["partition"] == "input",
+        identified=bool(output["input"]),
+        commits=app["position"] != "none",
+        in_database=False,
+        expected=expected,
+        model=model,
     )
 
 

@@ -39,6 +39,7 @@ _SAYS = {
     "open": "is still open in op-pack-{about}",
     "nobody-watched": "vacuous: the live observer saw nothing of op-pack-{about}",
     "not-consumed": "inputs {:} have no output",
+    "not-committed": "inputs are at or above the committed offset",
     "strangers": "records of op-pack-{about} are not in the ledger",
     "foreign": "{about} outputs name offsets of the input topic that the ledger does not have",
     "nobody-assigned": "no worker reported that the group assigned it partition {partition}",
