@@ -19,6 +19,7 @@ from tests.releases import RELEASES
 RUNS = ("aborts", "bank", "chain", "deletes", "totals", "twice", "zombie")
 GATE = {("1034e51", "totals"), ("1034e51", "zombie"), ("09c7219", "zombie")}
 EACH = [(release, name) for release in RELEASES for name in RUNS]
+APPLICATIONS = "0.2.0-applications"
 
 
 def evidence(folder):
@@ -72,6 +73,51 @@ def test_old_results_are_shown_and_found_again(spark, unpack):
     assert "invalid: lost" in (folder / "report.html").read_text()
     [now] = onceproof.verify(folder).findings
     assert (now.cls, now.count, now.samples[0]["offset"]) == ("lost", then.count, then.samples[0]["offset"])
+
+
+@pytest.mark.parametrize(
+    ("level", "headline"), [pytest.param(1, "valid at level 1", marks=pytest.mark.long), (2, "valid")]
+)
+def test_the_run_of_an_application_has_the_same_verdict(spark, unpack, level, headline):
+    folder = unpack(APPLICATIONS) / f"level-{level}"
+    before, then = evidence(folder), onceproof.read_results(folder)
+    assert (then.headline, then.level) == (headline, level)
+    assert main.main(["report", str(folder)]) == 0
+    assert headline in (folder / "report.html").read_text()
+    now = onceproof.verify(folder)
+    assert (now.headline, now.level, now.findings, now.reasons) == (headline, level, [], [])
+    assert then.classes.items() <= now.classes.items() and then.counts.items() <= now.counts.items()
+    judged = [{check.name for check in each.checks if not check.not_judged} for each in (then, now)]
+    assert judged[0] <= judged[1] and ("model" in judged[1]) == (level == 2)
+    assert evidence(folder) == before
+
+
+@pytest.mark.parametrize("level", [1, 2])
+def test_a_record_of_an_application_is_traced(unpack, capsys, level):
+    folder = unpack(APPLICATIONS) / f"level-{level}"
+    [output] = [row for row in pq.read_table(folder / "tables/outputs.parquet").to_pylist() if row["number"] == 300]
+    partition, offset = output["partition"], output["offset"]
+    for asked in (["--input", "300"], ["--output", f"output/{partition}:{offset}"]):
+        assert main.main(["trace", str(folder), *asked, "--json"]) == 0
+        [story] = json.loads(capsys.readouterr().out)
+        assert {"generator", "outputs", "observer", "group"} <= {step["witness"] for step in story["steps"]}
+        assert any(f"output/{partition} offset {offset}" in step["says"] for step in story["steps"])
+
+
+@pytest.mark.long
+def test_the_stored_model_of_an_application_finds_a_wrong_value(spark, unpack):
+    folder = unpack(APPLICATIONS) / "level-2"
+    part = max(folder.glob("tables/outputs.parquet/*/*.parquet"), key=lambda path: path.stat().st_size)
+    table = pq.ParquetFile(part).read()
+    rows = table.to_pylist()
+    row = rows[len(rows) // 2]
+    row["value"] = json.dumps({**json.loads(row["value"]), "amount": -1}).encode()
+    pq.write_table(pa.Table.from_pylist(rows, table.schema), part)
+    part.with_name(f".{part.name}.crc").unlink(missing_ok=True)
+    manifest.seal(folder)
+    [found] = onceproof.verify(folder).findings
+    places = [(sample["partition"], sample["offset"]) for sample in found.samples]
+    assert (found.cls, places) == ("corrupted", [(row["partition"], row["offset"])])
 
 
 def test_offsets_are_still_judged_without_the_coordinators_log(spark, unpack):
