@@ -1,0 +1,38 @@
+"""The shipped examples are valid under a kill, and their broken twins are found."""
+
+import pytest
+
+from onceproof.harness.base import paths
+from onceproof.harness.model import scenario
+
+pytestmark = pytest.mark.chaos
+HEADLINES = {
+    "word-count/app": "valid",
+    "kafka-streams/join": "valid",
+    "kafka-streams/join-inner": "invalid: lost",
+    "kafka-streams/windows": "valid",
+    "kafka-streams/windows-no-grace": "invalid: wrong-aggregate",
+    "schema-registry/avro": "valid",
+    "schema-registry/avro-wrong-total": "invalid: corrupted",
+    "schema-registry/protobuf": "valid",
+    "schema-registry/protobuf-no-header": "invalid: corrupted",
+    "schema-registry/reference": "valid (by a reference run)",
+    "schema-registry/reference-no-restore": "invalid: corrupted (by a reference run)",
+}
+QUICK = ("schema-registry/avro", "schema-registry/avro-wrong-total")
+ONE_IN_A_HUNDRED = ("schema-registry/avro-wrong-total", "schema-registry/protobuf-no-header")
+
+
+@pytest.mark.parametrize(
+    "example", [each if each in QUICK else pytest.param(each, marks=pytest.mark.long) for each in HEADLINES]
+)
+def test_an_example_is_as_its_scenario_expects(chaos, monkeypatch, example):
+    path = paths.applications_dir() / f"{example}.toml"
+    monkeypatch.chdir(path.parent)
+    results = chaos.check(scenario.load(path))
+    assert (results.headline, results.reasons, results.level) == (HEADLINES[example], [], 2), chaos.explain(results)
+    assert results.counts["worker_restarts"] == 1
+    if example in ONE_IN_A_HUNDRED:
+        assert sum(each.count for each in results.findings) == results.counts["inputs"] // 100
+    if results.reference:
+        assert any("processed_at" in each.says for each in results.limits)
