@@ -9,7 +9,7 @@ They follow the run, since only then it is known how many inputs its faults have
 import shutil
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 import pyarrow.dataset as ds
 
@@ -21,14 +21,12 @@ from onceproof.harness.record import manifest
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.tables import REFERENCES
 
-if TYPE_CHECKING:
-    from onceproof.run.run import Run
 
+def add(context: FaultContext, folder: Path, new_run: Callable[..., Any], master: str) -> None:
+    """Add the outputs of two reference runs to a collected run folder.
 
-def add(context: FaultContext, folder: Path, new_run: Callable[..., "Run"], master: str) -> None:
-    """Add the outputs of two reference runs to a collected run folder. `new_run` takes a scenario, `runs` and `replay`.
-
-    Raises WorkloadError when one of them fails or does not come to rest.
+    `new_run` makes a `Run` of a scenario, `runs` and `replay`. Raises WorkloadError when one of them fails or
+    does not come to rest.
     """
     from onceproof.verifiers.collect import schemas
 

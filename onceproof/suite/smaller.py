@@ -21,6 +21,8 @@ def document(scenario: Scenario) -> dict[str, Any]:
     raw |= {"name": scenario.name, "about": scenario.about}
     faults = [each.model_dump(mode="json", exclude_defaults=True) | {"name": each.name} for each in scenario.faults]
     found: dict[str, Any] = _without_nulls({**raw, "faults": faults})
+    for key in raw.keys() & {"inputs", "outputs"}:  # a table that has only defaults still names a topic
+        found[key] = {name: _without_nulls(each) for name, each in raw[key].items()}
     return found
 
 

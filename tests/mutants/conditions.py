@@ -56,6 +56,7 @@ MODULES = (
     "checks.exactly_once",
     "checks.history",
     "checks.inputs",
+    "checks.model",
     "checks.offsets",
     "checks.order",
     "checks.protection",

@@ -42,15 +42,19 @@ def test_every_key_is_described(model: type[BaseModel]) -> None:
     assert [key for key in model.model_fields if not reference.description(model, key)] == []
 
 
+def keys_of(model):
+    return [each.alias or name for name, each in model.model_fields.items()]
+
+
 def test_no_description_is_of_a_key_that_is_gone() -> None:
     known: list[type[BaseModel]] = [Scenario, *models(Strict)]
     said = {model: set(re.findall(r"^- `(\w+)`: ", inspect.cleandoc(model.__doc__ or ""), re.M)) for model in known}
-    assert {model.__name__: gone for model, keys in said.items() if (gone := keys - set(model.model_fields))} == {}
+    assert {model.__name__: gone for model, keys in said.items() if (gone := keys - set(keys_of(model)))} == {}
 
 
 def test_every_key_of_a_scenario_is_in_the_reference() -> None:
     for model in reference._SECTIONS.values():
-        for key in model.model_fields:
+        for key in keys_of(model):
             assert f"\n| `{key}` | " in pages()["scenario.md"], f"{model.__name__}.{key}"
 
 

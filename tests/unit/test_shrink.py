@@ -19,7 +19,7 @@ from onceproof.suite.replay import Trials
 from onceproof.suite.shrink import Bounds, Shrunk, shrink
 from onceproof.verifiers.verify import verify
 from tests.mutants import of_records
-from tests.mutants.catalogue import APP_BY_KEY, APP_LEVEL_0, MUTANTS, RUNS
+from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import GoodRun
 
 assert of_records  # fills MUTANTS
@@ -184,18 +184,7 @@ def test_the_plan_of_a_run_has_its_drawn_faults() -> None:
     assert again is not None and [each.spec for each in made.faults] == list(again.faults)
 
 
-_EMPTY_TABLE = pytest.mark.xfail(
-    raises=BadInput, strict=True, reason="replay leaves out a table [outputs.TOPIC] whose keys all have their defaults"
-)
-
-
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=_EMPTY_TABLE if name in (APP_LEVEL_0, APP_BY_KEY) else ())
-        for name in sorted(path.name for path in RUNS.iterdir())
-    ],
-)
+@pytest.mark.parametrize("name", sorted(path.name for path in RUNS.iterdir()))
 def test_a_recorded_run_can_be_replayed(name: str) -> None:
     before = plan.read(RUNS / name / "plan.json")
     made, seed = replay.plan_of(RUNS / name)
