@@ -10,6 +10,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.model import registry
+from onceproof.harness.model.legacy.declarations import pipeline_of
 from onceproof.harness.record.events import parse
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.tables import REQUESTS
@@ -70,9 +71,7 @@ class Told:
             SimpleNamespace(
                 folder=self.folder,
                 events=Events([parse(each) for each in self.events]),
-                input_topic=INPUT,
-                topic=lambda role: f"op-1-{role}",
-                workload=registry.workload(self.workload),
+                pipeline=pipeline_of(registry.workload(self.workload), partitions=6).of_run("op-1"),
                 facts={"rows": {"requests": len(rows)}},
             ),
         )

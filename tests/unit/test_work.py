@@ -10,6 +10,7 @@ import pytest
 from onceproof.harness.artifacts import images
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.model import plan
+from onceproof.harness.model.names import Names
 from onceproof.harness.model.scenario import parse
 from onceproof.run import ready, wire
 from onceproof.run.run import Run
@@ -41,11 +42,12 @@ class Standing(Run):
 
     def __init__(self, calls: list[str]) -> None:
         self.plan = plan.make(parse(_RAW, where="test"), 1)
+        self.names = Names(prefix="op-1", pipeline=self.plan.scenario.pipeline)
         everything = cast(Any, Noted(calls))
         self.progress = self.cluster = self.history = self._nemesis = self._monitor = everything
-        names = ("start", "send_load", "finish_generator")
+        names = ("preload", "start", "send_load", "finish_generator")
         workers = {name: getattr(everything, name) for name in names}
-        self.workers = cast(Any, SimpleNamespace(**workers, failures=everything))
+        self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, replay=None))
         self._faults = True
         self.context = SimpleNamespace(plan=self.plan)  # type: ignore[assignment]
         self.folder, self._command = Path("/nowhere"), ""
