@@ -98,10 +98,9 @@ def initialise(context: FaultContext, transactional_id: str) -> None:
 
     Raises DeadlineError when no coordinator has done it within 30 s, and KafkaException when it is refused.
     """
-    bootstrap = context.cluster.bootstrap(topology.OBSERVER_LANE)
     producer = Producer(
         {
-            "bootstrap.servers": bootstrap,
+            **context.cluster.connection(topology.OBSERVER_LANE).librdkafka(),
             "transactional.id": transactional_id,
             "log_level": 3,
             "client.id": "hijacker",

@@ -17,6 +17,7 @@ import jpype
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import coordinators
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster.described import (
@@ -62,14 +63,14 @@ def start_jvm() -> None:
 class Admin:
     """One Java Admin client. It is safe to use from several threads."""
 
-    def __init__(self, bootstrap: str, *, name: str, patient: bool = False) -> None:
+    def __init__(self, bootstrap: str | Connection, *, name: str, patient: bool = False) -> None:
         self._timeout_ms = _PATIENT_TIMEOUT_MS if patient else _CALL_TIMEOUT_MS
         start_jvm()
         self._admin_package = jpype.JPackage("org.apache.kafka.clients.admin")
         self._common = jpype.JPackage("org.apache.kafka.common")
         config = jpype.java.util.Properties()
         for key, value in {
-            "bootstrap.servers": bootstrap,
+            **Connection.of(bootstrap).java(),
             "client.id": f"{name}-admin",
             "request.timeout.ms": "15000" if patient else "2500",
             "default.api.timeout.ms": str(self._timeout_ms),

@@ -20,6 +20,7 @@ from typing import Any
 
 from onceproof.harness.artifacts import images
 from onceproof.harness.base import host, paths
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import composed, disks, formatted, topology
@@ -68,13 +69,17 @@ class Cluster(Nodes):
 
     def _admin(self, *, patient: bool) -> Admin:
         if patient not in self._admins:
-            bootstrap = self.bootstrap(topology.OBSERVER_LANE)
-            self._admins[patient] = Admin(bootstrap, name=self.address.name, patient=patient)
+            connection = self.connection(topology.OBSERVER_LANE)
+            self._admins[patient] = Admin(connection, name=self.address.name, patient=patient)
         return self._admins[patient]
 
     def bootstrap(self, lane: int) -> str:
         """Return the `bootstrap.servers` of a lane."""
         return topology.bootstrap(self.address.ports, lane)
+
+    def connection(self, lane: int) -> Connection:
+        """Return the connection from which the clients of a lane are configured."""
+        return Connection(bootstrap=self.bootstrap(lane))
 
     @property
     def apps_network(self) -> str:

@@ -12,6 +12,7 @@ from time import monotonic
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster.described import Partition
 
@@ -19,7 +20,7 @@ _POLL_S = 0.2
 
 
 def remaining(
-    bootstrap: str, ranges: Mapping[Partition, tuple[int, int]], *, deadline_s: float = 10.0
+    bootstrap: str | Connection, ranges: Mapping[Partition, tuple[int, int]], *, deadline_s: float = 10.0
 ) -> set[Partition]:
     """Return the partitions with a record, or an undecided transaction, in a range of offsets (first, end).
 
@@ -29,7 +30,7 @@ def remaining(
     found, asked = set(), dict(ranges)
     consumer = Consumer(
         {
-            "bootstrap.servers": bootstrap,
+            **Connection.of(bootstrap).librdkafka(),
             "group.id": "onceproof-remaining",  # never joined: the partitions are assigned
             "enable.auto.commit": False,
             "enable.partition.eof": True,

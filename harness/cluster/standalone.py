@@ -12,6 +12,7 @@ so are the logs of the Kafka clusters that onceproof starts.
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from filelock import FileLock, Timeout
 
 from onceproof.harness.artifacts import images, jars
 from onceproof.harness.base import host, paths
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import addresses, composed, containers, pool, spark_master, topology
@@ -129,6 +131,13 @@ def reaching(master: str, cluster: Cluster) -> Iterator[str]:
         raise HarnessError(
             f"waited {_OTHERS_DEADLINE_S:g} s for the executors of {master}: another process reads topics with them"
         ) from None
+
+
+@contextmanager
+def executor_connection(master: str, cluster: Cluster) -> Iterator[Connection]:
+    """Yield the cluster's connection with the bootstrap servers that `reaching` yields, and raise what it raises."""
+    with reaching(master, cluster) as bootstrap:
+        yield replace(cluster.connection(topology.OBSERVER_LANE), bootstrap=bootstrap)
 
 
 def _leave_all_but_own(worker: Any, name: str) -> None:

@@ -39,8 +39,8 @@ class Child:
     `folder` receives `<name>.json`, the configuration without secrets, and `<name>.log`, what the process printed.
     `told_to_stop` is whether the command `stop` was sent. `environment` adds variables. `on_start` is called with the
     process id before the process has its configuration, so before it does anything; `on_event` with each event, and
-    `on_exit` once with the exit code, in a separate thread. The settings under `client_config` of the configuration are
-    those that may contain secrets.
+    `on_exit` once with the exit code, in a separate thread. The settings under `client_config` and `security` of the
+    configuration are those that may contain secrets.
     """
 
     def __init__(
@@ -56,8 +56,8 @@ class Child:
         on_exit: Callable[["Child", int], None],
     ) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        settings = config.get("client_config", {})
-        copy = {**config, "client_config": redaction.shown(settings)}
+        settings = {key: config[key] for key in ("client_config", "security") if key in config}
+        copy = {**config, **{key: redaction.shown(each) for key, each in settings.items()}}
         (folder / f"{name}.json").write_text(json.dumps(copy, indent=1))
         self.name = name
         self.log = folder / f"{name}.log"
@@ -78,7 +78,7 @@ class Child:
             os.close(write_events)
         on_start(self.pid)
         self._write({**config, "parent": os.getpid(), "events": write_events})
-        self._redaction = Redaction(settings)
+        self._redaction = Redaction(*settings.values())
         self._printed = threading.Thread(target=self._copy_printed, args=(log,), name=f"log of {name}", daemon=True)
         self._printed.start()
         self._on_event, self._on_exit = on_event, on_exit

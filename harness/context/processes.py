@@ -170,7 +170,7 @@ class Processes:
 
     def _common(self, lane: int = topology.OBSERVER_LANE) -> dict[str, Any]:
         return {
-            "bootstrap": self._cluster.bootstrap(lane),
+            **self._cluster.connection(lane).to_json(),
             "client_config": dict(self._plan.scenario.client_config),
         }
 

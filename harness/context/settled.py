@@ -29,7 +29,7 @@ def lag(context: FaultContext, only: str | None = None) -> int:
         committed = admin.group_offsets(group)
         positions = {each: max(starts[each], committed.get(each, (0, ""))[0]) for each in partitions}
         behind |= {each: (positions[each], ends[each]) for each in partitions if positions[each] < ends[each]}
-    remains = remaining(context.cluster.bootstrap(topology.OBSERVER_LANE), behind) if behind else set()
+    remains = remaining(context.cluster.connection(topology.OBSERVER_LANE), behind) if behind else set()
     return sum(end - position for each, (position, end) in behind.items() if each in remains)
 
 

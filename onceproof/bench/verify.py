@@ -202,10 +202,10 @@ def read_only(context: FaultContext, *, master: str) -> None:
 
     The time that this takes is a lower bound for `collect`.
     """
-    session, bootstrap = spark.session(master), context.cluster.bootstrap(topology.OBSERVER_LANE)
+    session, connection = spark.session(master), context.cluster.connection(topology.OBSERVER_LANE)
     pinned = pin(context.cluster.admin, judged(context))
-    outputs = records.read_outputs(session, bootstrap, context, pinned, "read_committed", Path()).values()
-    frames = [records.read_inputs(session, bootstrap, context, pinned), *outputs]
+    outputs = records.read_outputs(session, connection, context, pinned, "read_committed", Path()).values()
+    frames = [records.read_inputs(session, connection, context, pinned), *outputs]
     with ThreadPoolExecutor(len(frames)) as threads:
         list(threads.map(lambda frame: frame.write.format("noop").mode("overwrite").save(), frames))
 

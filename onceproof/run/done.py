@@ -116,8 +116,8 @@ class Sentinel:
             {"topic": topic, "partition": partition, "start": self._read.get((topic, partition), 0), "end": end}
             for (topic, partition), end in ends.items()
         ]
-        bootstrap = context.cluster.bootstrap(topology.OBSERVER_LANE)
-        frames = records.read_outputs(self._spark, bootstrap, context, pinned, "read_committed", self._ledger)
+        connection = context.cluster.connection(topology.OBSERVER_LANE)
+        frames = records.read_outputs(self._spark, connection, context, pinned, "read_committed", self._ledger)
         for role, frame in frames.items():
             wanted = self._missing[role]
             found = frame.where(F.col("number").isin(list(wanted))).select("number").distinct()  # speed

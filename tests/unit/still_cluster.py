@@ -9,6 +9,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Transaction
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.created import Created
@@ -105,7 +106,7 @@ class StillContext:
             patient_admin=self.admin,
             system=SimpleNamespace(capabilities=frozenset(capabilities)),
             log_dirs=lambda: dict(logs or {}),
-            bootstrap=lambda lane: f"lane-{lane}",
+            connection=lambda lane: Connection(bootstrap=f"lane-{lane}"),
             proxies=SimpleNamespace(close_connections=lambda links: self.calls.append(f"close {len(list(links))}")),
             used_up=False,
         )

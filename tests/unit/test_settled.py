@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context import settled
 from onceproof.harness.record.events import Quiesced, Stalled
@@ -23,8 +24,8 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[dict[Partition, tuple[int, in
     """The ranges in which records were looked for. All of them have one, but those of partition 1."""
     ranges: list[dict[Partition, tuple[int, int]]] = []
 
-    def remaining(bootstrap: str, behind: dict[Partition, tuple[int, int]]) -> set[Partition]:
-        assert bootstrap == "lane-0"
+    def remaining(bootstrap: Connection, behind: dict[Partition, tuple[int, int]]) -> set[Partition]:
+        assert bootstrap == Connection(bootstrap="lane-0")
         ranges.append(behind)
         return {each for each in behind if each[1] != 1}
 

@@ -37,6 +37,7 @@ from typing import Any
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster import standalone
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import judged
@@ -84,8 +85,8 @@ def collect(
     tables.mkdir()
     facts: dict[str, Any] = {"schema_version": SCHEMA_VERSION, "mode": mode, "partitions": pinned}
     facts |= standing(spark, context, folder, partitions)
-    with standalone.reaching(master, context.cluster) as bootstrap:
-        fill = partial(_fill, context, folder, facts, bootstrap, say)
+    with standalone.executor_connection(master, context.cluster) as connection:
+        fill = partial(_fill, context, folder, facts, connection, say)
         try:
             counts = fill(spark)
         except Overdue:
@@ -110,7 +111,7 @@ def _fill(
     context: FaultContext,
     folder: Path,
     facts: dict[str, Any],
-    bootstrap: str,
+    connection: Connection,
     say: Callable[[str], None] | None,
     spark: SparkSession,
 ) -> Counter[str]:
@@ -118,7 +119,7 @@ def _fill(
 
     def done() -> Counter[str]:
         with killed_when_interrupted():
-            counts, work = _steps(context, folder, facts, bootstrap, spark)
+            counts, work = _steps(context, folder, facts, connection, spark)
             # One table is planned or finished while another one is read.
             with ThreadPoolExecutor(len(work)) as threads, killed_when_interrupted():  # before threads are joined
                 for (name, _), count in zip(work, threads.map(lambda each: each[1](), work), strict=True):
@@ -137,7 +138,7 @@ def _fill(
 
 
 def _steps(
-    context: FaultContext, folder: Path, facts: dict[str, Any], bootstrap: str, spark: SparkSession
+    context: FaultContext, folder: Path, facts: dict[str, Any], connection: Connection, spark: SparkSession
 ) -> tuple[Counter[str], Sequence[Step]]:
     """Return the numbers of rows of the tables that had to be written first, and what writes the others."""
     pinned, full, tables = facts["partitions"], facts["mode"] == "full", folder.resolve() / "tables"
@@ -145,8 +146,8 @@ def _steps(
     work: list[Step] = []
     if logs.readable(context):
         work = logs.steps(spark, context, judged(context), facts, tables)
-    outputs = read_outputs(spark, bootstrap, context, pinned, "read_committed", folder / "ledger")
-    inputs = partial(read_inputs, spark, bootstrap, context, pinned)
+    outputs = read_outputs(spark, connection, context, pinned, "read_committed", folder / "ledger")
+    inputs = partial(read_inputs, spark, connection, context, pinned)
     if narrator := context.workers.narrator:
         counts["batches"] = dict(work)["batches"]()
         work = [each for each in work if each[0] != "batches"]  # speed: they have been written
@@ -178,8 +179,8 @@ def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[
     spark, target = session(master), folder.resolve() / "tables" / "hidden.parquet"
     place = ["topic", "partition", "offset"]
     seen = spark.read.schema(OUTPUTS.spark).parquet(str(target.with_name("outputs.parquet"))).select(*place)
-    with standalone.reaching(master, context.cluster) as bootstrap:
-        frames = read_outputs(spark, bootstrap, context, pinned, "read_uncommitted", folder / "ledger")
+    with standalone.executor_connection(master, context.cluster) as connection:
+        frames = read_outputs(spark, connection, context, pinned, "read_uncommitted", folder / "ledger")
         named = (frame.withColumn("topic", F.lit(role)) for role, frame in frames.items())
         hidden = reduce(DataFrame.unionByName, named).join(seen, place, "left_anti")
         try:

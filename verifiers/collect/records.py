@@ -12,6 +12,7 @@ from typing import Any
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster.described import Isolation
 from onceproof.harness.context import databases
@@ -26,7 +27,9 @@ from onceproof.verifiers.collect import database, schemas, selection, topics
 from onceproof.verifiers.spark.frames import rows
 
 
-def read_inputs(spark: SparkSession, bootstrap: str, context: FaultContext, pinned: list[dict[str, Any]]) -> DataFrame:
+def read_inputs(
+    spark: SparkSession, bootstrap: str | Connection, context: FaultContext, pinned: list[dict[str, Any]]
+) -> DataFrame:
     """Return the inputs in the pinned ranges, under read_committed, with the columns of tables/inputs.parquet."""
     pipeline = context.names.pipeline
     key = ["xxhash64(key) AS grouping"] if pipeline.expectation.aggregate else []
@@ -47,7 +50,7 @@ def read_inputs(spark: SparkSession, bootstrap: str, context: FaultContext, pinn
 
 def read_outputs(
     spark: SparkSession,
-    bootstrap: str,
+    bootstrap: str | Connection,
     context: FaultContext,
     pinned: list[dict[str, Any]],
     isolation: Isolation,

@@ -12,6 +12,7 @@ from typing import Any
 
 from pyspark.sql import DataFrame, SparkSession
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.described import Isolation
 from onceproof.harness.record import provenance
 from onceproof.harness.record.payload import NUMBER_DIGITS
@@ -31,7 +32,7 @@ _SETTINGS = {
 
 def read(
     spark: SparkSession,
-    bootstrap: str,
+    bootstrap: str | Connection,
     topic: str,
     pinned: Iterable[Mapping[str, Any]],
     isolation: Isolation,
@@ -61,6 +62,6 @@ def read(
         "named": named,
         "widths": ",".join(map(str, provenance.widths(intermediate=intermediate))),
     }
-    settings = {**_SETTINGS, "bootstrap.servers": bootstrap, "isolation.level": isolation}
+    settings = {**_SETTINGS, **Connection.of(bootstrap).java(), "isolation.level": isolation}
     options |= {f"kafka.{name}": value for name, value in settings.items()}
     return spark.read.format("onceproof.TopicSource").options(**options).load()

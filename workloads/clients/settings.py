@@ -4,7 +4,9 @@ The scenario's `[client.config]` is applied last and overrides them.
 """
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, Literal
+
+from onceproof.harness.base.connection import Connection
 
 Settings = dict[str, Any]
 _PATIENCE_S = 60.0
@@ -19,10 +21,13 @@ def patience_s(config: Mapping[str, Any]) -> float:
     return float(config["transaction_timeout_ms"]) / 1000 + _PATIENCE_S
 
 
-def settled(config: Mapping[str, Any], ours: Mapping[str, Any]) -> Settings:
+def settled(
+    config: Mapping[str, Any], ours: Mapping[str, Any], *, family: Literal["java", "librdkafka"] = "librdkafka"
+) -> Settings:
     """Return the complete configuration of a client: its connection, `ours`, and the scenario's settings."""
+    connection = Connection.from_json(config)
     return {
-        "bootstrap.servers": config["bootstrap"],
+        **(connection.java() if family == "java" else connection.librdkafka()),
         "client.id": f"{config['name']}-{config['incarnation']}",
         "reconnect.backoff.ms": 50,
         "reconnect.backoff.max.ms": 1000,

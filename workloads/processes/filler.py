@@ -18,6 +18,7 @@ from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.record import payload
 from onceproof.harness.record.provenance import HEADER, provenance
 from onceproof.workloads.processes.child import Child
@@ -43,8 +44,9 @@ class Filler:
         self._ledger = Ledger(Path(config["ledger"]), prefix=f"sent-{self._worker}")
         keys = map(payload.Keys(config["seed"], config["keys"], 0.0).key, range(_KEYS_DRAWN))
         self._keys = [(key, payload.key_hash(key)) for key in keys]
+        connection = Connection.from_json(config).librdkafka()
         common = {
-            "bootstrap.servers": config["bootstrap"],
+            **connection,
             "enable.idempotence": True,
             "linger.ms": 1_000,
             "batch.num.messages": _BATCH_RECORDS,
@@ -58,7 +60,7 @@ class Filler:
         transactional_id = config["transactional_id"]
         self._outputs = Producer({**common, "transactional.id": transactional_id, "retry.backoff.ms": 5})
         # Never subscribed: its metadata is that of the group without a member, as for offsets committed by hand.
-        self._group = Consumer({"bootstrap.servers": config["bootstrap"], "group.id": config["group"]})
+        self._group = Consumer({**connection, "group.id": config["group"]})
         self._read: dict[int, int] = {}
         self._written: dict[int, int] = {}
 

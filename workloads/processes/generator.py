@@ -22,6 +22,7 @@ from typing import Any
 
 from confluent_kafka import Producer
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.record import payload
 from onceproof.harness.record.tables import LEDGER, LOAD
@@ -190,7 +191,7 @@ class Generator:
 def producer_config(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return the configuration of the generator's producer."""
     return {
-        "bootstrap.servers": config["bootstrap"],
+        **Connection.from_json(config).librdkafka(),
         "client.id": "generator",
         "enable.idempotence": True,
         "linger.ms": 100,

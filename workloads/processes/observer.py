@@ -21,6 +21,8 @@ from confluent_kafka import Consumer
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import host
+from onceproof.harness.base.connection import Connection
+from onceproof.harness.cluster.properties import properties
 from onceproof.harness.record import payload
 from onceproof.harness.record.tables import OBSERVED
 from onceproof.workloads.processes.child import Child
@@ -54,7 +56,7 @@ class Observer:
         self._child.emit("finished", topic=self._config["topic"], records=self._seen)
 
     def _watch_by_java(self) -> None:
-        reader = subprocess.Popen(_command(self._config), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+        reader = console_consumer(self._config)
         threading.Thread(target=self._terminate_at_end, args=(reader,), daemon=True).start()
         assert reader.stdout is not None
         for partition, offset, key, value in framed(reader.stdout):
@@ -120,7 +122,7 @@ def formatter() -> Path:
 def consumer_config(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return the configuration of an observer's librdkafka consumer."""
     return {
-        "bootstrap.servers": config["bootstrap"],
+        **Connection.from_json(config).librdkafka(),
         "group.id": config["group"],
         "log_level": 3,
         "isolation.level": "read_committed",
@@ -130,7 +132,20 @@ def consumer_config(config: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _command(config: dict[str, Any]) -> list[str]:
+def console_consumer(config: Mapping[str, Any]) -> subprocess.Popen[bytes]:
+    """Start an observer's Java consumer, which writes frames to its stdout.
+
+    It reads its connection from stdin, so that no secret is in its arguments or in a file.
+    """
+    pipe = subprocess.PIPE
+    reader = subprocess.Popen(_command(config), stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL)
+    assert reader.stdin is not None
+    with reader.stdin:
+        reader.stdin.write(properties(Connection.from_json(config).java()).encode())
+    return reader
+
+
+def _command(config: Mapping[str, Any]) -> list[str]:
     command = [
         "java",
         "-Xmx128m",
@@ -142,6 +157,8 @@ def _command(config: dict[str, Any]) -> list[str]:
         "org.apache.kafka.tools.consumer.ConsoleConsumer",
         "--bootstrap-server",
         config["bootstrap"],
+        "--command-config",
+        "/dev/stdin",
         "--topic",
         config["topic"],
         "--group",

@@ -16,6 +16,7 @@ from typing import Any
 import xxhash
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.record.payload import NUMBER_DIGITS
 
 _BATCH = 10_000
@@ -26,22 +27,23 @@ def main() -> None:
     """Compare the outputs with the inputs, and print the counts."""
     gc.disable()
     config = json.loads(sys.argv[1])
+    connection = Connection.from_json(config)
     digest = xxhash.xxh64_intdigest
     expected: dict[int, int] = {}
-    for value in _values(config["bootstrap"], config["input"]):
+    for value in _values(connection, config["input"]):
         expected[int(value[:NUMBER_DIGITS])] = digest(value)
     inputs, wrong = len(expected), 0
-    for value in _values(config["bootstrap"], config["output"]):
+    for value in _values(connection, config["output"]):
         if expected.pop(int(value[:NUMBER_DIGITS]), None) != digest(value):
             wrong += 1
     print(json.dumps({"inputs": inputs, "wrong": wrong, "missing": len(expected)}))  # noqa: T201
 
 
-def _values(bootstrap: str, topic: str) -> Iterator[bytes]:
+def _values(connection: Connection, topic: str) -> Iterator[bytes]:
     """Yield the values of a topic, up to the end of each partition. Exits after 60 s without a record."""
     reader = Consumer(
         {
-            "bootstrap.servers": bootstrap,
+            **connection.librdkafka(),
             "group.id": f"{topic}-plain",
             "isolation.level": "read_committed",
             "enable.auto.commit": False,

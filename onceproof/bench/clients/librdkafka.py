@@ -10,6 +10,8 @@ from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
 
+from onceproof.harness.base.connection import Connection
+
 _CALL_S = 60.0
 _WARM_UP_S = 1.0
 _LOOK_EVERY = 32  # records between two looks at the clock
@@ -87,7 +89,7 @@ class Client:
 
     def _producer(self, transactional_id: str) -> Producer:
         config: dict[str, Any] = {
-            "bootstrap.servers": self._asked["bootstrap"],
+            **Connection.from_json(self._asked).librdkafka(),
             "enable.idempotence": True,
             "linger.ms": 5,
             "queue.buffering.max.kbytes": 32_768,  # the Java client's default
@@ -162,7 +164,7 @@ class Client:
         """Read the topic to its end, and return the seconds from the first poll."""
         reader = Consumer(
             {
-                "bootstrap.servers": self._asked["bootstrap"],
+                **Connection.from_json(self._asked).librdkafka(),
                 "group.id": f"{self._topic}-reader",
                 "isolation.level": isolation,
                 "enable.auto.commit": False,

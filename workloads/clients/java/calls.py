@@ -51,6 +51,7 @@ def configured(config: Mapping[str, Any], ours: Settings) -> Settings:
             "default.api.timeout.ms": max(config["request_timeout_ms"], CALL_TIMEOUT_MS),
             **ours,
         },
+        family="java",
     )
 
 
