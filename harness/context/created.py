@@ -1,4 +1,4 @@
-"""The record of what a run and its application have created on the cluster. Nothing else is ever deleted.
+"""The record of what a run and its application have created. Nothing else is ever deleted.
 
 A topic is the run's if it did not exist when the run began, and the run created it, or a request of the application
 asked for it to be created or wrote to it.
@@ -11,6 +11,7 @@ from typing import Any
 
 from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.cluster.described import Partition
+from onceproof.harness.model.databases import transaction
 
 _PRODUCE, _CREATE_TOPICS = 0, 19
 _INTERNAL = ("__consumer_offsets", "__transaction_state")
@@ -28,6 +29,7 @@ class Created:
         self._before: frozenset[str] = frozenset()
         self._named: set[str] = set()  # names and ids of topics
         self._groups: set[str] = set()
+        self._tables: list[tuple[str, str]] = []
         self.log_starts: Mapping[Partition, int] = {}
 
     def begin(self, admin: Admin, groups: Iterable[str]) -> None:
@@ -45,6 +47,19 @@ class Created:
         """Record topics, by name or id."""
         with self._lock:
             self._named.update(topics)
+
+    def table(self, url: str, name: str, columns: str) -> None:
+        """Create a table in the database of a JDBC URL, and record it. Raises HarnessError when it exists."""
+        with transaction(url) as cursor:
+            cursor.execute(f'CREATE TABLE "{name}" ({columns})')
+        self._tables.append((url, name))
+
+    def drop_tables(self) -> None:
+        """Drop the tables. Raises HarnessError when a database refuses."""
+        while self._tables:
+            url, name = self._tables.pop()
+            with transaction(url) as cursor:
+                cursor.execute(f'DROP TABLE IF EXISTS "{name}"')
 
     def on_request(self, api: int, body: Mapping[str, Any]) -> None:
         """Record the topics that a request may create."""

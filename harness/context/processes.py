@@ -18,6 +18,7 @@ from onceproof.harness.base.errors import HarnessError, WorkloadError
 from onceproof.harness.cluster import pool, topology
 from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.context import databases, load_settings
+from onceproof.harness.context.created import Created
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.process import Child
@@ -70,12 +71,18 @@ class Processes:
         self.failures = Failures()
         history.when_lost(self.failures.end)
 
-    def preload(self) -> None:
+    def preload(self, created: Created) -> None:
         """Create the sources that are files or tables, and fill those that are preloaded.
 
         Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
         """
-        if not any(each.preloaded or each.kind != "topic" for each in self._pipeline.sources):
+        for source in self._sources():
+            if source["kind"] == "file":
+                Path(source["path"]).parent.mkdir(parents=True, exist_ok=True)
+                Path(source["path"]).touch()
+            elif source["kind"] == "table":
+                created.table(source["url"], source["input"], "number bigint PRIMARY KEY, key text, value text")
+        if not any(each.preloaded for each in self._pipeline.sources):
             return
         self._starter.submit(self._start_generator, preload=True).result()
         child, ledger = self._children["preloader"], self._folder / "ledger"
@@ -134,17 +141,22 @@ class Processes:
                 self._history.append("harness", KilledAtStop(process=name, after_s=deadline_s))
                 self._children[name].kill()
 
-    def _start_generator(self, *, preload: bool = False) -> None:
+    def _sources(self) -> list[dict[str, Any]]:
+        """Return the configuration of each source for the generator."""
         sources = load_settings.of_sources(self._plan.scenario, self._pipeline, self._plan.seed)
         database, replay = databases.url(self._plan, self._cluster, self._folder), self.replay
         for source in sources:
             source["path"] = str(app.inputs_in(self._folder.resolve() / "state") / source["name"])
             source["url"] = database if source["url"] == OF_THE_RUN else source["url"]
             source["aborted"] = 0 if replay else source["aborted"]
+        return sources
+
+    def _start_generator(self, *, preload: bool = False) -> None:
+        replay = self.replay
         config = {
             **self._common(),
             "preload": preload,
-            "sources": sources,
+            "sources": self._sources(),
             "records": replay.records if replay else self._plan.scenario.workload.records,
             "records_max": replay.records if replay else self._plan.records_max,
             "tail_s": TAIL_S,

@@ -165,6 +165,11 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
     ):
         if twice := [place[-1] for place, count in counted.items() if count > 1]:
             return f"app: {twice[0]} is named twice; allowed: a {what} of its own for each"
+    for sink in (each for each in pipeline.sinks if pipeline.expectation.placed and each.name in pipeline.judged):
+        if sink.partitions < (least := max(pipeline.endpoints[name].partitions for name in sink.sources)):
+            return (
+                f'outputs.{sink.name}.partitions: {sink.partitions}; allowed with partition = "input": {least} or more'
+            )
     if len(set(named)) < len(named):
         return "app.files: an input that is a file has the same name; allowed: different names"
     if app.stages and work.workers != len(app.schedule):

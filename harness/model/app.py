@@ -15,6 +15,7 @@ transactions were follows from its requests and from the log.
 """
 
 import os
+import re
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -177,7 +178,7 @@ class AppSpec(Strict):
     group: Id = ""
     transactional_id: Id = ""
     port: Annotated[int, Field(ge=1024, le=65_535)] | None = None
-    schema_registry: Annotated[str, Field(pattern=r"^(https?://.+|\{env:\w+\})?$", max_length=1_000)] = ""
+    schema_registry: Annotated[str, Field(max_length=1_000)] = ""
     stages: dict[Name, StageSpec] = Field(default={}, max_length=_WORKERS_MAX)
     guarantee: Guarantee = "exactly-once"
     java: JavaSpec | None = None
@@ -193,6 +194,15 @@ class AppSpec(Strict):
     def _ready(cls, text: str) -> str:
         progress.ready(text)
         return text
+
+    @field_validator("schema_registry")
+    @classmethod
+    def _without_password(cls, url: str) -> str:
+        if not re.fullmatch(
+            r"|\{env:\w+\}|https?://([^@]+|([^@:]*:)?\{env:\w+\}@[^@]+|\{env:\w+\}:\{env:\w+\}@[^@]+)", url
+        ):
+            raise ValueError("allowed: an http or https URL with {env:NAME} in the place of a password, or {env:NAME}")
+        return url
 
     @model_validator(mode="after")
     def _known(self) -> "AppSpec":

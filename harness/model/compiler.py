@@ -74,6 +74,11 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
     if model is not None:
         sql = inline_descriptors(model.sql or "", Path())
         chosen = model.model_dump(include={"compare", "tolerance", "ignore"})
+        # A reference run would repeat a loss or a duplicate that the application always makes, so stated counts stay.
+        stated = all(
+            "each" in each.model_fields_set and each.least == each.most for each in described.compared.values()
+        )
+        chosen["counted"] = model.compare == "each" and not (model.reference and stated)
         expectation = replace(expectation, model=sql, reference=bool(model.reference), **chosen)
     tracked = tuple(each.name for each in sources if each.tracked or (each.kind == "topic" and app.position == "none"))
     stages = [_stage(name, app.of_stage(name), each.reads) for name, each in app.stages.items()]
@@ -101,8 +106,9 @@ def _stage(name: str, app: AppSpec | None, reads: tuple[str, ...]) -> Stage:
 def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: EndpointSpec, kind: str) -> dict[str, Any]:
     """Return the fields of `Endpoint`, but for `first_index`."""
     app = described.app
+    only = next(iter(app.stages), "")
     location = name if kind == "file" or (kind == "topic" and app.names_are == "fixed") else generated(name, kind)
-    codecs = {}
+    codecs, group = {}, _stage(only, app.of_stage(only), ()).group
     for part, form in (("key", spec.key_format), ("value", spec.value_format)):
         try:
             codecs[part] = form.codec()
@@ -110,7 +116,7 @@ def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: Endpo
             raise BadInput(f"{described.key_of(name)}.{part}_format: {error}") from None
     return {
         "name": name,
-        "location": spec.topic.replace("{group}", app.group or _GROUP) or location,
+        "location": spec.topic.replace("{group}", group) or location,
         "kind": kind,
         "url": spec.jdbc,
         "partitions": (spec.partitions or work.partitions) if kind == "topic" else 1,
@@ -164,7 +170,7 @@ def _expected(sources: Sequence[Source], sinks: Sequence[Sink], expectation: Exp
     The query may name `modelled`, the rows of the model, and `written`, the sinks on which each input has outputs.
     """
     partition = "partition" if expectation.placed else "-1 AS partition"
-    if expectation.modelled and expectation.compare == "each":
+    if expectation.counted:
         return f"SELECT topic, {partition}, number, 0L AS digest, input FROM inputs JOIN modelled USING (number)"
     return " UNION ALL ".join(
         f"SELECT '{sink.name}' AS topic, {partition}, number, 0L AS digest, {which} AS input FROM inputs"

@@ -8,12 +8,17 @@ A URL may name environment variables, since a scenario, its plan and its report 
 
 import os
 import re
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from importlib import import_module
+from typing import Any
 
-from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.errors import BadInput, HarnessError
 
 SQLITE, POSTGRESQL = "sqlite", "postgresql"  # the databases that a run has by itself
 OF_THE_RUN = "{database}"  # the database of a run, in the description of an application
 SQLITE_URL, POSTGRESQL_URL = "jdbc:sqlite:", "jdbc:postgresql:"
+_TIMEOUT_S = 30
 _ENVIRONMENT = re.compile(r"\{env:([A-Za-z_][A-Za-z0-9_]*)\}")
 
 
@@ -23,3 +28,27 @@ def address(url: str) -> str:
     if missing is not None:
         raise BadInput(f"{{env:{missing}}}: this environment variable is not set")
     return _ENVIRONMENT.sub(lambda found: os.environ[found[1]], url)
+
+
+@contextmanager
+def transaction(url: str) -> Iterator[Any]:
+    """Give a cursor of a new connection, and commit at the end of the block.
+
+    Raises HarnessError when the database refuses. Its message has no part of the URL, which may have a password.
+    """
+    url = address(url)
+    driver: Any = import_module("sqlite3" if url.startswith(SQLITE_URL) else "psycopg")
+    try:
+        if url.startswith(SQLITE_URL):
+            connection = driver.connect(url.removeprefix(SQLITE_URL), timeout=_TIMEOUT_S)
+        else:
+            connection = driver.connect(url.removeprefix("jdbc:"), connect_timeout=_TIMEOUT_S)
+    except driver.Error as error:
+        allowed = "a database that answers, and a URL with the parameters that libpq knows"
+        raise HarnessError(f"no connection to the database ({type(error).__name__}); allowed: {allowed}") from None
+    with closing(connection):
+        try:
+            yield connection.cursor()
+            connection.commit()
+        except driver.Error as error:
+            raise HarnessError(f"the database refuses: {' '.join(str(error).split())[:300]}") from None

@@ -4,8 +4,10 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from onceproof.harness.model import selector
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.numbering import NUMBER
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.workload import Claim
@@ -85,6 +87,8 @@ class Description:
                 yield f"outputs.{name}.order: not with jdbc, since rows have no order and no partition"
             for unknown in sorted(set(each.from_inputs) - set(self.loads)):
                 yield f"outputs.{name}.from_inputs: {unknown}; allowed: {', '.join(self.loads)}"
+            if "{group}" in each.topic and len(self.app.stages) > 1:
+                yield f"outputs.{name}.topic: {{group}}: not with several stages; allowed: the name of the group"
             allowed = [other for other, its in self.compared.items() if other != name and not its.instead_of]
             if each.instead_of and each.instead_of not in allowed:
                 yield f"outputs.{name}.instead_of: {each.instead_of:.80}; allowed: {', '.join(allowed) or 'no output'}"
@@ -102,6 +106,10 @@ class Description:
         for name in self.compared:
             if len({bool(self.loads[origin].id) for origin in self.origins(name)}) > 1:
                 yield f"outputs.{name}.from_inputs: allowed: inputs of which all have an `id`, or none"
+            loads, told = [self.loads[origin] for origin in self.origins(name)], self.outputs[name].input
+            numbered = all(each.value == "json" for each in loads) or (told and selector.parse(told).text == NUMBER)
+            if len(loads) > 1 and not loads[0].id and not numbered:  # each counts its own inputs from 0
+                yield f"outputs.{name}.input: allowed with several inputs that have no `id`: header: {NUMBER}"
 
     def _of_model(self) -> Iterator[str]:
         if self.model is None:
@@ -112,7 +120,10 @@ class Description:
             yield f"outputs.{name}.input: missing; a model that is compared with each output needs it, {by_key}"
         if self.model.compare == "steps" and any(each.jdbc for each in self.outputs.values()):
             yield "model.compare: steps; allowed with jdbc: each, final-per-key, since rows have no order"
-        if self.claim.position == "none" and not first.input:
+        allowed = {"at-least-once": "each, final-per-key", "at-most-once": "each"}.get(self.app.guarantee, "")
+        if allowed and self.model.compare not in allowed:
+            yield f"model.compare: {self.model.compare}; allowed with {self.app.guarantee}: {allowed}"
+        if not first.input and not all(self.tracked(origin) for each in self.compared for origin in self.origins(each)):
             says = "if each table of outputs has `input`, which shows the position"
             yield f"app.position: none; allowed with a model: {says}"
 

@@ -45,7 +45,7 @@ class FormatSpec(Strict):
     """
 
     name: Format = "raw"
-    file: Annotated[str, Field(alias="schema", max_length=4_000)] = ""
+    file: Annotated[str, Field(alias="schema", max_length=4_000, pattern=r"^[^\x00]*$")] = ""
     message: Annotated[str, Field(max_length=400)] = ""
     registry: bool = False
     model_config = Strict.model_config | {"serialize_by_alias": True}

@@ -83,8 +83,9 @@ class OutputSpec(EndpointSpec):
             return "partition: not with jdbc, since rows have no order and no partition"
         if self.jdbc and (key := self.key_of_topics() or ("value_format" if self.value_format.name != "raw" else "")):
             return f"{key}: allowed for a topic, not for a table"
-        if self.internal and (self.jdbc or self.input or self.columns or self.instead_of):
-            return "internal: allowed for a topic without input, columns and instead_of"
+        formats = {self.key_format.name, self.value_format.name} - {"raw"}
+        if self.internal and (self.jdbc or self.input or self.columns or self.instead_of or formats):
+            return "internal: allowed for a topic without input, columns, instead_of and formats"
         if (self.instead_of or self.from_inputs) and not self.input:
             return "input: missing; instead_of and from_inputs need it"
         return ""

@@ -132,6 +132,7 @@ class Expectation:
     `model`      Spark SQL over the views of the sources: what the outputs contain
     `reference`  whether runs without faults take the place of that model; `ignore` has paths that they do not compare
     `compare`    what is compared with the model: the outputs of each input, the last one of each key, or all of a key
+    `counted`    whether the model also says how many outputs an input has, in the place of the sinks
     `tolerance`  by how much numbers that are no integers may differ
     """
 
@@ -145,6 +146,7 @@ class Expectation:
     reference: bool = False
     ignore: tuple[str, ...] = ()
     compare: Compare = "each"
+    counted: bool = False
     tolerance: float = 0.0
 
     @property

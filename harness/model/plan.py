@@ -23,6 +23,7 @@ from onceproof.harness.record import documents
 
 SCHEMA_VERSION = 2
 TAIL_S = 1.5
+_ORDERED = ("inputs", "outputs", "app.stages")
 _LATEST_S = 300
 _SLOW_S = 120  # on a slow machine a fault may end this much later than planned
 
@@ -38,6 +39,7 @@ class _Document(Strict):
     scenario: dict[str, Any]
     faults: list[_StoredFault]
     records_max: int
+    order: dict[str, list[str]] = {}  # of the tables in `_ORDERED`, since the keys of the document are sorted
 
 
 _DOCUMENT = TypeAdapter(_Document)
@@ -103,6 +105,7 @@ class Plan:
             "scenario": scenario,
             "faults": [{"id": fault.id, **fault.spec.model_dump(mode="json")} for fault in self.faults],
             "records_max": self.records_max,
+            "order": {key: list(_table(scenario, key)) for key in _ORDERED},
         }
         return json.dumps(document, indent=1, sort_keys=True) + "\n"
 
@@ -128,12 +131,23 @@ def read(path: Path) -> Plan:
     """
     raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="a run folder has a plan.json", older=[1])
     stored = documents.parse(path, raw, _DOCUMENT)
+    for key, names in stored.order.items():
+        table = _table(stored.scenario, key)
+        table |= {name: table.pop(name) for name in names if name in table}
     faults = [each.model_dump(exclude={"id"}) for each in stored.faults]
     scenario = recorded({**stored.scenario, "faults": faults}, where=str(path))
     planned = tuple(
         PlannedFault(id=each.id, spec=spec) for each, spec in zip(stored.faults, scenario.faults, strict=True)
     )
     return Plan(scenario=scenario, seed=stored.seed, faults=planned, records_max=stored.records_max)
+
+
+def _table(scenario: dict[str, Any], key: str) -> dict[str, Any]:
+    """Return the table of a scenario under a dotted key; an empty one if it has none."""
+    found: Any = scenario
+    for part in key.split("."):
+        found = found.get(part) if isinstance(found, dict) else None
+    return found if isinstance(found, dict) else {}
 
 
 def _ends_s(faults: Sequence[PlannedFault[FaultSpec]]) -> float:

@@ -19,7 +19,11 @@ def first(error: ValidationError, model: type[BaseModel]) -> str:
 
 def _may_be_secret(path: tuple[int | str, ...]) -> bool:
     """Return whether a value at this place may be a secret, as those of the settings of clients and brokers."""
-    return path[:1] == ("client",) or path[:2] == ("cluster", "settings") or path == ("cluster",)
+    return (
+        path[:1] == ("client",)
+        or path[:2] in (("cluster", "settings"), ("app", "schema_registry"))
+        or path == ("cluster",)
+    )
 
 
 def _keys_at(model: type[BaseModel], path: tuple[int | str, ...]) -> list[str]:

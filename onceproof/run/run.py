@@ -163,7 +163,7 @@ class Run:
         wire.start(self.context)
         ready.make_topics(self.context)
         self.workers.schema_registry = self._schema_registry()
-        self.workers.preload()
+        self.workers.preload(self.context.created)
         self.workers.start()
         self._monitor.start()
         ready.await_workers(self.context)
@@ -294,6 +294,7 @@ class Run:
         self.workers.close()
         shutil.rmtree(self.folder / "state", ignore_errors=True)  # of an application's instances
         for tidy in (
+            self.context.created.drop_tables,
             self.cluster.take_wire_out,
             self.cluster.take_database_out,
             self.cluster.heal,

@@ -122,7 +122,7 @@ def _judge(tables: Tables) -> Judged:
 def _on_both(tables: Tables) -> list[Finding]:
     """Return the finding of outputs whose input has outputs on an alternative of their sink as well."""
     pipeline = tables.pipeline
-    if pipeline.expectation.modelled and pipeline.expectation.compare == "each":  # the model names the sink
+    if pipeline.expectation.counted:  # the model names the sink
         return []
     findings = []
     for first in sorted({each.instead_of for each in pipeline.sinks} - {""}):
@@ -143,7 +143,7 @@ def _on_both(tables: Tables) -> list[Finding]:
 def _limits(tables: Tables) -> Iterator[Limit]:
     """Yield what the description of an application could not have exposed."""
     pipeline = tables.pipeline
-    counted = pipeline.expectation.modelled and pipeline.expectation.compare == "each"
+    counted = pipeline.expectation.counted
     for sink in (each for each in pipeline.sinks if each.compared and each.least < each.most and not counted):
         classes = ["lost", "reset-skip", *(["duplicate", "reset-reprocess"] if sink.most > 1 else [])]
         hides = "a lost or a repeated output" if sink.most > 1 else "a lost output"
@@ -157,6 +157,11 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         )
     if sinks := blind_spots.sinks_without_ids(tables):
         yield Limit(classes=every, says=f"no output of {', '.join(sinks)} has an id")
+    answered = {name for each in pipeline.sinks if each.compared for name in each.sources}
+    for each in pipeline.sources:
+        used = pipeline.expectation.reference or each.view.lower() in pipeline.expectation.model.lower()
+        if not (each.name in answered or each.preloaded or used):
+            yield Limit(classes=every, says=f"no output has {each.name} in from_inputs, and no model reads it")
     if tables.plan.scenario.app is None:
         return
     inputs = tables.expected_inputs.join(F.broadcast(tables.positions_frame), "partition", "left")

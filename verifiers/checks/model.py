@@ -197,7 +197,8 @@ def _different(tables: Tables, sink: Sink, groups: DataFrame) -> DataFrame:
 def _limits(tables: Tables) -> Iterator[Limit]:
     """Yield what the model cannot have shown."""
     expectation = tables.pipeline.expectation
-    classes = ("corrupted",) if expectation.compare == "each" else ("corrupted", "wrong-aggregate")
+    classes: tuple[str, ...] = ("corrupted",) if expectation.compare == "each" else ("corrupted", "wrong-aggregate")
+    classes += () if tables.pipeline.identified else ("lost", "duplicate", "phantom", "reset-skip", "reset-reprocess")
     for name, reference in reference_runs.of_sinks(tables).items():
         ignored = sorted({*reference.varying, *expectation.ignore})
         differ = f"{', '.join(reference.varying)} differed between them" if reference.varying else "they were the same"
@@ -205,7 +206,7 @@ def _limits(tables: Tables) -> Iterator[Limit]:
             f"the model of {name} is two runs without faults, so a mistake that it makes in both is not found; {differ}"
         )
         yield Limit(
-            classes=classes * ("value" in ignored),
+            classes=classes * bool(ignored and not _compares_values(tables, name, ignored)),
             says=says + (f"; not compared: {', '.join(ignored)}" * bool(ignored)),
         )
     if names := _columns(tables).names:
@@ -215,6 +216,20 @@ def _limits(tables: Tables) -> Iterator[Limit]:
             yield Limit(
                 classes=classes, says=f"the model's column {', '.join(empty)} is always NULL, and compares nothing"
             )
+
+
+def _compares_values(tables: Tables, name: str, ignored: list[str]) -> bool:
+    """Return whether the values of a sink's reference differ in anything that is compared."""
+    reference, sink = reference_runs.of_sinks(tables)[name], tables.pipeline.sink(name)
+    keyless = reference.groups.select(F.explode("expected").alias("record")).select(
+        F.array(F.col("record").withField("key", F.lit(None).cast("binary"))).alias("records")
+    )
+    first = keyless.limit(1).withColumnRenamed("records", "first")
+    decoders = selection.decoders(sink, contents.schemas(tables))
+    differences = values.reference_differences(
+        F.col("first"), F.col("records"), ignore=ignored, key=decoders["key"], value=decoders["value"]
+    )
+    return not keyless.crossJoin(F.broadcast(first)).where(F.size(differences) > 0).isEmpty()
 
 
 def _unstable(tables: Tables) -> Iterator[Reason]:

@@ -122,7 +122,7 @@ def _identified(frame: DataFrame, context: FaultContext, sink: Sink, ledger: Pat
     if sources[0].id:
         return named.join(F.broadcast(_ids(frame.sparkSession, context, sources, ledger)), "id", "left").drop("id")
     number = "try_cast(id AS bigint)"
-    if len(sources) == 1 and sources[0].first_number:  # a function knows the number of an input in its own source
+    if len(sources) == 1 and sources[0].load != "json":  # a function knows the number of an input in its own source
         number = f"{number} + IF({number} BETWEEN 0 AND {STRIDE - 1}, {sources[0].first_number}L, 0L)"
     return named.withColumn("number", F.expr(number)).drop("id")
 

@@ -64,7 +64,7 @@ def compared(tables: Tables, outputs: DataFrame) -> DataFrame:
 def excused(tables: Tables, expected: DataFrame) -> DataFrame:
     """Return expected outputs, of which those that could not be recognised need not exist."""
     optional = F.expr("named_struct('partition', input.partition, 'offset', input.offset, 'least', 0)")
-    if sinks := list(sinks_without_ids(tables)):
+    if sinks := [each for name in sinks_without_ids(tables) for each in tables.pipeline.alternatives(name)]:
         expected = expected.withColumn("input", F.when(F.col("topic").isin(sinks), optional).otherwise(F.col("input")))
     for numbers in inputs_without_id(tables).values():
         marked = expected.join(numbers.withColumn("nameless", F.lit(True)), "number", "left")

@@ -18,7 +18,7 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
 from onceproof.verifiers.collect import selection
 from onceproof.verifiers.evidence import contents, model_rows
-from onceproof.verifiers.spark import values
+from onceproof.verifiers.spark import value_paths, values
 
 _BY_FORMAT = "a value_format with a schema, and `json: $.PATH` for its fields"
 T = TypeVar("T")
@@ -81,6 +81,8 @@ def _analyse_application(apart: SparkSession, pipeline: Pipeline, named_inputs: 
             if each is not None and each.kind == "sql":
                 _analysed(f"outputs.{sink.name}.", name, partial(outputs.selectExpr, f"(\n{each.text}\n)"))
     compare = pipeline.expectation.compare
+    for path in pipeline.expectation.ignore:
+        _analysed("model.", "ignore", partial(value_paths.parse, path, ["key", "value"]))
     if not pipeline.expectation.model:
         return
     found = _analysed("model.", "sql", partial(model_rows.query, pipeline, load, {}))

@@ -53,9 +53,9 @@ def outputs_of(tables: Tables, some: DataFrame) -> DataFrame:
 def _views(tables: Tables) -> dict[str, DataFrame]:
     """Return what the query for the expected outputs may name besides the inputs, each with topic and number."""
     expectation, found = tables.pipeline.expectation, {}
-    if expectation.model and expectation.compare == "each":
+    if expectation.counted and expectation.model:
         found["modelled"] = model_rows.rows(tables).selectExpr("topic", "cast(number AS bigint) AS number")
-    elif expectation.reference and expectation.compare == "each":
+    elif expectation.counted:
         sinks = reference_runs.of_sinks(tables).items()
         each = (
             of.groups.select(F.lit(name).alias("topic"), F.col("step").alias("number"), F.explode("expected"))

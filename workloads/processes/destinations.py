@@ -12,12 +12,11 @@ import xxhash
 from confluent_kafka import KafkaError, Producer
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.databases import SQLITE_URL, address
+from onceproof.harness.model.databases import SQLITE_URL, address, transaction
 from onceproof.workloads.load import Record
 
 Stored = Callable[[int, int | None, bool], None]  # is told partition, offset (None: not known) and whether acknowledged
 _KEYS_REMEMBERED = 100_000
-_DATABASE_TIMEOUT_S = 30
 _MASK = 0xFFFFFFFF
 
 
@@ -34,7 +33,7 @@ class Destination(Protocol):
 
 
 def destination(source: Mapping[str, Any], producer: Producer) -> Destination:
-    """Return the destination of a source's configuration; a file or table is created."""
+    """Return the destination of a source's configuration."""
     kind = source["kind"]
     return _Topic(source, producer) if kind == "topic" else _File(source) if kind == "file" else _Table(source)
 
@@ -96,8 +95,6 @@ class _File:
     def __init__(self, source: Mapping[str, Any]) -> None:
         self._path, self._where = Path(source["path"]), source["where"]
         self._lines: list[bytes] = []
-        self._path.parent.mkdir(parents=True, exist_ok=True)
-        self._path.touch()
 
     def write(self, number: int, record: Record, _timestamp_ms: int, stored: Stored, /) -> None:
         if record.value is None or b"\n" in record.value or b"\r" in record.value:
@@ -115,22 +112,10 @@ class _Table:
     """A table with the columns number, key and value; rows are committed in the order of their numbers."""
 
     def __init__(self, source: Mapping[str, Any]) -> None:
-        self._source, url = source, address(source["url"])
+        self._source = source
         self._rows: list[tuple[int, str | None, str | None]] = []
-        self._connection: Any
-        if url.startswith(SQLITE_URL):
-            import sqlite3
-
-            self._connection = sqlite3.connect(url.removeprefix(SQLITE_URL), timeout=_DATABASE_TIMEOUT_S)
-        else:
-            import psycopg
-
-            self._connection = psycopg.connect(url.removeprefix("jdbc:"), connect_timeout=_DATABASE_TIMEOUT_S)
-        places = ", ".join(["?" if url.startswith(SQLITE_URL) else "%s"] * 3)
+        places = ", ".join(["?" if address(source["url"]).startswith(SQLITE_URL) else "%s"] * 3)
         self._insert = f'INSERT INTO "{source["input"]}" VALUES ({places})'
-        columns = "number bigint PRIMARY KEY, key text, value text"
-        self._connection.execute(f'CREATE TABLE IF NOT EXISTS "{source["input"]}" ({columns})')
-        self._connection.commit()
 
     def write(self, number: int, record: Record, _timestamp_ms: int, stored: Stored, /) -> None:
         try:
@@ -142,6 +127,6 @@ class _Table:
 
     def flush(self) -> None:
         if self._rows:
-            self._connection.cursor().executemany(self._insert, self._rows)
-            self._connection.commit()
+            with transaction(self._source["url"]) as cursor:
+                cursor.executemany(self._insert, self._rows)
             self._rows.clear()

@@ -5,8 +5,8 @@ the harness sends when the last fault is healed. Then it sends a tail of `tail_s
 idle pipeline. It sends `records_max` at most. Each file of the ledger is written in full and then renamed. A generator
 that is killed leaves no partial file and no end mark (`finished`), and the run is then `unknown`.
 
-These figures are of the first source; the others keep pace with it. With `preload`, the process creates the sources
-that are files or tables, writes those that are preloaded, and ends.
+These figures are of the first source; the others keep pace with it. With `preload`, the process writes the sources
+that are preloaded, and ends.
 
     ledger/sent-00000.parquet    number, partition (index), offset (null: not reported), digest, grouping, acknowledged
     ledger/load-00000.parquet    number, key, value, timestamp_ms; only of an application's own inputs
@@ -119,8 +119,6 @@ class Generator:
         sources = [{**config, **each} for each in config["sources"]]
         self._contents = Parts(folder, f"load{suffix}", LOAD.arrow, most=_PART_RECORDS) if sources[0]["load"] else None
         self._producer = Producer(producer_config(sources[0]))
-        for source in sources if config["preload"] else ():
-            destination(source, self._producer)
         self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
         self._streams = [_Stream(each, self._producer, self._ledger, self._contents) for each in self._sources]
 

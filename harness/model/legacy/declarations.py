@@ -36,6 +36,7 @@ def pipeline_of(declared: Declaration | Pipeline, *, partitions: int = 1) -> Pip
 
     identified = _selector(Expression(sql=contract.id)) if contract.id else None
     modelled: dict[str, Any] = {"model": contract.model, "compare": contract.compare}
+    modelled["counted"] = bool(contract.model) and contract.compare == "each"
     return replace(
         pipeline,
         sources=(replace(pipeline.sources[0], load=contract.load, id=identified),),
