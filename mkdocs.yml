@@ -68,7 +68,12 @@ validation:
 nav:
   - Start here: index.md
   - Running: running.md
-  - Your own application: applications.md
+  - Your own application:
+      - Overview: applications.md
+      - Inputs: inputs.md
+      - Outputs: outputs.md
+      - Models: models.md
+      - Formats: formats.md
   - A verdict on a Spark cluster: spark-cluster.md
   - Auditing logs: audit.md
   - New Kafka releases: new-releases.md
