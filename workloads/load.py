@@ -95,7 +95,7 @@ class _Encoding:
                 )
             except ValueError as error:
                 raise BadInput(f"{self.where}: {where}: {part}: {error}") from None
-        size = sum(len(each or b"") for each in (*encoded, *(each for _, each in headers)))
+        size = sum(len(each or b"") for each in (*encoded, *(part for each in headers for part in each)))
         if size > load_files.RECORD_BYTES_MAX:
             raise BadInput(f"{self.where}: {where}: {size:,} bytes; allowed: at most {load_files.RECORD_BYTES_MAX:,}")
         numbered = [

@@ -19,6 +19,7 @@ _SHORT = 4  # a shorter value is replaced only where it is a whole word
 _LINE = 8  # a line of a value, such as one of a key in PEM format, is replaced from this length on
 # username="me" password="hush" of a JAAS configuration, and user:hush@ of an address
 _PARTS = re.compile(r"""=\s*"([^"]+)"|=\s*'([^']+)'|=\s*([^\s;,"']+)|://[^/\s:@]*:([^/\s@]+)@""")
+_IN_URL = re.compile(r"""(://[^/\s:@"]*:)[^/\s@"]+(?=@)|([?&;]password=)[^&;\s"]+""")
 
 Value = str | int | float | bool
 
@@ -32,6 +33,11 @@ def harmless() -> frozenset[str]:
 def shown(settings: Mapping[str, Value]) -> dict[str, Value]:
     """Return settings with each value that may be a secret replaced by `***`."""
     return {name: value if name in harmless() else HIDDEN for name, value in settings.items()}
+
+
+def without_passwords(text: str) -> str:
+    """Return a text in whose URLs each password is replaced by `***`."""
+    return _IN_URL.sub(lambda found: (found[1] or found[2]) + HIDDEN, text)
 
 
 class Redaction:

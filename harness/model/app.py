@@ -135,7 +135,7 @@ class AppSpec(Strict):
     - `env`: environment variables, in addition to those of the `onceproof` command. Values and arguments may contain
       `{bootstrap}`, `{group}`, `{topic:input}` and so on for each topic of the workload, `{table:NAME}` for a table of
       a database, `{database}`, the JDBC URL of `workload.database`, `{instance}` (from 0), `{transactional_id}` (one
-      for each instance, kept over its restarts), `{prefix}`, with which names of the application's own must begin,
+      for each instance, kept over its restarts), `{prefix}`, with which the generated names of this run begin,
       `{state}` (a folder for each instance), `{build}`, `{classpath}` (see `java`), `{file:NAME}` (see `files`),
       `{schema_registry}`, and `{python}`, the interpreter that runs the `onceproof` command. `{{word}}` is the text
       `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.

@@ -71,5 +71,5 @@ def _read(folder: Path, name: str) -> bytes:
         problem = str(error.strerror)
     raise BadInput(
         f"Protobuf descriptor {path}: {problem}; allowed: a file written by protoc --include_imports "
-        "--descriptor_set_out, relative to the scenario"
+        "--descriptor_set_out, relative to the working folder"
     )

@@ -40,7 +40,7 @@ class LoadSpec(EndpointSpec):
     - `file`: whether the values are appended to a file, one a line, in the place of a topic. Its path is `{file:NAME}`
       in `[app]`. With `jdbc` they are rows of a table with the columns number, key and value.
     - `layout`: whether a file has `records`, with value, key, headers and timestamp, or only their `values`. By default
-      its first line decides.
+      the first line of JSON decides, or whether there is a column `value`.
     - `key_field`: the field of a file's values that is their key.
     - `timestamp_field`: the field of a file's values that is their timestamp, in milliseconds or ISO 8601.
     """

@@ -101,8 +101,9 @@ class ModelSpec(Strict):
     """The table `[model]` of a scenario: what is right, as Spark SQL over the inputs, or as a run without faults.
 
     - `sql`: a query on the views of the inputs. Each has the name of its table, with `_` for `.` and `-`, and `inputs`
-      is the first one that is not preloaded. A view has number, partition, offset, timestamp, key and value, and, of a
-      JSON load, amount and text. With `compare = "each"` the query returns `number`, and one row for each output of
+      is the first one that is not preloaded. A view has number, partition, offset, key and value; timestamp, if the
+      query names it; and, of a JSON load, amount and text.
+      With `compare = "each"` the query returns `number`, and one row for each output of
       that input; with the others it returns `key`. All further columns are compared with the outputs, by their types;
       `topic` names the output if there are several.
     - `reference`: `fault-free` in the place of `sql`: the application is run twice more on the same load, without

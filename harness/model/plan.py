@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
-from pydantic import BaseModel, ConfigDict, TypeAdapter
+from pydantic import BaseModel, ConfigDict, Field, TypeAdapter
 
 from onceproof.harness.base import redaction
 from onceproof.harness.model import random_faults, registry
@@ -39,7 +39,7 @@ class _Document(Strict):
     scenario: dict[str, Any]
     faults: list[_StoredFault]
     records_max: int
-    order: dict[str, list[str]] = {}  # of the tables in `_ORDERED`, since the keys of the document are sorted
+    order: dict[str, list[str]] = Field(default={})  # of the tables in `_ORDERED`, since keys are sorted
 
 
 _DOCUMENT = TypeAdapter(_Document)

@@ -132,7 +132,7 @@ class Wiring:
 
 @dataclass(frozen=True, kw_only=True)
 class Declaration:
-    """The part of a workload that is data: what a verdict needs. A run folder has it as `workload.json`.
+    """The part of a workload that is data: what is compiled to its pipeline (`compiler`).
 
     `name`                the name of the workload in a scenario
     `about`               a description of one line

@@ -11,7 +11,7 @@ import pytest
 
 import onceproof
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.base.redaction import Redaction, harmless, shown
+from onceproof.harness.base.redaction import Redaction, harmless, shown, without_passwords
 from onceproof.harness.context.process import Child
 from onceproof.harness.model import plan
 from onceproof.harness.model.scenario import parse
@@ -157,3 +157,8 @@ def test_only_its_owner_reads_the_folder_of_a_run(tmp_path: Path) -> None:
     finally:
         os.umask(before)
     assert stat.S_IMODE(folder.stat().st_mode) == 0o700
+
+
+def test_passwords_in_urls_are_hidden():
+    text = '{"a": "https://me:hush@127.0.0.1:8081/x", "b": "jdbc:postgresql://h/d?user=u&password=hush&ssl=true"}'
+    assert without_passwords(text) == text.replace("hush", "***")
