@@ -55,7 +55,8 @@ class KillWorker:
     def inject(self, context: FaultContext, fault: PlannedFault[KillWorkerSpec]) -> Undo:
         """Kill the worker; the returned function starts its next incarnation unless it is `for_good`.
 
-        That function waits until an instance of an application has committed a transaction, for 30 s at most.
+        That function waits until an instance of an application has committed a transaction, for at most 30 s more than
+        its session or transaction time-out.
         """
         worker = int(fault.spec.target.removeprefix("worker-"))
         killed = context.workers.incarnation(worker)
@@ -74,7 +75,7 @@ class KillWorker:
                     f"{fault.spec.target} to commit again",
                     Outcome,
                     lambda event: _again(event, fault.spec.target, killed),
-                    deadline_s=_AGAIN_DEADLINE_S,
+                    deadline_s=_AGAIN_DEADLINE_S + context.workers.takeover_s,
                 )
             except DeadlineError as error:
                 context.note(FaultMissed(fault=fault.id, reason=str(error)))

@@ -88,6 +88,18 @@ class Workers(Processes):
         """Return the transactional id of a worker's transactions."""
         return self._names.transactional_id(worker)
 
+    @property
+    def transaction_timeout_s(self) -> float:
+        """How long a transaction of a worker that has died may stay open; of an application, as its requests say."""
+        asked = 0 if self.narrator is None else self.narrator.transaction_timeout_ms
+        return max(asked, self._plan.scenario.workload.transaction_timeout_ms) / 1000
+
+    @property
+    def takeover_s(self) -> float:
+        """How long the partitions of a worker that has died may stay unread: until its session and transaction end."""
+        asked = 0 if self.narrator is None else self.narrator.session_timeout_ms
+        return max(asked / 1000, self.transaction_timeout_s)
+
     def owns(self, transactional_id: str) -> bool:
         """Return whether a transactional id is one of this run."""
         return transactional_id.startswith(self._names.prefix)

@@ -31,7 +31,7 @@ from onceproof.harness.record import undecodable
 from onceproof.harness.record.assignments import assigned
 from onceproof.harness.record.refusals import refusals
 
-_SYNC_GROUP, _CONSUMER_GROUP_HEARTBEAT = 14, 68
+_JOIN_GROUP, _SYNC_GROUP, _CONSUMER_GROUP_HEARTBEAT = 11, 14, 68
 _PRODUCE, _OFFSET_COMMIT, _OFFSET_FETCH = 0, 8, 9
 _INIT_PRODUCER_ID, _ADD_PARTITIONS, _ADD_OFFSETS, _END_TXN, _TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
 # COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, CONCURRENT_TRANSACTIONS
@@ -97,12 +97,14 @@ class Narrator:
     sequence number again if the broker refused the batch. `positions` maps what was sent as a committed offset
     (producer id, epoch, partition index, offset) to the transactions that sent it and were not refused, in their order.
     `members` maps a worker to its member ids in its group, and `transactional_ids` to the id of its last transaction;
-    `all_transactional_ids` has every one that was used.
+    `all_transactional_ids` has every one that was used. `session_timeout_ms` and `transaction_timeout_ms` are the
+    longest that a client has asked for, or 0.
     """
 
     def __init__(self, *, read: Read, emit: Emit, transactional: bool = True, commits: bool = True) -> None:
         self._read, self._emit, self._transactional, self._commits = read, emit, transactional, commits
         self._first_indexes: dict[str, int] = {}
+        self.session_timeout_ms = self.transaction_timeout_ms = 0
         self.all_transactional_ids: set[str] = set()
         self._processes: dict[int, _Process] = {}  # the latest one of each worker
         self._all: dict[tuple[int, int], _Process] = {}
@@ -175,6 +177,10 @@ class Narrator:
             process.connections.add(connection)
         if row["api"] in (_SYNC_GROUP, _CONSUMER_GROUP_HEARTBEAT):
             self.members.setdefault(process.worker, set()).add(body.get("memberId", ""))
+        if row["api"] == _JOIN_GROUP:
+            self.session_timeout_ms = max(self.session_timeout_ms, body.get("sessionTimeoutMs", 0))
+        elif row["api"] == _INIT_PRODUCER_ID and body.get("transactionalId"):
+            self.transaction_timeout_ms = max(self.transaction_timeout_ms, body.get("transactionTimeoutMs", 0))
         return self._request(process, row["api"], body, row["at"])
 
     def told(

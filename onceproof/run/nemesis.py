@@ -163,7 +163,7 @@ class Nemesis:
         call that never returns after the time-out of its transaction, so this waits at most twenty seconds longer than
         that. If there is no commit, the vacuity check reports it.
         """
-        context, work = self._context, self._context.plan.scenario.workload
+        context = self._context
         since = len(context.history)
         context.aborted.wait(planned.spec.lasts_s)
         if not must_commit_under(planned, context.plan, context.history.events()):
@@ -173,7 +173,7 @@ class Nemesis:
                 "a commit while the fault lasts",
                 Outcome,
                 lambda event: event.type == "ok",
-                deadline_s=_COMMIT_DEADLINE_S + work.transaction_timeout_ms / 1000,
+                deadline_s=_COMMIT_DEADLINE_S + context.workers.takeover_s,
                 since=since,
             )
         except DeadlineError:

@@ -42,7 +42,7 @@ def quiesce(context: FaultContext, folder: Path, master: str) -> None:
     context.cluster.proxies.close_connections(
         link for worker in workers for link in topology.lane_links(topology.lane_of_worker(worker))
     )
-    timeout_s = context.plan.scenario.workload.transaction_timeout_ms / 1000 + _CLEANUP_S
+    timeout_s = context.workers.transaction_timeout_s + _CLEANUP_S
     _or_stalled(
         context, lambda: until("no open transaction", lambda: not _open_transactions(context), deadline_s=timeout_s)
     )

@@ -112,6 +112,7 @@ class StillContext:
         )
         workers = SimpleNamespace(
             narrator=None,
+            transaction_timeout_s=made.scenario.workload.transaction_timeout_ms / 1000,
             schema_registry="",
             owns=lambda name: name.startswith(self.names.prefix),
             failures=SimpleNamespace(check=lambda: None),

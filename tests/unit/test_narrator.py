@@ -481,3 +481,22 @@ def test_offsets_outside_of_transactions_are_no_transaction(client: Client) -> N
 def test_newer_errors_have_their_names_with_every_version_of_librdkafka():
     names = [each["code"] for code in (110, 113, 120) for each in refusals(28, {"errorCode": code})]
     assert names == ["FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH", "TRANSACTION_ABORTABLE"]
+
+
+def test_time_outs_are_learned_from_the_requests():
+    client = Client()
+    client.send(11, {"sessionTimeoutMs": 45_000})
+    client.send(INIT, {**ID, "transactionTimeoutMs": 60_000})
+    client.send(INIT, {"transactionalId": None, "transactionTimeoutMs": 2**31 - 1})  # of an idempotent producer
+    assert (client.narrator.session_timeout_ms, client.narrator.transaction_timeout_ms) == (45_000, 60_000)
+
+
+def test_partitions_of_several_topics_have_their_indexes():
+    client = Client()
+    client.narrator = Narrator(read=lambda _: {"in": 0, "other": 6}, emit=lambda _, event: client.told.append(event))
+    client.narrator.started(0, 1)
+    client.commit_offset(10)
+    client.commit_offset(20, "other")
+    client.commit_offset(30, "unread")
+    client.end()
+    assert client.last()["sources"] == {"3": (0, 10), "9": (0, 20)}
