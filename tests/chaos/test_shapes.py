@@ -57,6 +57,7 @@ def surplus(results):
 
 
 def found(results, cls):
+    """The count of a class. That of `duplicate` takes in every copy, the first one too."""
     return sum(each.count for each in results.findings if each.cls == cls)
 
 
@@ -75,7 +76,7 @@ def test_each_input_is_on_one_of_two_topics(chaos):
 def test_inputs_on_both_topics_and_on_neither_are_found(chaos):
     results = judged(chaos, dead_letters("--misroute", faults=[]), "invalid: duplicate, lost")
     endings = [amount(number) % 100 for number in range(results.counts["inputs"])]
-    assert (found(results, "duplicate"), found(results, "lost")) == (endings.count(0), endings.count(10))
+    assert (found(results, "duplicate"), found(results, "lost")) == (2 * endings.count(0), endings.count(10))
 
 
 @pytest.mark.long
@@ -106,7 +107,7 @@ def topic_and_table(*options):
 @pytest.mark.long
 def test_rows_of_an_aborted_transaction_are_inserted_again(chaos):
     results = judged(chaos, topic_and_table(), "invalid: duplicate")
-    assert found(results, "duplicate") == results.counts["outputs"] - 2 * results.counts["inputs"]
+    assert found(results, "duplicate") == 2 * (results.counts["outputs"] - 2 * results.counts["inputs"])
     assert all(sample["topic"].endswith("rows") for each in results.findings for sample in each.samples)
 
 
@@ -149,7 +150,7 @@ def test_at_least_once_allows_duplicates(chaos, group):
 @pytest.mark.long
 def test_the_same_program_is_not_exactly_once(chaos):
     results = judged(chaos, without_transactions("write-first", "exactly-once"), "invalid: duplicate")
-    assert found(results, "duplicate") == surplus(results)
+    assert found(results, "duplicate") == 2 * surplus(results)
 
 
 @pytest.mark.long
