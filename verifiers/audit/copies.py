@@ -19,8 +19,8 @@ from pyspark.sql import DataFrame, SparkSession
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import coordinators, files
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.record import documents
-from onceproof.harness.record.tables import BATCHES, SCHEMA_VERSION, STATES
+from onceproof.harness.record import collected
+from onceproof.harness.record.tables import BATCHES, STATES
 from onceproof.verifiers.audit.checkpoints import Noted, Notes, Place
 from onceproof.verifiers.collect import segments, states
 from onceproof.verifiers.collect.segments import Replica
@@ -84,10 +84,9 @@ def of_run(folder: Path, start: Start) -> Copies:
 
 def _check_rows(folder: Path, found: int) -> None:
     """Raise BadInput when the run's facts, if they are there, say another number of batches."""
-    facts = folder / "tables" / "collect.json"
-    if not facts.exists():
+    if not (folder / "tables" / "collect.json").exists():
         return
-    told = documents.read(facts, schema_version=SCHEMA_VERSION, missing="").get("rows", {}).get("batches", found)
+    told = collected.stored(folder).get("rows", {}).get("batches", found)
     if told != found:
         raise BadInput(f"{folder / 'tables' / 'batches.parquet'}: {found} rows; expected {told}, as collect.json says")
 
