@@ -106,6 +106,7 @@ class StillContext:
             patient_admin=self.admin,
             system=SimpleNamespace(capabilities=frozenset(capabilities)),
             log_dirs=lambda: dict(logs or {}),
+            bootstrap=lambda lane: f"lane-{lane}",
             connection=lambda lane: Connection(bootstrap=f"lane-{lane}"),
             proxies=SimpleNamespace(close_connections=lambda links: self.calls.append(f"close {len(list(links))}")),
             used_up=False,
