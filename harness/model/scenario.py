@@ -194,7 +194,12 @@ class Scenario(Strict):
     @property
     def own_sql(self) -> bool:
         """Whether the workload has SQL that no test of the package that registers it has executed."""
-        return bool(self.outputs) or ":" in self.workload.name
+        if not self.outputs:
+            return ":" in self.workload.name
+        pipeline = self.pipeline
+        selectors = [source.id for source in pipeline.sources]
+        selectors += [each for sink in pipeline.sinks for each in (sink.input, *sink.columns.values())]
+        return pipeline.expectation.modelled or any(each is not None and each.kind == "sql" for each in selectors)
 
     @property
     def redaction(self) -> Redaction:

@@ -47,6 +47,19 @@ def test_names_are_generated_or_the_applications_own():
     ]
 
 
+@pytest.mark.parametrize(
+    ("tables", "needed"),
+    [
+        ({}, False),
+        ({"outputs": {"joined": {"input": "sql: value"}}}, True),
+        ({"inputs": {"orders": {"id": "sql: key"}}}, True),
+        ({"model": {"sql": "SELECT number, key FROM orders_v2"}}, True),
+    ],
+)
+def test_spark_is_asked_about_a_description_only_if_it_has_sql(tables, needed):
+    assert shop(**tables).own_sql == needed
+
+
 def test_partition_indexes_count_through_the_sources():
     pipeline = shop().pipeline
     places = [(each.name, partition) for each, partition in map(pipeline.source_at, range(5))]

@@ -104,7 +104,7 @@ def _analysed(named: str, name: str, make: Callable[[], T]) -> T:
     except (PySparkException, BadInput) as error:
         says = _PLACE.sub("", str(error).strip().splitlines()[0])
         if "_NOT_LOADED_SQL_FUNCTIONS_UNUSABLE" in says:
-            says = f"Maven Central has no such module for Spark {pyspark.__version__}; allowed: {_BY_FORMAT}"
+            says = f"this module of Spark {pyspark.__version__} could not be downloaded; allowed: {_BY_FORMAT}"
         raise BadInput(f"{named}{name}: {says[:300]}") from None
 
 
