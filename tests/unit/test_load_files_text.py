@@ -117,10 +117,16 @@ def test_timestamps(read, spelled, expected_ms):
     assert read("a.jsonl", f'{{"at":{{"t":{spelled}}}}}', timestamp_field="at.t")[0].timestamp_ms == expected_ms
 
 
+@pytest.mark.parametrize("further", ["note", "payload"])
+def test_key_and_value_make_a_record_whatever_else_a_line_has(read, further):
+    lines = f'{{"key": "a", "value": "1", "{further}": "x"}}\n{{"key": null, "value": "2", "id": 7}}'
+    assert pairs(read("a.jsonl", lines)) == [(b"a", b"1"), (None, b"2")]
+
+
 def test_the_first_record_decides_the_layout_unless_it_is_given(read):
-    reading, bare = '{"key":"k","value":3,"unit":"m"}', '{"value":3}'
+    reading, bare = '{"value":3,"unit":"m"}', '{"value":3}'
     assert pairs(read("a.jsonl", reading)) == [(None, reading.encode())]
-    assert pairs(read("a.jsonl", reading, layout="records")) == [(b"k", b"3")]
+    assert pairs(read("a.jsonl", reading, layout="records")) == [(None, b"3")]
     assert pairs(read("a.jsonl", bare)) == [(None, b"3")]
     assert pairs(read("a.jsonl", bare, layout="values")) == [(None, bare.encode())]
     assert pairs(read("a.jsonl", '"a"\n[1]\nnull')) == [(None, b'"a"'), (None, b"[1]"), (None, b"null")]

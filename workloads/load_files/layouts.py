@@ -12,6 +12,7 @@ from onceproof.workloads.load_files.record import FileRecord
 Layout = Literal["auto", "records", "values"]
 Format = Literal["json", "csv", "parquet"]
 
+_PAIR = frozenset(("key", "value"))  # with both, an object is a record whatever else it has
 _VALUES = frozenset(("value", "payload"))
 _KCAT_SCHEMAS = ("key_schema_id", "value_schema_id")
 _KCAT_ERRORS = ("key_error", "payload_error")
@@ -53,7 +54,9 @@ class Converter:
         return dict(members)
 
     def _detect(self, named: Mapping[str, Field]) -> None:
-        if self._options.format == "json":
+        if self._options.format == "json" and named.keys() >= _PAIR:
+            others, enveloped = [], True
+        elif self._options.format == "json":
             others = sorted(named.keys() - _ENVELOPE - _VALUES)
             enveloped = len(named.keys() & _VALUES) == 1 and not others
         else:
@@ -77,7 +80,8 @@ class Converter:
                 "key_field and timestamp_field are for plain values, but this is read as a record with a value; "
                 'allowed: neither of them, or layout = "values"'
             )
-        if len(values := named.keys() & _VALUES) != 1 and (self._options.format == "json" or not values):
+        values = named.keys() & _VALUES
+        if not values or (len(values) > 1 and self._options.format == "json" and "key" not in named):
             found = "both value and payload" if values else "no value"
             raise ValueError(f"{found}; allowed: a record with a field value, or kcat's payload")
         for name in _KCAT_ERRORS:
