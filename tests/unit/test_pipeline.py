@@ -19,6 +19,7 @@ from onceproof.harness.model.names import Names, names
 from onceproof.harness.model.scenario import parse
 from onceproof.suite import smaller
 from onceproof.workloads.processes.destinations import murmur2
+from tests.mutants import apart
 
 SHOP = {
     "name": "shop",
@@ -58,6 +59,13 @@ def test_names_are_generated_or_the_applications_own():
 )
 def test_spark_is_asked_about_a_description_only_if_it_has_sql(tables, needed):
     assert shop(**tables).own_sql == needed
+
+
+def test_the_contract_of_a_workload_is_part_of_its_pipeline():
+    def of(name):
+        return parse({"name": "a", "about": "A.", "workload": {"name": f"{apart.__file__}:{name}"}}, where="a").pipeline
+
+    assert (of("UNNAMED").level, of("ANYWHERE").expectation.placed) == (0, False)
 
 
 def test_partition_indexes_count_through_the_sources():

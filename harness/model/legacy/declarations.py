@@ -5,6 +5,7 @@ from dataclasses import fields, replace
 from typing import Any
 
 from onceproof.harness.model import compiler
+from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.contract import Contract, Expression, expression
 from onceproof.harness.model.pipeline import Pipeline, Sink
 from onceproof.harness.model.selector import Selector
@@ -14,11 +15,13 @@ _JSON = re.compile(r"get_json_object\(cast\(value AS string\), '(\$[^'\\]+)'\)")
 _OF_A_WORKLOAD = {*(each.name for each in fields(Workload)), "own_tables", "placed", "problem"}
 
 
-def pipeline_of(declared: Declaration | Pipeline, *, partitions: int = 1) -> Pipeline:
-    """Return the pipeline of a declaration, with generated names; a pipeline is returned as it is."""
+def pipeline_of(
+    declared: Declaration | Pipeline, *, partitions: int = 1, key: str = "", app: AppSpec | None = None
+) -> Pipeline:
+    """Return what `compiler.of_workload` does, with the declaration's contract; a pipeline is returned as it is."""
     if isinstance(declared, Pipeline):
         return declared
-    pipeline, contract = compiler.of_workload(declared, partitions=partitions), declared.contract
+    pipeline, contract = compiler.of_workload(declared, partitions=partitions, key=key, app=app), declared.contract
     if contract is None:
         return pipeline
 
