@@ -11,7 +11,7 @@ import pytest
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base import paths
-from onceproof.harness.record.results import CheckResult, Finding
+from onceproof.harness.record.results import CheckResult, Finding, Limit
 from onceproof.verifiers import result_cache
 from onceproof.verifiers.checks import completeness
 from onceproof.verifiers.evidence.check import Check, Judged
@@ -32,7 +32,8 @@ verify.all_checks = lambda _: [*first, die]
 verify.verify(Path(sys.argv[1]))
 """
 _LOST = Finding(cls="lost", count=1, says="s", samples=[{"offset": 1}])
-_ONE = CheckResult(name="completeness", claim="c", findings=[_LOST], reasons=[])
+_LIMIT = Limit(classes=["duplicate"], says="a range")
+_ONE = CheckResult(name="completeness", claim="c", findings=[_LOST], reasons=[], limits=[_LIMIT])
 
 
 @pytest.fixture(autouse=True)
