@@ -43,7 +43,7 @@ def of(events: Events, told: Sequence[Transaction], spans: Sequence[FaultSpan], 
         "faults": [{"id": each.id, "begin": ms(each.begin), "end": ms(each.end), "note": each.note} for each in spans],
         "ticks": list(timeline.ticks(events)),
         "curves": curves.of(events, told),
-        "words": {"no_output": trace.NO_OUTPUT, "not_covered": trace.NOT_COVERED},
+        "words": {"no_output": trace.NO_OUTPUT, "no_input": trace.NO_INPUT, "not_covered": trace.NOT_COVERED},
         "left_out": [],
     }
     parts = list(_of_tables(folder, events))

@@ -25,6 +25,7 @@ from onceproof.report.folder import Folder, Row
 
 KEYS_MAX = 20  # inputs with a key, of which the story is told
 NO_OUTPUT = "no output of it is visible under read_committed"
+NO_INPUT = "a read_committed reader sees it, and it names no input"
 NOT_COVERED = "no committed offset covers it"
 
 
@@ -81,8 +82,8 @@ def of_output(folder: Folder, role: str, partition: int, offset: int) -> Story:
         places = ", ".join(folder.pipeline.topics) or "none, since the outputs are rows"
         raise BadInput(f"{folder.path}: nothing is known of {title}; allowed: places of {places}")
     if not rows or rows[0]["number"] is None:
-        hidden = Step(witness="outputs", says="no read_committed reader sees an output of an input here")
-        return Story(title=title, steps=[*map(_step, told), hidden])
+        says = NO_INPUT if rows else "no read_committed reader sees an output of an input here"
+        return Story(title=title, steps=[*map(_step, told), Step(witness="outputs", says=says)])
     story = of_input(folder, rows[0]["number"])
     return Story(title=f"{title}: {story.title}", steps=story.steps)
 

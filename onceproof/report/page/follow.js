@@ -70,6 +70,7 @@ class Facts {
       return story && {title: `${title}: ${story.title}`, steps: story.steps};
     }
     const told = this.of(place, offset).map(step);
+    if (row >= 0) told.push(["outputs", this.data.words.no_input]);
     return told.length ? {title, steps: told} : null;
   }
 
