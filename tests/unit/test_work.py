@@ -49,7 +49,7 @@ class Standing(Run):
         workers = {name: getattr(everything, name) for name in names}
         self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, replay=None))
         self._faults = True
-        self.context = SimpleNamespace(plan=self.plan)  # type: ignore[assignment]
+        self.context = SimpleNamespace(plan=self.plan, created=None)  # type: ignore[assignment]
         self.folder, self._command = Path("/nowhere"), ""
 
 
