@@ -7,14 +7,14 @@ from typing import Any
 import pytest
 
 from onceproof.harness.record import manifest, own_errors
-from onceproof.harness.record.results import Results
+from onceproof.harness.record.results import Finding, Results
 from onceproof.report import pages, report
 from tests.unit.described_run import DescribedRun
 from tests.unit.good_run import GoodRun
 
 
 def page(run: GoodRun, folder: Path, printed: str = "", **more: Any) -> str:
-    """The report of a run that was judged to be valid; `printed` is what its first worker has printed."""
+    """The report of a run, which is valid by default; `printed` is what its first worker has printed."""
     run.write(folder)
     if printed:
         (folder / "processes").mkdir()
@@ -23,15 +23,13 @@ def page(run: GoodRun, folder: Path, printed: str = "", **more: Any) -> str:
         name="good",
         seed=1,
         command="onceproof run good --seed 1",
-        verdict="valid",
         as_expected=True,
         expectation="as expected",
-        findings=[],
         reasons=[],
         checks=[],
         counts={},
         versions={},
-        **more,
+        **{"verdict": "valid", "findings": [], **more},
     ).write(folder / "results.json")
     manifest.seal_results(folder)
     return html.unescape(report.write(folder).read_text())
@@ -56,6 +54,15 @@ def test_an_error_of_the_client_is_not_explained(good_run: GoodRun, tmp_path: Pa
     said = page(good_run, tmp_path / "run")
     assert "process: _TIMED_OUT" in said
     assert "is no error of the client" not in said
+
+
+def test_the_rows_of_model_and_output_are_shown_as_text(good_run: GoodRun, tmp_path: Path) -> None:
+    rows = {"model": '{"name":"a"}', "output": '{"name":"<b>"}'}
+    sample = {"topic": "output", "partition": 0, "offset": 1, **rows}
+    found = Finding(cls="corrupted", says="outputs differ", count=1, samples=[sample])
+    said = page(good_run, tmp_path / "run", verdict="invalid", findings=[found])
+    assert f"model: {rows['model']}\n" in said and f"output: {rows['output']}\n" in said
+    assert "&lt;b&gt;" in (tmp_path / "run" / "report.html").read_text()
 
 
 def test_each_of_them_has_a_meaning() -> None:
