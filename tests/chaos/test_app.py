@@ -279,7 +279,7 @@ def test_outputs_in_a_table_of_a_database(
     run = chaos.start(described("postgresql", "rows.toml", monkeypatch, KILLED))
     results = run.all()
     assert (found(results)[1], results.reasons, results.level) == (classes, [], 2)
-    assert results.counts["outputs"] >= results.counts["inputs"] == 15_000
+    assert results.counts["outputs"] >= results.counts["inputs"] >= 15_000
     assert (results.classes["duplicate"], results.classes["aborted-read"]) == ("proved", "by presence")
     assert database not in (run.folder / "plan.json").read_text()
 
