@@ -182,10 +182,7 @@ class _OfFile:
         self._records: Generator[load_files.FileRecord, None, None] | None = None
         self._next = 0
         self._length: int | None = None
-        try:
-            self.record(0)
-        except IndexError:
-            raise BadInput(f"{self._encoding.where}: {self._path}: no record; allowed: at least one") from None
+        self.record(0)
         self.close()
 
     @property

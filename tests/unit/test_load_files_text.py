@@ -10,7 +10,8 @@ import psutil
 import pytest
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.workloads.load_files import RECORD_BYTES_MAX, FileRecord, count, json_rows, records
+from onceproof.workloads.load_files import RECORD_BYTES_MAX, FileRecord, json_rows, records
+from tests.unit.counted import count
 
 GOOD = '{"key": "a", "value": "x"}\n'
 NOON_MS = 1_706_702_400_000  # 2024-01-31T12:00:00Z

@@ -6,7 +6,7 @@ A file has one of two layouts. In `records`, each row is an envelope with `value
 `key`, `headers` and `timestamp` (or kcat's `ts`). In `values`, the row itself is the value.
 """
 
-from onceproof.workloads.load_files.reader import count, records
+from onceproof.workloads.load_files.reader import records
 from onceproof.workloads.load_files.record import RECORD_BYTES_MAX, FileRecord
 
-__all__ = ["RECORD_BYTES_MAX", "FileRecord", "count", "records"]
+__all__ = ["RECORD_BYTES_MAX", "FileRecord", "records"]

@@ -1,6 +1,5 @@
 """Reads a load file in the format that its name gives."""
 
-import itertools
 from collections.abc import Generator
 from contextlib import closing
 from pathlib import Path
@@ -20,7 +19,8 @@ def records(
     """Yield the records of a file in its order. Closing the iterator closes the file.
 
     - `layout`: `records` if each row is an envelope, `values` if it is the value. With `auto`, a table has envelopes
-      if it has a column `value`, and JSON if its first object has `value` or `payload` and only an envelope's fields.
+      if it has a column `value`, and JSON if its first object has `key` and `value`, or has `value` or `payload` and
+      only an envelope's fields.
     - `key_field`, `timestamp_field`: the field of a plain value, such as `customer.id`, that gives key or timestamp.
 
     The iteration raises BadInput, with the line or row, at the first row that cannot be sent, and if there is none.
@@ -42,12 +42,6 @@ def records(
             yield record
     if record is None:
         raise BadInput(f"{path}: no records; allowed: at least one{', below a header row' if form == 'csv' else ''}")
-
-
-def count(path: Path, *, most: int, layout: Layout = "auto", key_field: str = "", timestamp_field: str = "") -> int:
-    """Return how many records a file has, up to `most`; later rows are not validated. Raises as `records` does."""
-    with closing(records(path, layout=layout, key_field=key_field, timestamp_field=timestamp_field)) as found:
-        return sum(1 for _ in itertools.islice(found, most))
 
 
 def _rows(path: Path) -> tuple[Format, Generator[Row, None, None]]:
