@@ -12,7 +12,6 @@ transaction lack their output, they are `lost`, and there is no finding here.
 """
 
 from functools import partial
-from typing import Any
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
@@ -20,7 +19,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.record.results import Finding
 from onceproof.verifiers.evidence import membership, suspects, visibility
 from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding
+from onceproof.verifiers.evidence.findings import finding, span
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 
 CLAIM = "each acknowledged commit is in the log, as a transaction of its own"
@@ -59,20 +58,8 @@ def _judge(tables: Tables) -> Judged:
     succeeded = tables.gathered(tables.transactions.where("type = 'ok'").select(*TRANSACTION).distinct())
     findings: list[Finding] = []
     for says, frame in ((_VANISHED, _vanished(tables, succeeded)), (_SHARED, _shared(tables, succeeded))):
-        findings += finding(tables, "torn-transaction", says, frame, partial(_sample, tables))
+        findings += finding(tables, "torn-transaction", says, frame, partial(span, tables))
     return Judged(compared=tables.sizes("transactions", "outputs"), findings=findings)
-
-
-def _sample(tables: Tables, row: Any) -> Sample:
-    return {
-        "topic": tables.topic(row["topic"]),
-        "partition": row["partition"],
-        "offset": row["offset"],
-        "last": row["last"],
-        "worker": row["worker"],
-        "incarnation": row["incarnation"],
-        "transaction": row["transaction"],
-    }
 
 
 CHECK = Check(

@@ -30,7 +30,7 @@ from pyspark.sql import functions as F
 from onceproof.harness.record.results import Finding
 from onceproof.verifiers.evidence import visibility
 from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import Sample, finding, place, told
+from onceproof.verifiers.evidence.findings import Sample, finding, place, span, told
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
 
 CLAIM = "the outputs of each transaction are all visible or all hidden, and no output of an aborted one is visible"
@@ -67,17 +67,7 @@ def _seen(tables: Tables, row: Any) -> Sample:
 
 
 def _part(tables: Tables, row: Any) -> Sample:
-    return {
-        "topic": tables.topic(row["topic"]),
-        "partition": row["partition"],
-        "offset": row["first"],
-        "last": row["last"],
-        "worker": row["worker"],
-        "incarnation": row["incarnation"],
-        "transaction": row["transaction"],
-        "acknowledged": row["records"],
-        "visible": row["visible"],
-    }
+    return {**span(tables, row, "first"), "acknowledged": row["records"], "visible": row["visible"]}
 
 
 CHECK = Check(name="atomicity", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))

@@ -61,6 +61,16 @@ def place(tables: Tables, row: Any) -> Sample:
     return {"topic": tables.topic(row["topic"]), "partition": row["partition"], "offset": row["offset"]}
 
 
+def span(tables: Tables, row: Any, first: str = "offset") -> Sample:
+    """Return a range of outputs, from the column `first` to `last`, and the worker's transaction that wrote it."""
+    return {
+        "topic": tables.topic(row["topic"]),
+        "partition": row["partition"],
+        "offset": row[first],
+        **{name: row[name] for name in ("last", "worker", "incarnation", "transaction")},
+    }
+
+
 def source(tables: Tables, index: int | None, offset: int | None) -> Sample:
     """Return where the input of an output is, by its partition index; with `topic` if there are several sources."""
     if index is None or len(tables.pipeline.sources) == 1:
