@@ -27,7 +27,7 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 3
+SCHEMA_VERSION = 4
 SAMPLES_MAX = 10
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
 Mode = Literal["full", "ledger"]
@@ -39,6 +39,25 @@ _CONFIG = ConfigDict(extra="forbid")  # of each model in results.json
 
 
 @dataclass(frozen=True, kw_only=True)
+class Cause:
+    """The mistake behind a finding, as the requests and logs of the same run show it.
+
+    - `name`: the kind of mistake.
+    - `says`: what happened, with instances and times.
+    - `workers`: the instances that took part.
+    - `first_at`: the time of the first request that shows it, as in the table `requests`.
+    - `last_at`: the time of the last one.
+    """
+
+    __pydantic_config__ = _CONFIG
+    name: str
+    says: str
+    workers: Sequence[int] = ()
+    first_at: float | None = None
+    last_at: float | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
 class Finding:
     """An anomaly that a check found.
 
@@ -46,6 +65,7 @@ class Finding:
     - `count`: the number of occurrences.
     - `says`: a description.
     - `samples`: up to ten occurrences, with their coordinates in the log.
+    - `cause`: why it happened; null if the run has no evidence of that.
     """
 
     __pydantic_config__ = _CONFIG
@@ -53,6 +73,7 @@ class Finding:
     count: int
     says: str
     samples: Sequence[dict[str, Any]] = ()
+    cause: Cause | None = None
 
     @property
     def line(self) -> str:
@@ -132,7 +153,8 @@ class Lint:
     """Something unsafe in what the workers' clients asked the brokers for; it is no finding, since nothing broke.
 
     `name` is that of the rule, `kip` the source, `count` how many requests it concerns, `says` what can go wrong, and
-    `first` the first of these requests: its time (`at`, s), worker and link.
+    `first` the first of these requests: its time (`at`, s), worker and link. `waived` is the reason for which the
+    scenario accepts it; empty if it does not.
     """
 
     __pydantic_config__ = _CONFIG
@@ -141,6 +163,7 @@ class Lint:
     count: int
     says: str
     first: dict[str, Any]
+    waived: str = ""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -255,4 +278,4 @@ def stored_version(path: Path) -> int:
 
 
 def _stored(path: Path) -> dict[str, Any]:
-    return documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it", older=[1, 2])
+    return documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it", older=[1, 2, 3])
