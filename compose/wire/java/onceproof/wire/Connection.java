@@ -8,8 +8,10 @@ import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
 import java.nio.channels.SocketChannel;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
@@ -40,7 +42,8 @@ final class Connection {
     private final Map<Integer, Awaited> awaited = new ConcurrentHashMap<>();
     private final boolean reported;
     private final Lane lane; // null: its transactions are stopped nowhere
-    private boolean fetched; // a Fetch was reported: those that follow on this connection are alike
+    private final Set<String> fetchedTopics = new HashSet<>(); // those that a reported Fetch has named
+    private long fetchReportedNs = System.nanoTime();
 
     Connection(int number, String link, Control control, SocketChannel client, SocketChannel broker) {
         this.number = number;
@@ -84,10 +87,9 @@ final class Connection {
         OutputStream out = broker.socket().getOutputStream();
         while (true) {
             Frame request = Frame.read(in);
-            boolean report = reported && (Decoder.reports(request.api) || request.api == Decoder.FETCH && !fetched);
-            fetched |= report && request.api == Decoder.FETCH;
+            boolean report = reported && (Decoder.reports(request.api) || request.api == Decoder.FETCH && reportsFetch(request));
             if (report) {
-                report(request);
+                report(request.withoutRecords());
             }
             List<Lane.Stop> stops = stops(request);
             if (!stops.isEmpty() && !waits(stops, request, in)) {
@@ -97,8 +99,9 @@ final class Connection {
             if (rule != null && !deliver(request, rule)) {
                 return;
             }
-            if (rule != null || report && request.api != Decoder.FETCH) {
-                awaited.put(request.correlation, new Awaited(rule, request, report));
+            boolean reportsAnswer = report && request.api != Decoder.FETCH;
+            if ((rule != null || reportsAnswer) && request.answered()) {
+                awaited.put(request.correlation, new Awaited(rule, request.withoutRecords(), reportsAnswer));
             }
             try {
                 out.write(request.bytes);
@@ -112,6 +115,20 @@ final class Connection {
                 tell("delivered", rule, request.correlation);
             }
         }
+    }
+
+    /** Return whether a Fetch is reported: the first one for each topic, and after that one a second that names any. */
+    private boolean reportsFetch(Frame request) {
+        JsonNode topics = request.body().path("topics");
+        boolean report = fetchedTopics.add("");
+        for (JsonNode topic : topics) {
+            report |= fetchedTopics.add(topic.path("topic").asText() + "/" + topic.path("topicId").asText());
+        }
+        report |= !topics.isEmpty() && System.nanoTime() - fetchReportedNs > TimeUnit.SECONDS.toNanos(1);
+        if (report) {
+            fetchReportedNs = System.nanoTime();
+        }
+        return report;
     }
 
     private void report(Frame request) {

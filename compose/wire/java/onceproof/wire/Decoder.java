@@ -29,8 +29,9 @@ import org.apache.kafka.network.RequestConvertToJson;
  * same.
  */
 final class Decoder {
+    static final int PRODUCE = ApiKeys.PRODUCE.id;
     static final int FETCH = ApiKeys.FETCH.id;
-    private static final Set<Integer> REPORTED = Set.of(0, 8, 9, 11, 14, 19, 22, 24, 25, 26, 28, 68);
+    private static final Set<Integer> REPORTED = Set.of(0, 8, 9, 11, 14, 19, 22, 24, 25, 26, 28, 68, 88);
 
     private Decoder() {
     }

@@ -4,6 +4,7 @@ import java.io.DataInputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
@@ -14,6 +15,7 @@ import com.fasterxml.jackson.databind.JsonNode;
 final class Frame {
     private static final int FIXED = 10; // the bytes of the header before the client id
     private static final int LENGTH = 4;
+    private static final int TAGS = 256; // room for the tagged fields of a header
     private static final int MOST = 104_857_600; // Kafka's socket.request.max.bytes
 
     final int api;
@@ -51,6 +53,22 @@ final class Frame {
             body = Decoder.request(this);
         }
         return body;
+    }
+
+    /** Return the request as it is kept until its response: a Produce has its header and its body, and no records. */
+    Frame withoutRecords() {
+        if (api != Decoder.PRODUCE) {
+            return this;
+        }
+        int header = LENGTH + FIXED + client.getBytes(StandardCharsets.UTF_8).length + TAGS;
+        Frame kept = new Frame(Arrays.copyOf(bytes, Math.min(bytes.length, header)));
+        kept.body = body();
+        return kept;
+    }
+
+    /** Return whether the broker is going to answer: it does not answer a Produce with acks=0. */
+    boolean answered() {
+        return api != Decoder.PRODUCE || body().path("acks").asInt(-1) != 0;
     }
 
     /** Return the request behind its length, for Kafka's own parser. */
