@@ -16,7 +16,7 @@ for end in "$@"; do
   "${install[@]}" --quiet --no-build-isolation --no-deps --editable .
   sed -nE 's/^  "((pyspark|confluent-kafka)[^"]*)".*/\1/p' pyproject.toml |
     "${install[@]}" --upgrade --resolution "${end/lowest/lowest-direct}" -r -
-  "$environment/bin/pytest" -q -m "not long" tests/mutants tests/unit/test_{audit,cli,contract,frames,levels,narrator,segments}.py
+  "$environment/bin/pytest" -q -m "not long" tests/mutants tests/unit/test_{audit,cli,contract,frames,levels,segments,transaction_tracker}.py
   "$environment/bin/pytest" -q tests/chaos/test_{app,scenarios,topics}.py \
     -k "test_topics or copy-under-fire or control-read-uncommitted or as_its_scenario_says[2]"
 done

@@ -81,11 +81,11 @@ def wire(context: FaultContext) -> Wire:
 def await_one(context: FaultContext, fault: PlannedFault[RequestSpec], kind: type[RequestEvent]) -> None:
     """Wait for the first event of this kind about a request that the fault is aimed at.
 
-    Raises DeadlineError after 60 s.
+    Raises DeadlineError 60 s after the workers' own time-outs.
     """
     context.wait(
         f"{kind.kind} for a {fault.spec.api} request of {fault.spec.target}",
         kind,
         lambda event: event.fault == fault.id,
-        deadline_s=_MATCH_DEADLINE_S,
+        deadline_s=context.patient(_MATCH_DEADLINE_S),
     )

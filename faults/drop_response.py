@@ -5,6 +5,7 @@
     target = "worker-0"              # a worker's requests, or a broker's; with `peer` only those to that broker
     api = "EndTxn"
     requests = 1                     # default: the first; 0: every one until the fault is healed
+    until_given_up = false           # default; true, with requests = 0: until the worker stops asking
     client = ""                      # default: any; or how the client id begins, such as "worker-0-"
     when = { worker = 0, phase = "before-commit", count = 12 }
 
@@ -12,16 +13,41 @@ With `EndTxn`, the worker cannot know whether its transaction was committed. Wit
 first response that is dropped; otherwise it lasts for `lasts_s` after that.
 """
 
+import time
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any, ClassVar
 
+from pydantic import model_validator
+
 from onceproof.faults._requests import RequestSpec, await_one, links, make_rule, wire
+from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
-from onceproof.harness.record.events import RequestDropped
+from onceproof.harness.record.events import Began, Exited, RequestDropped
 from onceproof.harness.record.history import Events
+
+_MARGIN_S, _ASKS_MAX_S = 5.0, 70.0
+_IN_FLIGHT_S = 1.0  # other producers of the worker begin transactions until their own commits are not answered
+
+
+class DropResponseSpec(RequestSpec):
+    """The further key of `drop-response`.
+
+    - `until_given_up`: with `requests = 0` and a worker as the target, whether the fault goes on after `lasts_s` until
+      the worker has begun another transaction or has ended. It waits 5 s longer than the worker's transaction time-out
+      for that, and 70 s at most, which is more than clients wait for a commit by default.
+    """
+
+    until_given_up: bool = False
+
+    @model_validator(mode="after")
+    def _of_a_worker(self) -> "DropResponseSpec":
+        if self.until_given_up and (self.requests or not self.target.startswith("worker-")):
+            raise ValueError("until_given_up: allowed with requests = 0 and a worker as the target")
+        return self
 
 
 class DropResponse:
@@ -29,7 +55,7 @@ class DropResponse:
 
     name: ClassVar = "drop-response"
     about: ClassVar = "Lets a request take effect and drops its response together with the connection."
-    params: ClassVar = RequestSpec
+    params: ClassVar = DropResponseSpec
     needs: ClassVar = frozenset({"links"})
 
     def wired(self, spec: RequestSpec) -> list[str]:
@@ -41,14 +67,24 @@ class DropResponse:
         make_rule(context, fault, "drop-response")
         return lambda: wire(context).release(fault.id)
 
-    def hold(self, context: FaultContext, fault: PlannedFault[RequestSpec], _undo: Undo) -> None:
+    def hold(self, context: FaultContext, fault: PlannedFault[DropResponseSpec], _undo: Undo) -> None:
         """Wait until a response was dropped, and for `lasts_s` more if there can be several.
 
         Raises DeadlineError when no response is dropped within 60 s.
         """
         await_one(context, fault, RequestDropped)
+        first = time.monotonic()
         if fault.spec.requests != 1:
             context.aborted.wait(fault.spec.lasts_s)
+        if fault.spec.until_given_up:
+            asks_s = min(context.workers.transaction_timeout_s + _MARGIN_S, _ASKS_MAX_S)
+            with suppress(DeadlineError):  # it asks until it is answered
+                context.wait(
+                    f"{fault.spec.target} to give up",
+                    (Began, Exited),
+                    lambda event: event.source == fault.spec.target and event.at > first + _IN_FLIGHT_S,
+                    deadline_s=max(0.0, first + asks_s - time.monotonic()),
+                )
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that drop the answer to a worker's commit.

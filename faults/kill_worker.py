@@ -11,10 +11,12 @@
 What the worker leaves behind depends on the phase: nothing (`polled`), an open transaction that the InitProducerId of
 its next incarnation aborts (`begun` to `before-commit`), or a committed transaction (`after-commit`). During `after_s`,
 background work of the client such as auto-commit continues. An application may take long to start. So a fault on its
-instance has healed when the next incarnation has committed a transaction, and the load goes on until then.
+instance has healed when the next incarnation has committed a transaction, or its group has no work for it, and the load
+goes on until then.
 """
 
 import signal
+import time
 from collections.abc import Mapping
 from typing import Annotated, Any, ClassVar
 
@@ -29,7 +31,8 @@ from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, Outcome
 from onceproof.harness.record.history import Events
 
-_AGAIN_DEADLINE_S = 30.0
+_AGAIN_DEADLINE_S = 60.0
+_IDLE_S = 10.0
 
 
 class KillWorkerSpec(FaultSpec):
@@ -55,8 +58,8 @@ class KillWorker:
     def inject(self, context: FaultContext, fault: PlannedFault[KillWorkerSpec]) -> Undo:
         """Kill the worker; the returned function starts its next incarnation unless it is `for_good`.
 
-        That function waits until an instance of an application has committed a transaction, for at most 30 s more than
-        its session or transaction time-out.
+        That function waits until an instance of an application works again, and records that it is hung if that takes
+        60 s longer than its own time-outs.
         """
         worker = int(fault.spec.target.removeprefix("worker-"))
         killed = context.workers.incarnation(worker)
@@ -68,17 +71,8 @@ class KillWorker:
 
         def undo() -> None:
             context.workers.release(worker)
-            if context.plan.scenario.app is None:
-                return
-            try:
-                context.wait(
-                    f"{fault.spec.target} to commit again",
-                    Outcome,
-                    lambda event: _again(event, fault.spec.target, killed),
-                    deadline_s=_AGAIN_DEADLINE_S + context.workers.takeover_s,
-                )
-            except DeadlineError as error:
-                context.note(FaultMissed(fault=fault.id, reason=str(error)))
+            if context.plan.scenario.app is not None:
+                _await_return(context, fault.id, worker, killed)
 
         return undo
 
@@ -95,9 +89,37 @@ class KillWorker:
         return None if ends == [-signal.SIGKILL] else f"{target.role} was not ended by SIGKILL; exit codes: {ends}"
 
 
-def _again(event: Outcome, role: str, killed: int | None) -> bool:
-    """Return whether a worker committed a transaction after this incarnation of it."""
-    return event.source == role and event.type == "ok" and (event.incarnation or 0) > (killed or 0)
+def _await_return(context: FaultContext, fault: str, worker: int, killed: int) -> None:
+    """Wait until a later incarnation of an instance has committed, or its group has had no work for it a while."""
+    stage, since = context.names.pipeline.stage_of(worker), len(context.history)
+    busy_at = time.monotonic()
+
+    def idle() -> None:
+        nonlocal busy_at
+        if context.workers.assignments(stage).get(worker) != set():
+            busy_at = time.monotonic()
+        elif time.monotonic() - busy_at > _IDLE_S:
+            raise _Idle
+        context.check_aborted()
+
+    try:
+        context.history.wait(
+            f"worker-{worker} to commit after its restart",
+            Outcome,
+            lambda event: event.worker == worker and event.type == "ok" and event.incarnation > killed,
+            deadline_s=context.patient(_AGAIN_DEADLINE_S),
+            since=since,
+            abort=idle,
+        )
+    except _Idle:
+        return
+    except DeadlineError as error:
+        if not context.note_hung(error):
+            context.note(FaultMissed(fault=fault, reason=str(error)))
+
+
+class _Idle(Exception):
+    """The group has given an instance nothing to do."""
 
 
 FAULT = KillWorker()

@@ -95,13 +95,14 @@ class Rebalances:
 
 
 def _await_assigned(context: FaultContext, worker: int) -> None:
-    """Wait until an instance of an application has partitions, for 20 seconds at most.
+    """Wait until an instance of an application has partitions, for 20 seconds more than its session at most.
 
     It may have to wait until the session of its last incarnation has ended, if that did not leave its group.
     """
     incarnation = f"worker-{worker}", context.workers.incarnation(worker)
     with suppress(DeadlineError):
-        context.wait("an assignment", Assigned, lambda each: each.process == incarnation, deadline_s=_ASSIGNED_S)
+        deadline_s = _ASSIGNED_S + context.workers.session_timeout_s
+        context.wait("an assignment", Assigned, lambda each: each.process == incarnation, deadline_s=deadline_s)
 
 
 FAULT = Rebalances()

@@ -77,7 +77,7 @@ class RefuseWrites:
         """Return a message unless a transaction was aborted while the writes were refused, or shortly afterwards."""
         injected, healed = events.the(FaultInjected, fault=fault.id).at, events.first(FaultHealed, fault=fault.id)
         end = math.inf if healed is None else healed.at + _REPORTED_S
-        if any(injected < each.at < end for each in events.of(Outcome, type="fail")):
+        if any(injected < each.t < end for each in events.of(Outcome, type="fail")):
             return None
         return "no transaction was aborted while the writes were refused"
 

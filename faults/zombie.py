@@ -4,7 +4,7 @@
     name = "zombie"
     when = { worker = 0, phase = "produced", count = 20 }
     past = ["session"]               # default; "transaction": the coordinator has aborted its transaction
-    fenced = "generation"            # or "epoch", "either", "any", or "never"
+    fenced = "generation"            # or "epoch", "either", "any", or "never"; an application may leave it out
     lasts_s = 60                     # default: deadline for each of the time-outs to take effect
 
 The worker is resumed when every time-out in `past` has taken effect: for `session`, the group has given its partitions
@@ -24,16 +24,18 @@ must then meet:
                  transactional id: the producer epoch was raised, and its requests are refused with a fatal error
                  (KIP-98)
 
-A run in which the worker meets anything else is vacuous.
+A run in which the worker meets anything else is vacuous. Without `fenced`, it only has to be given up. The time-outs
+of an application are those of its requests, and `lasts_s` is added to them.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field as Key
 from pydantic import model_validator
 
 from onceproof.faults._fencing import Fenced, not_fenced
+from onceproof.faults._takeover import await_takeover
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.described import Member
 from onceproof.harness.context.context import FaultContext
@@ -58,13 +60,13 @@ class ZombieSpec(FaultSpec):
     - `past`: the time-outs that must have taken effect, `session` (default), `transaction` or both. With `transaction`,
       the phase must be one with an open transaction: `produced`, `offsets-sent` or `before-commit`.
     - `fenced`: how the worker must be fenced, by `generation`, by `epoch`, by `either` of them, or in `any` way, so
-      that it does not commit its transaction; or `never`.
+      that it does not commit its transaction; or `never`. By default nothing is claimed.
     - `lasts_s`: deadline in seconds for each time-out to take effect, 60 by default, 600 at most.
     """
 
     when: When
     past: Annotated[tuple[Literal["session", "transaction"], ...], Key(min_length=1, strict=False)] = ("session",)
-    fenced: Fenced | Literal["any", "never"]
+    fenced: Fenced | Literal["any", "never"] | None = None
     lasts_s: Annotated[float, Key(gt=0, le=600)] = 60.0
 
     @model_validator(mode="after")
@@ -106,7 +108,12 @@ class Zombie:
         """
         spec = fault.spec
         target = context.history.events().the(FaultTarget, fault=fault.id)
-        successor = self._succeeded(context, spec, set(target.partitions or ())) if "session" in spec.past else ""
+        successor = ""
+        if "session" in spec.past and context.plan.scenario.app is None:
+            successor = self._succeeded(context, spec, set(target.partitions or ()))
+        elif "session" in spec.past:
+            successor = await_takeover(context, spec.when.worker, deadline_s=spec.lasts_s, commit=not spec.pending)
+            context.aborted.wait(_PENDING_S if spec.pending else 0)
         state = self._timed_out(context, spec) if "transaction" in spec.past else ""
         context.note(ZombieLate(fault=fault.id, successor=successor, state=state))
 
@@ -151,7 +158,8 @@ class Zombie:
             found = context.cluster.admin.transaction(name)
             return "" if found.open else found.state
 
-        return until(f"the coordinator to abort the open transaction of {name}", ended, deadline_s=spec.lasts_s)
+        what, own_s = f"the coordinator to abort the open transaction of {name}", context.workers.transaction_timeout_s
+        return until(what, ended, deadline_s=spec.lasts_s + own_s, abort=context.check_aborted)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that stop a worker before it sends its offsets, or None if every worker is already hit.
@@ -166,7 +174,10 @@ class Zombie:
         worker = chance.worker()
         if worker is None:
             return None
-        if not chance.grouped:
+        ways: Sequence[tuple[list[str], str | None]]
+        if chance.scenario.app is not None:
+            ways = [(["session"], None)]
+        elif not chance.grouped:
             ways = [(["transaction"], "epoch")]
         elif chance.epochs:
             ways = [(["session"], "either"), (["session", "transaction"], "epoch")][: 1 + chance.expires]
@@ -183,6 +194,8 @@ class Zombie:
         late = events.first(ZombieLate, fault=fault.id)
         if late is None:
             return f"worker-{worker} was never taken for dead"
+        if spec.fenced is None:
+            return None
         own = events.of(Outcome, process=(f"worker-{worker}", target.incarnation))
         after = [each.type for each in own if each.at > late.at]
         if spec.fenced == "any":
@@ -216,6 +229,10 @@ class Zombie:
         """Return the partition indexes of a worker, or of the other members of its group, of the topics they read."""
         pipeline = context.names.pipeline
         read = pipeline.reads(pipeline.stage_of(worker))
+        if context.plan.scenario.app is not None:
+            held = context.workers.assignments(pipeline.stage_of(worker))
+            theirs = (partitions for each, partitions in held.items() if (each == worker) != of_others)
+            return {read[topic] + partition for each in theirs for topic, partition in each if topic in read}
         return {
             read[topic] + partition
             for member in self._members(context, worker)

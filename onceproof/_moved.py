@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 # Old module → the new modules in which its names are looked up, in this order. All are below `onceproof`.
 MODULES: dict[str, tuple[str, ...]] = {
+    "harness.record.narrator": ("harness.record.transaction_tracker",),
     "verifiers.acknowledged": ("verifiers.checks.acknowledged",),
     "verifiers.aggregate": ("verifiers.checks.aggregate",),
     "verifiers.atomicity": ("verifiers.checks.atomicity", "verifiers.evidence.visibility"),
@@ -58,6 +59,7 @@ MODULES: dict[str, tuple[str, ...]] = {
 }
 # Old module → old name → new name.
 NAMES: dict[str, dict[str, str]] = {
+    "harness.record.narrator": {"Narrator": "TransactionTracker"},
     "verifiers.inputs": {"strangers": "records_not_in_ledger"},
     "verifiers.protection": {"strays": "in_wrong_transaction"},
 }

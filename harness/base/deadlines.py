@@ -9,6 +9,7 @@ from typing import TypeVar
 from onceproof.harness.base.errors import DeadlineError
 
 T = TypeVar("T")
+Seconds = float | Callable[[], float]
 EXTENSION_MAX = 5  # a wait with progress lasts at most this many times its deadline
 
 
@@ -17,10 +18,13 @@ class Deadline:
 
     So a slow machine gets more time, up to `EXTENSION_MAX` times `seconds`, and something that is stuck or goes in
     circles does not. An exception of `progress` is no progress.
+
+    `seconds` may be a function, for a time that is learned during the wait. It is asked again whenever the time is up.
     """
 
-    def __init__(self, seconds: float, progress: Callable[[], Hashable] | None = None) -> None:
-        self._seconds, self._progress = seconds, progress
+    def __init__(self, seconds: Seconds, progress: Callable[[], Hashable] | None = None) -> None:
+        self._allowed = seconds if callable(seconds) else lambda: seconds
+        self._seconds, self._progress = self._allowed(), progress
         self._began = self._renewed = time.monotonic()
         self._seen: set[Hashable] = set()
 
@@ -30,12 +34,17 @@ class Deadline:
             if self._progress is not None and (value := self._progress()) not in self._seen:
                 self._renewed = time.monotonic() if self._seen else self._renewed
                 self._seen.add(value)
+        if self._left_s() <= 0:
+            self._seconds = max(self._seconds, self._allowed())
+        return self._left_s()
+
+    def _left_s(self) -> float:
         return min(self._renewed + self._seconds, self._began + EXTENSION_MAX * self._seconds) - time.monotonic()
 
     def waited(self, what: str) -> str:
         """Return the beginning of the message for a deadline that has passed."""
         if self._renewed == self._began:
-            return f"waited {self._seconds:g} s for {what}"
+            return f"waited {round(self._seconds, 3 if self._seconds < 10 else 0):g} s for {what}"
         now = time.monotonic()
         return f"waited {now - self._began:.0f} s for {what} (the last progress was {now - self._renewed:.0f} s ago)"
 
@@ -44,7 +53,7 @@ def until(
     what: str,
     check: Callable[[], T],
     *,
-    deadline_s: float,
+    deadline_s: Seconds,
     every_s: float = 0.2,
     abort: Callable[[], None] = lambda: None,
     progress: Callable[[], Hashable] | None = None,
@@ -76,7 +85,7 @@ def until(
 
 
 def until_none(
-    what: str, remaining: Callable[[], str], *, deadline_s: float, abort: Callable[[], None] = lambda: None
+    what: str, remaining: Callable[[], str], *, deadline_s: Seconds, abort: Callable[[], None] = lambda: None
 ) -> None:
     """Wait as `until` does, until `remaining` returns an empty string. A new description of the rest is progress."""
     last = _Remaining("")

@@ -10,6 +10,7 @@ client retries for a minute.
 import faulthandler
 import threading
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Literal
 
 import jpype
@@ -101,6 +102,13 @@ class Admin:
         """Return the finalized features and their levels (metadata.version, transaction.version, …) (KIP-584)."""
         finalized = self._get(self._client.describeFeatures().featureMetadata()).finalizedFeatures()
         return {str(entry.getKey()): int(entry.getValue().maxVersionLevel()) for entry in finalized.entrySet()}
+
+    def broker_setting(self, name: str) -> str:
+        """Return the value of a setting of the first registered broker."""
+        resources = self._common.config.ConfigResource
+        broker = resources(resources.Type.BROKER, str(self.brokers()[0]))
+        found = self._get(self._client.describeConfigs(jpype.java.util.List.of(broker)).all())
+        return str(found.get(broker).get(name).value())
 
     def highest_feature(self, name: str) -> int:
         """Return the highest level of a feature that the queried node supports (KIP-584), or 0 if there is none."""
@@ -227,14 +235,21 @@ class Admin:
 
     def delete_group(self, group: str) -> None:
         """Remove the members of a group, which may have died without leaving it, and delete it."""
-        if self.members(group):
-            everyone = self._admin_package.RemoveMembersFromConsumerGroupOptions()
-            self._get(self._client.removeMembersFromConsumerGroup(group, everyone).all())
+        with suppress(AdminError):  # members can be removed from consumer groups only
+            if self.members(group):
+                everyone = self._admin_package.RemoveMembersFromConsumerGroupOptions()
+                self._get(self._client.removeMembersFromConsumerGroup(group, everyone).all())
         self._get(self._client.deleteConsumerGroups(_strings([group])).all())
 
     def group_coordinator(self, group: str) -> int:
-        """Return the node id of a group's coordinator."""
-        return int(self._group(group).coordinator().id())
+        """Return the node id of the coordinator of a group, of whichever protocol."""
+        try:
+            return int(self._group(group).coordinator().id())
+        except AdminError:  # it is no consumer group, or nobody has used it
+            topic, partition = self.offsets_partition(group)
+            if (leader := self.partitions(topic)[partition].leader) is None:
+                raise
+            return leader
 
     def members(self, group: str) -> list[Member]:
         """Return the members of a group with their assignments."""
@@ -269,6 +284,10 @@ class Admin:
             producer_epoch=int(found.producerEpoch()),
             partitions=tuple(sorted(_partition(tp) for tp in found.topicPartitions())),
         )
+
+    def fence(self, transactional_ids: Iterable[str]) -> None:
+        """Initialise transactional ids, so that their coordinators abort their open transactions."""
+        self._get(self._client.fenceProducers(_strings(transactional_ids)).all())
 
     def transactional_ids(self, prefix: str) -> dict[str, str]:
         """Return the state of each transactional id that begins with `prefix` (ListTransactions, KIP-664)."""

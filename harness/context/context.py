@@ -18,7 +18,7 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.deadlines import Seconds, until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.cluster import Cluster
@@ -27,7 +27,7 @@ from onceproof.harness.context.journal import Journal
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import Plan
-from onceproof.harness.record.events import Event
+from onceproof.harness.record.events import Event, Finished, Stalled
 from onceproof.harness.record.history import History
 
 _RESOLVE_DEADLINE_S = 20
@@ -61,7 +61,7 @@ class FaultContext:
         kind: type[E] | tuple[type[E], ...],
         match: Callable[[E], bool] = lambda _: True,
         *,
-        deadline_s: float,
+        deadline_s: Seconds,
         since: int = 0,
         progress: Callable[[], Hashable] | None = None,
     ) -> E:
@@ -78,6 +78,30 @@ class FaultContext:
         return self.history.wait(
             what, kind, match, deadline_s=deadline_s, since=since, abort=given_up, progress=progress
         )
+
+    def check_aborted(self) -> None:
+        """Raise DeadlineError if the run has been given up."""
+        if self.aborted.is_set():
+            raise DeadlineError("the run was given up")
+
+    def note_hung(self, error: DeadlineError) -> bool:
+        """Record that an application is hung, because a commit has not come, and return whether it is.
+
+        It is not if the run was given up, or if the load has ended, so that there may be nothing left to commit.
+        """
+        events = self.history.events()
+        if self.aborted.is_set() or events.first(Finished, source="generator"):
+            return False
+        if events.first(Stalled) is None:
+            self.note(Stalled(reason=f"the application is hung: {error}; {self.workers.whereabouts()}"))
+        return True
+
+    def patient(self, seconds: float, *, paused: bool = False) -> Seconds:
+        """Return a deadline of `seconds` more than the workers' own time-outs may keep them from committing.
+
+        With `paused`, the open transaction of a worker that still lives may have to time out as well.
+        """
+        return lambda: seconds + self.workers.takeover_s + paused * self.workers.transaction_timeout_s
 
     def node(self, role: str) -> str:
         """Return the node that has a role now. Raises DeadlineError when no node has it for twenty seconds."""

@@ -12,6 +12,7 @@ from typing import Any
 from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.model.databases import transaction
+from onceproof.harness.record.apis import OFFSET_FETCH
 
 _PRODUCE, _CREATE_TOPICS = 0, 19
 _INTERNAL = ("__consumer_offsets", "__transaction_state")
@@ -29,13 +30,15 @@ class Created:
         self._before: frozenset[str] = frozenset()
         self._named: set[str] = set()  # names and ids of topics
         self._groups: set[str] = set()
+        self._groups_before: frozenset[str] | None = None  # None without an application
         self._tables: list[tuple[str, str]] = []
         self.log_starts: Mapping[Partition, int] = {}
 
     def begin(self, admin: Admin, groups: Iterable[str]) -> None:
         """Note what exists before an application is started, and which `groups` it is going to use."""
         self._before = frozenset(admin.topics())
-        self._groups = set(groups) - admin.groups()
+        self._groups_before = frozenset(admin.groups())
+        self._groups = set(groups) - self._groups_before
         logs = [(topic, number) for topic in _INTERNAL if topic in self._before for number in admin.partitions(topic)]
         self.log_starts = admin.offsets(logs, "latest", "read_uncommitted")
 
@@ -62,7 +65,10 @@ class Created:
                 cursor.execute(f'DROP TABLE IF EXISTS "{name}"')
 
     def on_request(self, api: int, body: Mapping[str, Any]) -> None:
-        """Record the topics that a request may create."""
+        """Record the topics and the group that a request may create."""
+        if body.get("groupId") and api != OFFSET_FETCH and self._groups_before is not None:
+            with self._lock:
+                self._groups = self._groups | ({body["groupId"]} - self._groups_before)
         if api == _CREATE_TOPICS and not body.get("validateOnly"):
             self.add(each["name"] for each in body.get("topics", ()))
         elif api == _PRODUCE:

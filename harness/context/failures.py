@@ -10,6 +10,7 @@ from onceproof.harness.base.errors import HarnessError, WorkloadError
 from onceproof.harness.context.process import EXIT_WORKLOAD
 
 _IN_A_ROW_MAX = 3
+_UNDER_FAULT_MAX = 15
 
 
 class Failures:
@@ -25,23 +26,24 @@ class Failures:
         self.crashes: list[str] = []
         self.fatal: HarnessError | None = None
 
-    def ended(self, worker: int, code: int, said: str) -> None:
+    def ended(self, worker: int, code: int, said: str, *, under_fault: bool = False) -> None:
         """Record that a worker ended, which no fault and no error of its client explains.
 
-        `code` is its exit status, and `said` the last line that it printed.
+        `code` is its exit status, and `said` its error. While a fault lasts, it may end more often: exiting is a
+        legitimate answer to brokers that cannot be reached.
         """
         with self._lock:
             self._in_a_row[worker] = count = self._in_a_row.get(worker, 0) + 1
         of_workload = code == EXIT_WORKLOAD
         if not of_workload:
             self.crashes.append(f"worker-{worker} ended with exit status {code}: {said}")
-        if count >= _IN_A_ROW_MAX:
+        if count >= (_UNDER_FAULT_MAX if under_fault else _IN_A_ROW_MAX):
             kind = WorkloadError if of_workload else HarnessError
             what = said if of_workload else f"exit status {code}: {said}"
             self.end(kind(f"worker-{worker} ended {count} times in a row without a committed transaction: {what}"))
 
     def committed(self, worker: int) -> None:
-        """Record that a worker committed a transaction."""
+        """Record that a worker committed a transaction, or that it starts afresh after a fault."""
         with self._lock:
             self._in_a_row.pop(worker, None)
 

@@ -1,37 +1,43 @@
 """The instances of an application, which run in place of onceproof's own workers.
 
 Each instance is a command of the scenario under a supervisor of its own. What it does is told by its requests: the
-narrator reports its transactions as the events of a worker. An instance that ends by itself is started again, as an
+tracker reports its transactions as the events of a worker. An instance that ends by itself is started again, as an
 orchestrator would do; one that ends several times in a row without a committed transaction ends the run.
 """
 
+import copy
 import os
 import shutil
 import signal
 import time
 from collections.abc import Callable, Iterator, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster import app_container, topology
-from onceproof.harness.cluster.described import Member
+from onceproof.harness.cluster.admin import AdminError
+from onceproof.harness.cluster.described import Member, Partition
 from onceproof.harness.cluster.request_proxy import Wire
 from onceproof.harness.context import databases
 from onceproof.harness.context.fixed_port import FixedPort
-from onceproof.harness.context.journal import AT_PHASES, TopicNames
+from onceproof.harness.context.journal import TopicNames
+from onceproof.harness.context.logged_errors import last_error
 from onceproof.harness.context.process import Child
+from onceproof.harness.context.tracker_thread import TrackerThread
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.model.app import AppSpec, files_of, inputs_in
 from onceproof.harness.model.databases import address
+from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.model.spec import When
-from onceproof.harness.record.events import Event, Spawned, parse
-from onceproof.harness.record.narrator import Narrator, Read
+from onceproof.harness.record.events import Event, FaultBegins, FaultHealed, FaultNotDone, Spawned, parse
+from onceproof.harness.record.transaction_tracker import TransactionTracker
 
-_CLOSES_S = 10.0
+Narration = TrackerThread  # its name in release 09c7219
+_KILL_MARGIN_S = 5.0
+_DEFAULT_SESSION_S = 45.0
 _SPAWN_DEADLINE_S = 20.0
 
 
@@ -42,14 +48,19 @@ class Instances(Workers):
         self._spawned: dict[int, Spawned] = {}
         self._paused: dict[int, list[str]] = {}  # an instance: the stops at which it may go on when it is resumed
         topics = TopicNames(self._cluster.admin.topic_names)
-        self._narration = Narration(
-            self._narrated,
+        self._tracking = TrackerThread(
+            self._on_tracked,
             read=lambda worker: self._pipeline.reads(self._pipeline.stage_of(worker)),
             named=topics.named,
             failed=self.failures.crashes.append,
             transactional=self._pipeline.claim.transactional,
             commits=self._pipeline.claim.position != "none",
+            produces=bool(self._pipeline.topics),
         )
+        self._given = copy.copy(self._names)  # a run may learn another group than the one that it hands out
+        self._faults: set[str] = set()  # those that last
+        self._broker_session_s = 0.0
+        self._history.listen(self._on_fault)
         self._port: FixedPort | None = None
 
     @property
@@ -59,25 +70,93 @@ class Instances(Workers):
         return app
 
     @property
-    def narrator(self) -> Narrator:
+    def tracker(self) -> TransactionTracker:
         """What the requests of the instances tell; complete after `stop_workers` only."""
-        return self._narration.narrator
+        return self._tracking.tracker
+
+    narrator = tracker  # its name in release 09c7219
 
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id that an instance uses; before its first transaction, the one it was given."""
-        return self.narrator.transactional_ids.get(worker) or super().transactional_id(worker)
+        return self.tracker.transactional_ids.get(worker) or super().transactional_id(worker)
 
     def owns(self, transactional_id: str) -> bool:
         """Return whether a transactional id is one of this run, or one that an instance has used."""
-        return super().owns(transactional_id) or transactional_id in self.narrator.all_transactional_ids
+        return super().owns(transactional_id) or transactional_id in self.tracker.all_transactional_ids
 
     def is_member(self, worker: int, member: Member) -> bool:
         """Return whether a member of a group is this instance, as its own requests say."""
-        return member.member_id in self.narrator.members.get(worker, ())
+        return member.member_id in self.tracker.members.get(worker, ())
 
-    def hears(self, event: Mapping[str, Any]) -> None:
+    @property
+    def transaction_timeout_s(self) -> float:
+        """The longest that a producer has asked for."""
+        return self.tracker.profile.transaction_timeout_s
+
+    @property
+    def session_timeout_s(self) -> float:
+        """The longest that a member has asked for, or that the brokers give; 0 if no instance is in a group."""
+        profile = self.tracker.profile
+        if profile.session_setting and not self._broker_session_s:
+            try:
+                self._broker_session_s = int(self._cluster.admin.broker_setting(profile.session_setting)) / 1000
+            except AdminError:
+                return max(profile.session_timeout_s, _DEFAULT_SESSION_S)
+        return max(profile.session_timeout_s, self._broker_session_s)
+
+    @property
+    def takeover_s(self) -> float:
+        """How long the application's own time-outs may keep it from committing, as things stand.
+
+        A session must end, a rebalance that has begun must finish, and a transaction whose process has died must time
+        out. A first commit may take as long as a transaction may; later ones come at the interval that was seen.
+        """
+        tracker, profile = self.tracker, self.tracker.profile
+        blocked = tracker.open_transactions(orphaned=bool(profile.commit_interval_s))
+        return (
+            max(self.session_timeout_s, profile.transaction_timeout_s if blocked else 0)
+            + (profile.rebalance_timeout_s if tracker.last_requests.rebalancing else 0)
+            + tracker.memberships.delay_s
+            + 2 * profile.commit_interval_s
+        )
+
+    def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
+        """Return the partitions or Connect tasks of each instance of a stage that has been given an assignment."""
+        held = self.tracker.memberships.by_worker()
+        return {worker: each for worker, each in held.items() if self._pipeline.stage_of(worker).name == stage.name}
+
+    def whereabouts(self) -> str:
+        """Return the last request of each instance with its answer, and its last error or line."""
+        last, now = self.tracker.last_requests, time.monotonic()
+        return "; ".join(
+            f"worker-{worker}: {last.says(worker, now)}, and its log has: {last_error(self.log(worker))}"
+            for worker in range(self._plan.scenario.workload.workers)
+        )
+
+    def on_proxy_event(self, event: Mapping[str, Any]) -> None:
         """Take an event of the request proxy about an instance's request or response."""
-        self._narration.hears(event)
+        self._tracking.on_event(event)
+
+    hears = on_proxy_event  # its name in release 09c7219
+
+    def _on_fault(self, event: Event) -> None:
+        if isinstance(event, FaultBegins):
+            self._faults.add(event.fault)
+        elif isinstance(event, FaultHealed | FaultNotDone) and event.fault in self._faults:
+            self._faults.discard(event.fault)
+            for worker in range(self._plan.scenario.workload.workers):
+                self.failures.committed(worker)
+
+    def _on_crash(self, worker: int, code: int, log: Path) -> None:
+        says = f"{last_error(log)}; {self.tracker.last_requests.says(worker, time.monotonic())}"
+        self.failures.ended(worker, code, says, under_fault=bool(self._faults))
+
+    def _on_last_restart(self, worker: int, says: str) -> None:
+        self.failures.end(WorkloadError(f"{says}: {last_error(self.log(worker))}"))
+
+    @property
+    def _stop_deadline_s(self) -> float:
+        return self._app.stop_s + _KILL_MARGIN_S
 
     def start(self) -> None:
         """Prepare the stops at phases of transactions, and start the processes as those of workers."""
@@ -122,7 +201,7 @@ class Instances(Workers):
         state.mkdir(parents=True, exist_ok=True)
         database = address(databases.url(self._plan, self._cluster, self._folder, topology.lane_of_worker(worker)))
         command, env = app.filled(
-            self._names,
+            self._given,
             worker,
             bootstrap=bootstrap,
             database=database,
@@ -133,7 +212,7 @@ class Instances(Workers):
         config = {**about, "container": self._container(app, worker, incarnation, state), "client_config": {}}
         self._spawned.pop(worker, None)
         self._wire().settle()  # what an earlier process sent is no request of this one
-        self._narration.started(worker, incarnation)
+        self._tracking.started(worker, incarnation)
         # No number of its own: the numbers of a worker's events are those of what the requests tell.
         extra: dict[str, Any] = {"incarnation": incarnation, "n": None}
         self._start_process(f"worker-{worker}", self._programs.supervisor, config, extra)
@@ -180,7 +259,7 @@ class Instances(Workers):
         for stop, _ in self._stops_at():
             self._wire().go(stop)
         super().stop_workers()
-        self._narration.finish(self._wire().settle)
+        self._tracking.finish(self._wire().settle)
 
     def _signal(self, worker: int, number: signal.Signals) -> None:
         spawned = until(
@@ -198,7 +277,7 @@ class Instances(Workers):
         if isinstance(event, Spawned):
             self._spawned[int(name.removeprefix("worker-"))] = event
 
-    def _narrated(self, worker: int, raw: dict[str, Any]) -> None:
+    def _on_tracked(self, worker: int, raw: dict[str, Any]) -> None:
         name = f"worker-{worker}"
         event = parse(raw)
         self._remember(name, event)
@@ -209,103 +288,16 @@ class Instances(Workers):
 
         def told(child: Child, code: int) -> None:
             if name.startswith("worker-"):
-                self._narration.ended(int(name.removeprefix("worker-")), extra["incarnation"])
+                self._tracking.ended(int(name.removeprefix("worker-")), extra["incarnation"])
             ended(child, code)
 
         return told
 
     def close(self) -> None:
-        """Kill every process that still runs, and end the narration. This call is idempotent."""
+        """Kill every process that still runs, and end the tracker's thread. This call is idempotent."""
         super().close()
         if self._port is not None:
             self._port.close()
         if any(each.image for each in self._app.programs):
             app_container.remove_all(self._names.prefix)
-        self._narration.close()
-
-
-class Narration:
-    """Gives the narrator what the request proxy reports, in a thread of its own.
-
-    The proxy reports what happens in its order, on all connections.
-    """
-
-    def __init__(
-        self,
-        emit: Callable[[int, dict[str, Any]], None],
-        *,
-        read: Read,
-        named: Callable[[Any], Any],
-        failed: Callable[[str], None],
-        transactional: bool,
-        commits: bool = True,
-    ) -> None:
-        """`read` is as for the narrator; `named` adds the names of topics to a body (`TopicNames`).
-
-        `failed` is called with what went wrong when a report cannot be followed.
-        """
-        self._named, self._failed = named, failed
-        self.narrator = Narrator(read=read, emit=emit, transactional=transactional, commits=commits)
-        self._asked: dict[tuple[str, int, int], tuple[Mapping[str, Any], Any]] = {}
-        self._steps = ThreadPoolExecutor(max_workers=1, thread_name_prefix="narration")
-
-    def hears(self, event: Mapping[str, Any]) -> None:
-        """Take an event of the request proxy."""
-        key = event["link"], event["connection"], event.get("correlation", -1)
-        if event["event"] == "request":
-            self._put(lambda: self._ask(key, {**event, "worker": topology.worker_of_link(event["link"])}))
-        elif event["event"] == "response":
-            self._put(lambda: self._tell(key, event))
-        elif event["event"] == "closed":
-            self._put(lambda: self.narrator.closed(event))
-        elif event["event"] in AT_PHASES:
-            worker = topology.worker_of_link(event["link"])
-            self._put(lambda: self.narrator.stopped(worker, event))
-
-    def started(self, worker: int, incarnation: int) -> None:
-        """Note that a process of a worker is about to be started."""
-        self._put(lambda: self.narrator.started(worker, incarnation))
-
-    def ended(self, worker: int, incarnation: int) -> None:
-        """Note that a process of a worker has ended."""
-        self._put(lambda: self.narrator.ended(worker, incarnation, time.monotonic()))
-
-    def finish(self, settle: Callable[[], None]) -> None:
-        """Tell how everything ended, when all processes have ended.
-
-        `settle` returns when the request proxy has reported what it has read so far. Transactions on connections of
-        which it does not see the end within ten seconds are told as `info`.
-        """
-
-        def closed() -> bool:
-            settle()
-            return self._steps.submit(self.narrator.closed_all).result()
-
-        with suppress(DeadlineError):
-            until("the connections of the instances to be closed", closed, deadline_s=_CLOSES_S)
-        self._put(lambda: self.narrator.finish(time.monotonic()))
-        self._steps.submit(lambda: None).result()
-
-    def close(self) -> None:
-        """Tell what is left, and end. This call is idempotent."""
-        self._steps.shutdown()
-
-    def _ask(self, key: tuple[str, int, int], event: Mapping[str, Any]) -> None:
-        known = {**event, "body": self._named(event["body"])}
-        self._asked[key] = known, self.narrator.asked(known, known["body"])
-
-    def _tell(self, key: tuple[str, int, int], event: Mapping[str, Any]) -> None:
-        if known := self._asked.pop(key, None):
-            asked, transaction = known
-            body = self._named(event["body"])
-            self.narrator.told({**asked, "answered": event["at"]}, asked["body"], body, transaction)
-
-    def _put(self, step: Callable[[], None]) -> None:
-        def told() -> None:
-            try:
-                step()
-            except Exception as error:
-                self._failed(f"the requests of the instances cannot be followed: {type(error).__name__}: {error}")
-
-        with suppress(RuntimeError):  # it is closed: what happens now is not judged
-            self._steps.submit(told)
+        self._tracking.close()

@@ -1,8 +1,9 @@
 """The journal of requests: what the clients of the workers asked the brokers for, and what they were told.
 
 The request proxy reports each request of these APIs, with its response: Produce, OffsetCommit, OffsetFetch, JoinGroup,
-SyncGroup, CreateTopics, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, TxnOffsetCommit and
-ConsumerGroupHeartbeat. Of the Fetch requests, it reports the first one of each connection, without the response.
+SyncGroup, CreateTopics, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, TxnOffsetCommit,
+ConsumerGroupHeartbeat and StreamsGroupHeartbeat. It reports a Fetch without its response: the first one of a connection
+for each topic, and after that one a second.
 
     tables/requests.parquet    one row for each request (`harness/record/tables.py`)
 """
@@ -20,6 +21,7 @@ import pyarrow.parquet as pq
 
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import topology
+from onceproof.harness.record import apis
 from onceproof.harness.record.tables import REQUESTS
 
 _ASKED_MAX = 3
@@ -60,7 +62,8 @@ class Journal:
             "answered": None,
         }
         self._rows.append(row)
-        self._waiting[_key(event)] = row
+        if is_answered(event):
+            self._waiting[_key(event)] = row
 
     def write(self, target: Path, names: Mapping[str, str]) -> int:
         """Write the table of all requests so far; return their number.
@@ -71,6 +74,11 @@ class Journal:
             rows = [_as_json(row, names) for row in sorted(self._rows, key=lambda row: float(row["at"]))]
         pq.write_table(pa.Table.from_pylist(rows, REQUESTS.arrow), target)
         return len(rows)
+
+
+def is_answered(request: Mapping[str, Any]) -> bool:
+    """Return whether the proxy is going to report a response to a request that it has reported."""
+    return bool(request["api"] != apis.FETCH and request["body"].get("acks") != 0)
 
 
 def _as_json(row: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:

@@ -107,16 +107,15 @@ class Processes:
         self.began_ms = self.replay.began_ms if self.replay else time.time_ns() // 1_000_000
         self._children["generator"].send("begin", began_ms=self.began_ms)
 
-    def finish_generator(self, deadline_s: float) -> None:
+    def finish_generator(self, deadline_s: float, *, despite_failures: bool = False) -> None:
         """Ask the generator to send its last inputs, and wait for it to end.
 
         Raises DeadlineError after `deadline_s` seconds, and HarnessError when it ended without completing the ledger.
         """
         generator = self._children["generator"]
         generator.send("stop")
-        until(
-            "the generator to finish", lambda: not generator.running, deadline_s=deadline_s, abort=self.failures.check
-        )
+        abort = (lambda: None) if despite_failures else self.failures.check
+        until("the generator to finish", lambda: not generator.running, deadline_s=deadline_s, abort=abort)
         generator.wait(5)
         if self._history.events().first(Finished, source="generator") is None:
             raise HarnessError(f"the generator ended early: {tail(generator.log)}")

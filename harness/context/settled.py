@@ -14,7 +14,12 @@ def judged(context: FaultContext) -> list[Partition]:
 
 
 def lag(context: FaultContext, only: str | None = None) -> int:
-    """Return the sum of the consumer lag of all groups of workers, or of those that read the topic `only`, in offsets.
+    """Return the consumer lag of all groups of workers, or of those that read the topic `only`, in offsets."""
+    return sum(lags(context, only).values())
+
+
+def lags(context: FaultContext, only: str | None = None) -> dict[Partition, int]:
+    """Return the consumer lag of each partition that has any, as for `lag`.
 
     A partition without a committed offset counts from its log start offset. A partition counts only if a consumer would
     still receive a record of it, since a topic that is written in transactions ends with markers.
@@ -30,7 +35,7 @@ def lag(context: FaultContext, only: str | None = None) -> int:
         positions = {each: max(starts[each], committed.get(each, (0, ""))[0]) for each in partitions}
         behind |= {each: (positions[each], ends[each]) for each in partitions if positions[each] < ends[each]}
     remains = remaining(context.cluster.connection(topology.OBSERVER_LANE), behind) if behind else set()
-    return sum(end - position for each, (position, end) in behind.items() if each in remains)
+    return {each: end - position for each, (position, end) in behind.items() if each in remains}
 
 
 def _read_by(context: FaultContext, stage: Stage) -> list[Partition]:

@@ -14,11 +14,12 @@ from onceproof.harness.artifacts import clients
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.cluster import Cluster
-from onceproof.harness.cluster.described import Member
+from onceproof.harness.cluster.described import Member, Partition
 from onceproof.harness.context import databases
 from onceproof.harness.context.process import EXIT_FATAL, Child
 from onceproof.harness.context.processes import Processes, Programs, tail
 from onceproof.harness.model.names import Names
+from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.events import (
     AtPhase,
@@ -28,7 +29,7 @@ from onceproof.harness.record.events import (
     Outcome,
 )
 from onceproof.harness.record.history import History
-from onceproof.harness.record.narrator import Narrator
+from onceproof.harness.record.transaction_tracker import TransactionTracker
 
 _RESTARTS_MAX = 60
 _RESTART_PAUSE_S = 0.3
@@ -64,9 +65,11 @@ class Workers(Processes):
         self._prepare()
 
     @property
-    def narrator(self) -> Narrator | None:
+    def tracker(self) -> TransactionTracker | None:
         """What the requests of an application tell; None for onceproof's own workers, who tell it themselves."""
         return None
+
+    narrator = tracker  # its name in release 09c7219
 
     def _prepare(self) -> None:
         """Prepare what a class that derives from this one needs."""
@@ -90,15 +93,32 @@ class Workers(Processes):
 
     @property
     def transaction_timeout_s(self) -> float:
-        """How long a transaction of a worker that has died may stay open; of an application, as its requests say."""
-        asked = 0 if self.narrator is None else self.narrator.transaction_timeout_ms
-        return max(asked, self._plan.scenario.workload.transaction_timeout_ms) / 1000
+        """How long a transaction of a worker that has died may stay open."""
+        return self._plan.scenario.workload.transaction_timeout_ms / 1000
+
+    @property
+    def session_timeout_s(self) -> float:
+        """How long an instance of an application may be silent before its group gives it up; 0 if it is in none."""
+        return 0.0
 
     @property
     def takeover_s(self) -> float:
-        """How long the partitions of a worker that has died may stay unread: until its session and transaction end."""
-        asked = 0 if self.narrator is None else self.narrator.session_timeout_ms
-        return max(asked / 1000, self.transaction_timeout_s)
+        """How long the workers' own time-outs may keep the partitions of one that has died unread."""
+        return self.transaction_timeout_s
+
+    def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
+        """Return what the group of a stage has assigned to each of its workers."""
+        members = self._cluster.admin.members(stage.group)
+        return {
+            worker: {each for member in members if self.is_member(worker, member) for each in member.partitions}
+            for worker in range(self._plan.scenario.workload.workers)
+            if self._pipeline.stage_of(worker) == stage
+        }
+
+    def whereabouts(self) -> str:
+        """Return what each worker did last, in words."""
+        workers = range(self._plan.scenario.workload.workers)
+        return "; ".join(f"worker-{worker} printed last: {self.said(worker)}" for worker in workers)
 
     def owns(self, transactional_id: str) -> bool:
         """Return whether a transactional id is one of this run."""
@@ -193,7 +213,11 @@ class Workers(Processes):
     def stop_workers(self) -> None:
         """Stop every worker after its transaction; kill those that have not ended after 25 seconds."""
         self._stopping = True
-        self._stop([name for name in self._children if name.startswith("worker-")], _STOP_DEADLINE_S)
+        self._stop([name for name in self._children if name.startswith("worker-")], self._stop_deadline_s)
+
+    @property
+    def _stop_deadline_s(self) -> float:
+        return _STOP_DEADLINE_S
 
     # Starting workers
 
@@ -258,8 +282,14 @@ class Workers(Processes):
             self._incarnations[worker] = incarnation
         if incarnation <= _RESTARTS_MAX:
             return incarnation
-        self.failures.crashes.append(f"worker-{worker} was started {_RESTARTS_MAX} times and ended each time")
+        self._on_last_restart(worker, f"worker-{worker} was started {_RESTARTS_MAX} times and ended each time")
         return None
+
+    def _on_last_restart(self, _worker: int, says: str) -> None:
+        self.failures.crashes.append(says)
+
+    def _on_crash(self, worker: int, code: int, log: Path) -> None:
+        self.failures.ended(worker, code, tail(log))
 
     def _start_again(self, worker: int) -> None:
         """Start the next incarnation of a worker. An error ends the run, since nobody waits for the result."""
@@ -288,7 +318,7 @@ class Workers(Processes):
                 return
             worker = int(name.split("-")[1])
             if crashed or (code == 0 and not child.told_to_stop and worker not in self._once):
-                self.failures.ended(worker, code, tail(child.log))
+                self._on_crash(worker, code, child.log)
             with self._lock:
                 stay_down = (
                     self._stopping or worker in self._kept_down or child in self._replaced or self.failures.fatal

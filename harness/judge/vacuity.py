@@ -4,6 +4,9 @@ Each fault must have been injected, must have had its effect (`Witness`), and mu
 have been committed between injection and heal, if the fault lasts long enough, and another one after the heal. The
 scenario may require a number of transactions that are open at each injection, and it requires a number of acknowledged
 inputs. (`verifiers/checks/readers.py` checks that the live observer read records.)
+
+An application decides itself how soon it recovers, so it need not commit before the heal. If it hangs or crashes for
+good, the run is `stalled` or a `workload-error`, and its missing commits are not reported again here.
 """
 
 from onceproof.harness.context.fault import SelfTimed, Witness, fault
@@ -20,7 +23,9 @@ from onceproof.harness.record.events import (
     FaultWitnessed,
     Finished,
     Outcome,
+    Stalled,
     Started,
+    WorkloadFailed,
 )
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
@@ -48,7 +53,7 @@ def witnessed(plan: Plan, events: Events) -> list[FaultWitnessed]:
 def vacuous(plan: Plan, events: Events) -> list[Reason]:
     """Return every reason for which the run is vacuous; none if it is not."""
     found = [problem for planned in plan.faults for problem in _problems(planned, plan, events)]
-    if events.first(Outcome, type="ok") is None:
+    if events.first(Outcome, type="ok") is None and not _halted(plan, events):
         found.append("no worker ever committed")
     least = plan.scenario.workload.records
     for each in events.of(Finished, source="generator"):
@@ -73,15 +78,25 @@ def _problems(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> l
     if healed is None:
         return [f"fault {planned.id}: {says}" for says in [*problems, "it was never healed"]]
     commits = [each.at for each in events.of(Outcome, type="ok")]
-    if must_commit_under(planned, plan, events) and not any(injected.at < at < healed.at for at in commits):
+    own_workers = plan.scenario.app is None
+    if (
+        own_workers
+        and must_commit_under(planned, plan, events)
+        and not any(injected.at < at < healed.at for at in commits)
+    ):
         problems.append("no transaction was committed while it lasted")
-    if not any(at > healed.at for at in commits):
+    if not any(at > healed.at for at in commits) and not _halted(plan, events):
         problems.append("no transaction was committed after it was healed")
     problems += _not_running(planned, events)
     if plan.scenario.app is not None:
         problems += _idle(planned, injected.at, events)
     problems += _too_few_open(planned, plan.scenario.expect.open_transactions_at_fault, events)
     return [f"fault {planned.id}: {says}" for says in problems]
+
+
+def _halted(plan: Plan, events: Events) -> bool:
+    """Return whether the history says already that an application has stopped committing."""
+    return plan.scenario.app is not None and bool(events.first(WorkloadFailed) or events.first(Stalled))
 
 
 def _worker_hit(planned: PlannedFault[FaultSpec], events: Events) -> str:
@@ -110,7 +125,7 @@ def _idle(planned: PlannedFault[FaultSpec], injected: float, events: Events) -> 
     if not worker:
         return []
     before = [each for each in events.of(Outcome, source=worker, type="ok") if each.at < injected]
-    if before and _newest(worker, injected, events) in (None, before[-1].incarnation):
+    if before and _newest(worker, injected, events) in (None, max(each.incarnation for each in before)):
         return []
     return [f"{worker} had not committed any transaction before it"]
 
@@ -147,7 +162,8 @@ def must_commit_under(planned: PlannedFault[FaultSpec], plan: Plan, events: Even
     role = "" if target is None else target.role
     # No worker can commit while a fault affects the only one, or the database to which all of them write.
     alone = role == "database" or (plan.scenario.workload.workers == 1 and role.startswith("worker-"))
-    return planned.spec.lasts_s >= _LASTS_LONG_S and not alone
+    refused = plan.scenario.app is not None and planned.name == "refuse-writes"
+    return planned.spec.lasts_s >= _LASTS_LONG_S and not (alone or refused)
 
 
 def _too_few_open(planned: PlannedFault[FaultSpec], wanted: int, events: Events) -> list[str]:

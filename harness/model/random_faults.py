@@ -64,8 +64,8 @@ class Chance:
 
     @property
     def expires(self) -> bool:
-        """Whether a fault can wait until a transaction has timed out."""
-        return self.scenario.workload.transaction_timeout_ms <= _EXPIRES_MS
+        """Whether a fault can wait until a transaction has timed out. An application's time-out is not known yet."""
+        return self.scenario.app is None and self.scenario.workload.transaction_timeout_ms <= _EXPIRES_MS
 
     @property
     def early(self) -> bool:

@@ -27,6 +27,9 @@ KEYS: Mapping[Api, int] = {
     "WriteTxnMarkers": 27,
     "TxnOffsetCommit": 28,
 }
+PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP = 0, 1, 8, 9, 11, 14
+INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
+CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT = 68, 88
 # The name of each API that the request proxy reports or acts on, by its key.
 NAMES: Mapping[int, str] = {
     **{key: name for name, key in KEYS.items()},
@@ -35,4 +38,5 @@ NAMES: Mapping[int, str] = {
     14: "SyncGroup",
     19: "CreateTopics",
     68: "ConsumerGroupHeartbeat",
+    88: "StreamsGroupHeartbeat",
 }

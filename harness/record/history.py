@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, TypeVar, cast
 
 from onceproof.harness.base import files
-from onceproof.harness.base.deadlines import Deadline
+from onceproof.harness.base.deadlines import Deadline, Seconds
 from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError
 from onceproof.harness.record import documents
 from onceproof.harness.record.events import (
@@ -183,7 +183,7 @@ class History:
         kind: type[E] | tuple[type[E], ...],
         match: Callable[[E], bool] = lambda _: True,
         *,
-        deadline_s: float,
+        deadline_s: Seconds,
         since: int = 0,
         abort: Callable[[], None] = lambda: None,
         progress: Callable[[], Hashable] | None = None,

@@ -17,6 +17,15 @@ from onceproof.harness.record.apis import KEYS, Api
 _ABORTABLE = frozenset({22, 25, 27, 82, 110, 113, 120})
 # INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED
 _FATAL = frozenset({47, 48, 49, 90})
+# COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, CONCURRENT_TRANSACTIONS
+RETRIABLE = frozenset({14, 15, 16, 51})
+# Errors with which a coordinator refuses offsets before it appends them: OFFSET_METADATA_TOO_LARGE,
+# COORDINATOR_LOAD_IN_PROGRESS, ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, REBALANCE_IN_PROGRESS,
+# TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED, INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE,
+# CONCURRENT_TRANSACTIONS, TRANSACTIONAL_ID_AUTHORIZATION_FAILED, FENCED_INSTANCE_ID, PRODUCER_FENCED,
+# FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, TRANSACTION_ABORTABLE. NOT_COORDINATOR is none of them: a coordinator that
+# resigns gives it for writes that wait for their replication.
+NOT_APPENDED = frozenset({12, 14, 22, 25, 27, 29, 30, 47, 48, 51, 53, 82, 90, 110, 113, 120})
 # Not every supported version of librdkafka has these names.
 _NEWER = {110: "FENCED_MEMBER_EPOCH", 113: "STALE_MEMBER_EPOCH", 120: "TRANSACTION_ABORTABLE"}
 _REPORTED = _ABORTABLE | _FATAL
@@ -39,13 +48,22 @@ def refusals(api: int, response: Mapping[str, Any]) -> list[dict[str, Any]]:
     return [
         {
             "call": _CALLS[api],
-            "code": _NEWER.get(code) or KafkaError(code).name(),
+            "code": _name(code),
             "text": KafkaError(code).str(),
             "abortable": code in _ABORTABLE,
             "fatal": code in _FATAL,
         }
         for code in found
     ]
+
+
+def error_names(response: Mapping[str, Any]) -> list[str]:
+    """Return the names of the errors in any response, each once."""
+    return [_name(code) for code in dict.fromkeys(_codes(response)) if code]
+
+
+def _name(code: int) -> str:
+    return _NEWER.get(code) or str(KafkaError(code).name())
 
 
 def _codes(body: Any) -> Iterator[int]:

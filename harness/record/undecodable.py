@@ -41,6 +41,8 @@ _FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
     ("TxnOffsetCommit", "response"): _ERRORS,
     ("ConsumerGroupHeartbeat", "request"): ("memberId",),
     ("ConsumerGroupHeartbeat", "response"): ("errorCode", "assignment"),
+    ("StreamsGroupHeartbeat", "request"): ("memberId", "topology"),
+    ("StreamsGroupHeartbeat", "response"): ("errorCode", "activeTasks"),
 }
 _LINTS_ONLY = ("Fetch", "JoinGroup", "CreateTopics")
 

@@ -12,42 +12,95 @@ from pathlib import Path
 
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.deadlines import Seconds, until, until_none
+from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import lag
+from onceproof.harness.context.settled import lags
 from onceproof.harness.model.numbering import STRIDE
+from onceproof.harness.record.events import Stalled
 from onceproof.verifiers.collect import database, records
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark.frames import rows
 
 _DEADLINE_S = 120.0
+_HUNG_DEADLINE_S = 10.0  # for an application that has already missed a deadline
+_RESTS_S = 6.0
 
 
 def wait(context: FaultContext, folder: Path, master: str) -> None:
     """Wait until every input is processed. `folder` is the run folder, and `master` Spark's, for a sentinel.
 
-    Raises DeadlineError after 120 seconds in which the lag did not change, or in which the sentinel or the quiet did
-    not come, and the failure of the workers if there is one.
+    Raises DeadlineError after 120 seconds without progress, and as long again as an application's own time-outs may
+    hold it up, and the failure of the workers if there is one.
     """
+    app = context.plan.scenario.app
+    if app is None:
+        _wait(context, folder, master, _DEADLINE_S)
+    elif context.history.events().first(Stalled) is not None:
+        _wait(context, folder, master, _HUNG_DEADLINE_S)
+    else:
+        try:
+            _wait(context, folder, master, context.patient(_DEADLINE_S + (context.plan.scenario.done.quiet_s or 0)))
+        except _OneTooLow:
+            raise
+        except DeadlineError as error:
+            raise DeadlineError(f"the application is hung: {error}; {context.workers.whereabouts()}") from None
+
+
+def _wait(context: FaultContext, folder: Path, master: str, deadline_s: Seconds) -> None:
     done, abort = context.plan.scenario.done, context.workers.failures.check
     if done.by == "sentinel":
         what = "an output of the last input of each partition on every topic"
-        until(what, Sentinel(context, folder / "ledger", master).reached, deadline_s=_DEADLINE_S, abort=abort)
+        until_none(what, Sentinel(context, folder / "ledger", master).remaining, deadline_s=deadline_s, abort=abort)
     elif done.by != "group":
         quiet_s = done.quiet_s or 0.0
         quiet = Quiet(context, quiet_s, folder, master)
-        until(f"no new output for {quiet_s:g} s", quiet.reached, deadline_s=_DEADLINE_S + quiet_s, abort=abort)
+        until(f"no new output for {quiet_s:g} s", quiet.reached, deadline_s=deadline_s, abort=abort)
     elif context.names.pipeline.in_database:
         what = "positions in the database that are the ends of the input"
-        until_none(what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=_DEADLINE_S, abort=abort)
+        until_none(what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=deadline_s, abort=abort)
     else:
-        # What an application has committed last may have added to a topic whose end was asked for before.
-        looks = 1 if context.plan.scenario.app is None else 2
-        until_none(
-            "lag 0", lambda: _behind(max(lag(context) for _ in range(looks))), deadline_s=_DEADLINE_S, abort=abort
-        )
+        groups = _GroupLag(context)
+        until_none("lag 0", groups.remaining, deadline_s=deadline_s, abort=groups.check)
+
+
+class _OneTooLow(DeadlineError):
+    """The group will never reach the end of its input."""
+
+
+class _GroupLag:
+    """The lag of the workers' groups, and since when it has been the same."""
+
+    def __init__(self, context: FaultContext) -> None:
+        self._context = context
+        self._lags: dict[Partition, int] = {}
+        self._since = time.monotonic()
+
+    def remaining(self) -> str:
+        found = lags(self._context)
+        if not found and self._context.plan.scenario.app is not None:
+            # What it has committed last may have added to a topic whose end was asked for before.
+            found = lags(self._context)
+        if found != self._lags:
+            self._lags, self._since = found, time.monotonic()
+        return f"a lag of {sum(found.values()):,} over {len(found)} partitions" if found else ""
+
+    def check(self) -> None:
+        """Raise the failure of the workers, or _OneTooLow if they rest one record before the end of every partition."""
+        context = self._context
+        context.workers.failures.check()
+        tracker, pipeline = context.workers.tracker, context.names.pipeline
+        every = pipeline.partitions(*(name for stage in pipeline.stages for name in stage.reads))
+        if tracker is None or len(every) < 2 or self._lags != dict.fromkeys(every, 1):
+            return
+        rests_s = max(_RESTS_S, 3 * tracker.profile.commit_interval_s)
+        if time.monotonic() - self._since > rests_s and not tracker.open_transactions():
+            raise _OneTooLow(
+                f"every committed offset is one too low: group {context.names.group} stays 1 record behind on each of "
+                f"{len(every)} partitions; the offset to commit is that of the next record to read"
+            )
 
 
 def _behind(offsets: int) -> str:
@@ -107,6 +160,13 @@ class Sentinel:
         inputs = self._spark.read.parquet(str(self._ledger.absolute() / "sent-*.parquet"))
         last = inputs.groupBy("partition").agg(F.max_by("number", "offset").alias("number"))
         return [row["number"] for row in rows(last)]
+
+    def remaining(self) -> str:
+        """Return what is still missing, in words; empty if nothing is."""
+        if self.reached():
+            return ""
+        missing = len(set().union(*self._missing.values()))
+        return f"{missing} last inputs without an output, in outputs that end at {sum(self._read.values()):,} in all"
 
     def reached(self) -> bool:
         """Return whether every one of them has been read by now."""

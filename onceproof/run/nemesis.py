@@ -30,13 +30,17 @@ from onceproof.harness.record.events import (
     FaultInjected,
     FaultMissed,
     FaultNotDone,
+    Finished,
     NoCommitUnderFault,
     Outcome,
+    Stalled,
 )
 
 _PHASE_DEADLINE_S = 90.0
 _AFTER_DEADLINE_S = 600.0
 _COMMIT_DEADLINE_S = 20.0
+_UNDER_FAULT_MAX_S = 60.0
+_RECOVERY_DEADLINE_S = 60.0
 
 
 class Nemesis:
@@ -73,6 +77,10 @@ class Nemesis:
             ended = partial(lambda thread: not thread.is_alive(), thread)
             until(f"{thread.name} to end", ended, deadline_s=left_s, abort=self._context.workers.failures.check)
 
+    def join(self, deadline_s: float) -> None:
+        """Wait until every fault that was given up is undone. Raises DeadlineError after `deadline_s` seconds."""
+        until("the faults to end", lambda: not any(each.is_alive() for each in self._threads), deadline_s=deadline_s)
+
     def leave_out(self) -> None:
         """Record each fault as missed instead of injecting it, so that the run is vacuous."""
         for planned in self._context.plan.faults:
@@ -86,7 +94,9 @@ class Nemesis:
         context = self._context
         try:
             self._wait_until_due(planned)
-            self._inject_and_undo(planned)
+            healed = self._inject_and_undo(planned)
+            if context.plan.scenario.app is not None:
+                self._await_recovery(planned, since=healed)
         except DeadlineError as error:
             context.note(FaultMissed(fault=planned.id, reason=str(error)))
         except (Exception, SystemExit) as error:  # the run records it and continues to its end
@@ -104,7 +114,7 @@ class Nemesis:
                 f"worker-{spec.when.worker} to reach {spec.when.phase} of its transaction {spec.when.count}",
                 AtPhase,
                 lambda event: event.fault == planned.id,
-                deadline_s=_PHASE_DEADLINE_S + context.plan.lasts_s,
+                deadline_s=context.patient(_PHASE_DEADLINE_S + context.plan.lasts_s),
                 progress=lambda: min(self._transactions.get(worker, 0), count),
             )
         elif spec.after is not None:
@@ -123,23 +133,24 @@ class Nemesis:
                 raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")
 
     def _wait_for_first_commit(self, spec: FaultSpec) -> None:
-        """Wait until the instance of an application that a fault is aimed at has committed a transaction.
+        """Wait until an application has committed: the instance that a fault is aimed at, or else any.
 
-        A fault that comes earlier makes the run vacuous, and how long an instance needs depends on the machine. After
-        twenty seconds the fault is no longer held back, and the vacuity check reports it.
+        A fault that comes earlier makes the run vacuous, and how long an instance needs depends on the machine and on
+        its own time-outs. Twenty seconds after these the fault is injected anyway, and the vacuity check reports it.
         """
-        target = str(getattr(spec, "target", ""))
-        if self._context.plan.scenario.app is None or not target.startswith("worker-"):
+        context, target = self._context, str(getattr(spec, "target", ""))
+        if context.plan.scenario.app is None:
             return
         with suppress(DeadlineError):
-            self._context.wait(
-                f"the first commit of {target}",
+            context.wait(
+                "the first commit",
                 Outcome,
-                lambda event: event.source == target and event.type == "ok",
-                deadline_s=_COMMIT_DEADLINE_S,
+                lambda event: event.type == "ok" and (event.source == target or not target.startswith("worker-")),
+                deadline_s=context.patient(_COMMIT_DEADLINE_S),
             )
 
-    def _inject_and_undo(self, planned: PlannedFault[FaultSpec]) -> None:
+    def _inject_and_undo(self, planned: PlannedFault[FaultSpec]) -> int:
+        """Return the length of the history when the fault was healed."""
         context, fault = self._context, fault_named(planned.name)
         before = self._open_transactions()
         context.note(FaultBegins(fault=planned.id, name=planned.name, open_transactions=before))
@@ -155,15 +166,16 @@ class Nemesis:
         finally:
             undo()
             context.note(FaultHealed(fault=planned.id, name=planned.name))
+        return len(context.history)
 
     def _wait_until_over(self, planned: PlannedFault[FaultSpec]) -> None:
         """Wait for `lasts_s`, and then until a transaction is committed while the fault lasts.
 
         A pipeline that recovers only after the heal would show nothing about the time before it. A client gives up a
         call that never returns after the time-out of its transaction, so this waits at most twenty seconds longer than
-        that. If there is no commit, the vacuity check reports it.
+        that. If our own workers do not commit, the vacuity check reports it.
         """
-        context = self._context
+        context, app = self._context, self._context.plan.scenario.app
         since = len(context.history)
         context.aborted.wait(planned.spec.lasts_s)
         if not must_commit_under(planned, context.plan, context.history.events()):
@@ -173,11 +185,31 @@ class Nemesis:
                 "a commit while the fault lasts",
                 Outcome,
                 lambda event: event.type == "ok",
-                deadline_s=_COMMIT_DEADLINE_S + context.workers.takeover_s,
+                deadline_s=context.patient(_COMMIT_DEADLINE_S) if app is None else self._under_fault_s,
                 since=since,
             )
         except DeadlineError:
             context.note(NoCommitUnderFault(fault=planned.id))
+
+    def _await_recovery(self, planned: PlannedFault[FaultSpec], *, since: int) -> None:
+        """Keep the load going until an application commits again, for as long as its own time-outs may delay that."""
+        context = self._context
+        if context.history.events().first(Finished, source="generator") or context.history.events().first(Stalled):
+            return
+        try:
+            context.wait(
+                f"a commit after fault {planned.id} was healed",
+                (Outcome, Finished),
+                lambda event: event.type == "ok" if isinstance(event, Outcome) else event.source == "generator",
+                deadline_s=context.patient(_RECOVERY_DEADLINE_S),
+                since=since,
+            )
+        except DeadlineError as error:
+            context.note_hung(error)
+
+    def _under_fault_s(self) -> float:
+        """Return how long a fault waits for a commit of an application, which may be unable to commit under it."""
+        return _COMMIT_DEADLINE_S + min(self._context.workers.takeover_s, _UNDER_FAULT_MAX_S)
 
     def _open_transactions(self) -> list[str] | None:
         """Return the transactional ids of this run with an open transaction; None if the cluster does not answer."""

@@ -4,7 +4,8 @@
     2. The workers are stopped and their proxied connections are closed, so that no late request can arrive.
     3. No transaction of this run is open at its coordinator, and LSO = HW on every judged partition and on the group's
        partition of __consumer_offsets. The deadline is max(transaction.timeout.ms) plus the clean-up interval, counted
-       from the time when the last worker was alive.
+       from the time when the last worker was alive. An application's time-out may be a quarter of an hour, so what it
+       has left open is aborted by initialising its transactional id.
     4. All replicas are in sync.
 
 A step that does not succeed within its deadline is recorded as `stalled`; the run is still collected, and its verdict
@@ -19,6 +20,7 @@ from pathlib import Path
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
+from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import await_in_sync, lso_behind, transactions
@@ -26,16 +28,18 @@ from onceproof.harness.record.events import Behind, Quiesced, Stalled
 from onceproof.run import done
 
 _CLEANUP_S = 5.0
+_ABORTED_S = 20.0
 _ISR_DEADLINE_S = 60.0
 
 
-def quiesce(context: FaultContext, folder: Path, master: str) -> None:
+def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool = False) -> None:
     """Bring a healed run to rest, and record `stalled` events and `quiesced`. `folder` is the run folder.
 
     Raises the failure of the workers if there is one, and an error of the harness itself; a step that misses its
-    deadline does not raise.
+    deadline does not raise. An application that has `crashed` is not waited for.
     """
-    _or_stalled(context, lambda: done.wait(context, folder, master))
+    if not crashed:
+        _or_stalled(context, lambda: done.wait(context, folder, master))
     context.workers.stop_workers()
     alive_until = time.monotonic()
     workers = range(context.plan.scenario.workload.workers)
@@ -43,6 +47,8 @@ def quiesce(context: FaultContext, folder: Path, master: str) -> None:
         link for worker in workers for link in topology.lane_links(topology.lane_of_worker(worker))
     )
     timeout_s = context.workers.transaction_timeout_s + _CLEANUP_S
+    if context.plan.scenario.app is not None and _abort_open_transactions(context):
+        timeout_s = _ABORTED_S
     _or_stalled(
         context, lambda: until("no open transaction", lambda: not _open_transactions(context), deadline_s=timeout_s)
     )
@@ -64,6 +70,18 @@ def _open_transactions(context: FaultContext) -> list[str]:
         return []
     ids = transactions(context)
     return [name for name, state in ids.items() if state not in ("Empty", "CompleteCommit", "CompleteAbort", "Dead")]
+
+
+def _abort_open_transactions(context: FaultContext) -> bool:
+    """Abort what an application has left open, as its time-out would, and return whether that has succeeded."""
+    if "transaction-state" not in context.cluster.system.capabilities:
+        return False
+    try:
+        if ongoing := [name for name, state in transactions(context).items() if state == "Ongoing"]:
+            context.cluster.patient_admin.fence(ongoing)
+    except AdminError:
+        return False
+    return True
 
 
 def _or_stalled(context: FaultContext, wait: Callable[[], object]) -> None:

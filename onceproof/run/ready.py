@@ -4,6 +4,7 @@ import json
 import re
 import socket
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
+from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import progress
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.pipeline import Stage
@@ -115,7 +117,7 @@ def await_workers(context: FaultContext) -> None:
         until_none(
             "the group to assign every partition",
             lambda: "; ".join(filter(None, (_unassigned(context, each) for each in stages))),
-            deadline_s=DEADLINE_S,
+            deadline_s=DEADLINE_S if app is None else partial(_start_deadline_s, context),
             abort=failures.check,
         )
     except DeadlineError as error:
@@ -134,14 +136,27 @@ def _unassigned(context: FaultContext, stage: Stage) -> str:
 
     An instance may have several members, and may read further topics, which it writes itself.
     """
-    pipeline, members = context.names.pipeline, context.cluster.admin.members(stage.group)
-    wanted = set(pipeline.partitions(*stage.reads))
-    if missing := wanted - {each for member in members for each in member.partitions}:
-        return f"the {len(members)} members of {stage.group} lack {len(missing)} of {len(wanted)} partitions"
-    workers, busy = _workers(context, stage), [member for member in members if member.partitions]
-    working = sum(any(context.workers.is_member(worker, member) for member in busy) for worker in workers)
+    pipeline, held = context.names.pipeline, context.workers.assignments(stage)
+    wanted, workers = set(pipeline.partitions(*stage.reads)), _workers(context, stage)
+    if missing := wanted.difference(*held.values()):
+        return f"{len(missing)} of the {len(wanted)} partitions of {', '.join(stage.reads)} are assigned to no worker"
+    working = sum(map(bool, held.values()))
     enough = min(len(workers), max((pipeline.endpoints[name].partitions for name in stage.reads), default=0))
-    return "" if working >= enough else f"{working} of {len(workers)} workers have partitions of {stage.group}"
+    return "" if working >= enough else f"{working} of {len(workers)} workers have partitions"
+
+
+def learn_groups(context: FaultContext, folder: Path) -> None:
+    """Take the group of each stage from its instances' requests, if they all use one other than the described."""
+    tracker, names = context.workers.tracker, context.names
+    if tracker is None or names.pipeline.claim.position == "none":
+        return
+    stages = []
+    for stage in names.pipeline.stages:
+        used = {group for worker in _workers(context, stage) for group in tracker.profile.groups.get(worker, ())}
+        stages.append(replace(stage, group=used.pop()) if len(used) == 1 else stage)
+    if tuple(stages) != names.pipeline.stages and len({each.group for each in stages}) == len(stages):
+        names.pipeline = replace(names.pipeline, stages=tuple(stages))
+        pipeline_file.write(names.pipeline, folder)
 
 
 def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
@@ -158,10 +173,16 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
             awaited, shown = f"to accept connections on port {port}", partial(_accepts, port)
         try:
             awaited = f"worker-{worker} {awaited}"
-            until(awaited, shown, deadline_s=DEADLINE_S, abort=context.workers.failures.check_started)
+            deadline_s = partial(_start_deadline_s, context)
+            until(awaited, shown, deadline_s=deadline_s, abort=context.workers.failures.check_started)
         except DeadlineError as error:
             raise _not_ready(context, error) from None
     return kind == "group"
+
+
+def _start_deadline_s(context: FaultContext) -> float:
+    """Return how long instances may take to start. They share the processors, and their group may have to rebalance."""
+    return DEADLINE_S * context.plan.scenario.workload.workers + context.workers.takeover_s
 
 
 def _printed(context: FaultContext, worker: int, pattern: str) -> bool:
@@ -177,9 +198,7 @@ def _accepts(port: int) -> bool:
 
 
 def _not_ready(context: FaultContext, error: DeadlineError) -> WorkloadError:
-    workers = range(context.plan.scenario.workload.workers)
-    said = "; ".join(f"worker-{worker}: {context.workers.said(worker)}" for worker in workers)
-    return WorkloadError(f"the application is not ready: {error}; the last lines of its instances: {said}")
+    return WorkloadError(f"the application is not ready: {error}; {context.workers.whereabouts()}")
 
 
 def is_from(source: str, event: Event) -> bool:

@@ -4,7 +4,8 @@
         results = Run(scenario, seed=7, cluster=cluster, runs=Path("runs")).all()
 
 A run that fails at any step keeps what it has in its folder, writes results.json with the verdict `unknown` and the
-error, and ends the processes that it started.
+error, and ends the processes that it started. If an application crashes for good after the load has begun, what it has
+done is still collected and judged.
 """
 
 import json
@@ -17,7 +18,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any, TypeVar
 
-from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool
 from onceproof.harness.cluster.cluster import Cluster
@@ -117,13 +118,34 @@ class Run:
         return self._guarded(partial(self._record, None))
 
     def _record(self, at_rest: Callable[["Run"], Any] | None) -> None:
-        for step in (self.work, self.heal, self.quiesce):
-            step()
+        try:
+            for step in (self.work, self.heal, self.quiesce):
+                step()
+        except WorkloadError as error:
+            if self.plan.scenario.app is None or not self.workers.began_ms:
+                raise
+            self._rest_after(error)
+            self.collect()
+            return
         if at_rest is not None:
             at_rest(self)
         self.collect()
         if self.names.pipeline.expectation.reference and self.workers.replay is None:
             self._run_references()
+
+    def _rest_after(self, error: WorkloadError) -> None:
+        """Bring a run to rest whose application has crashed for good, so that what it has done can be judged."""
+        why = failed.reason(error, (), self._redact)
+        self.history.append("harness", failed.event(why))
+        self.progress.say(why.says)
+        self._nemesis.give_up()
+        self._nemesis.join(_WORK_MARGIN_S)
+        self.heal()
+        self.progress.phase("quiesce")
+        self.workers.finish_generator(_WORK_MARGIN_S, despite_failures=True)
+        ready.learn_groups(self.context, self.folder)
+        quiesce.quiesce(self.context, self.folder, self._master, crashed=True)
+        self._monitor.stop()
 
     def _run_references(self) -> None:
         """Give the cluster to two runs without faults on this run's load, and add their outputs to its tables."""
@@ -167,6 +189,7 @@ class Run:
         self.workers.start()
         self._monitor.start()
         ready.await_workers(self.context)
+        ready.learn_groups(self.context, self.folder)
         self.workers.send_load()
         self.history.wait(
             "the generator's first records",
@@ -213,6 +236,7 @@ class Run:
         """Bring the run to rest (`run.quiesce`). Raises the failure of the workers if there is one."""
         self.progress.phase("quiesce")
         self.workers.failures.check()
+        ready.learn_groups(self.context, self.folder)
         quiesce.quiesce(self.context, self.folder, self._master)
         self._monitor.stop()
 

@@ -28,7 +28,7 @@ def start(context: FaultContext) -> None:
             context.created.on_request(event["api"], event["body"])
         if context.requests.takes(event) or event["event"] in OF_CLIENTS:
             if isinstance(workers, Instances):
-                workers.hears(event)
+                workers.on_proxy_event(event)
             return
         kind, rule = event.pop("event"), event.pop("rule")
         try:

@@ -112,7 +112,7 @@ class StillContext:
             used_up=False,
         )
         workers = SimpleNamespace(
-            narrator=None,
+            tracker=None,
             transaction_timeout_s=made.scenario.workload.transaction_timeout_ms / 1000,
             schema_registry="",
             owns=lambda name: name.startswith(self.names.prefix),

@@ -13,7 +13,7 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.model import registry
 from onceproof.harness.record import manifest, provenance
-from onceproof.harness.record.narrator import Narrator
+from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.collect import collect as module
 from onceproof.verifiers.collect import owners, records, topics
 from onceproof.verifiers.collect.collect import collect
@@ -352,15 +352,15 @@ def test_what_an_application_wrote_is_named_by_its_requests(tmp_path: Path, monk
     still.context.requests = Requests()  # type: ignore[misc, assignment]
     still.admin.topic_names = dict  # type: ignore[attr-defined]
     output = still.names.topic("output")
-    narrator = Narrator(read=lambda _: still.names.input, emit=lambda *_: None)
-    still.context.workers.narrator = narrator  # type: ignore[misc]
+    tracker = TransactionTracker(read=lambda _: still.names.input, emit=lambda *_: None)
+    still.context.workers.tracker = tracker  # type: ignore[misc]
     facts = collected(still, tmp_path / "first")
     assert (facts["rows"]["requests"], facts["rows"]["batches"], named) == (3, 7, [[]])
     batch_of = {row["topic"]: row for row in rows(tmp_path / "first", "batches") if row["control"] is None}
     sent, held = batch_of[output], batch_of[OFFSETS]
     key = (sent["producer_id"], sent["producer_epoch"], output, 0, sent["sequence"])
-    narrator.batches[key] = {sent["crc"] + 1: (0, 1, 6), sent["crc"]: (0, 1, 7)}
-    narrator.positions[held["producer_id"], held["producer_epoch"], 0, 10] = [(0, 1, 8)]
+    tracker.batches[key] = {sent["crc"] + 1: (0, 1, 6), sent["crc"]: (0, 1, 7)}
+    tracker.positions[held["producer_id"], held["producer_epoch"], 0, 10] = [(0, 1, 8)]
     collected(still, tmp_path / "second")
     assert named[1] == [(0, 0, 9, provenance.packed_owner(0, 1, 7))]
     [commit] = rows(tmp_path / "second", "commits")

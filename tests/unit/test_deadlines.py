@@ -1,5 +1,6 @@
 """Deadlines extend while there is progress, up to a bound, and shipped scenarios do not race their time-outs."""
 
+import time
 from types import SimpleNamespace
 
 import pytest
@@ -45,3 +46,10 @@ def test_a_zombie_whose_transaction_must_stay_open_has_time_for_a_slow_rebalance
         and any(getattr(fault, "fenced", "") in ("generation", "never") for fault in each.faults)
     }
     assert "copy-under-fire" in margins and min(margins.values()) >= 45_000, margins
+
+
+def test_a_deadline_that_is_learned_during_the_wait():
+    allowed, began = iter([0.05, 0.3]), time.monotonic()
+    with pytest.raises(DeadlineError, match=r"waited 0\.3 s for a commit"):
+        deadlines.until("a commit", lambda: False, deadline_s=lambda: next(allowed, 0.01), every_s=0.01)
+    assert time.monotonic() - began >= 0.3

@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
-from onceproof.harness.record.narrator import Narrator
 from onceproof.harness.record.refusals import refusals
+from onceproof.harness.record.transaction_tracker import TransactionTracker
+from onceproof.verifiers.collect import owners
 
 PRODUCE, OFFSET_COMMIT, OFFSET_FETCH, SYNC_GROUP, INIT = 0, 8, 9, 14, 22
 ADD, ADD_OFFSETS, END, TXN_OFFSET, HEARTBEAT = 24, 25, 26, 28, 68
@@ -22,16 +23,16 @@ class Client:
 
     def __init__(self) -> None:
         self.told: list[Body] = []
-        self.narrator = Narrator(read=lambda _: "in", emit=lambda _, event: self.told.append(event))
-        self.narrator.started(0, 1)
+        self.tracker = TransactionTracker(read=lambda _: "in", emit=lambda _, event: self.told.append(event))
+        self.tracker.started(0, 1)
         self.now = 0.0
 
     def send(self, api: int, body: Body, answer: Body | None = None, *, connection: int = 1) -> None:
         self.now += 1
         row = {"worker": 0, "link": "lane1->broker1", "connection": connection, "api": api, "at": self.now}
-        transaction = self.narrator.asked(row, body)
+        transaction = self.tracker.on_request(row, body)
         if answer is not None:
-            self.narrator.told(row | {"answered": self.now + 0.5}, body, answer, transaction)
+            self.tracker.on_response(row | {"answered": self.now + 0.5}, body, answer, transaction)
 
     def add(self) -> None:
         self.send(ADD, {"v3AndBelowTransactionalId": "app"}, {})
@@ -54,11 +55,11 @@ class Client:
         self.send(END, {**ID, "committed": committed}, None if error is None else {"errorCode": error})
 
     def close(self, at: float) -> None:
-        self.narrator.closed({"link": "lane1->broker1", "connection": 1, "at": at})
+        self.tracker.closed({"link": "lane1->broker1", "connection": 1, "at": at})
 
     def wait(self, *, at: float = 3.0, event: str = "stopped", transaction: int = 1) -> None:
         about = {"rule": "03-kill-worker", "phase": "before-commit", "count": 1, "link": "lane1->broker2"}
-        self.narrator.stopped(0, {"event": event, "at": at, "transaction": transaction, **about})
+        self.tracker.stopped(0, {"event": event, "at": at, "transaction": transaction, **about})
 
     def kinds(self) -> list[str]:
         return [str(each.get("type", each["event"])) for each in self.told]
@@ -167,15 +168,67 @@ def test_a_process_that_ends(client: Client, steps: int, kinds: list[str]) -> No
     client.add()
     if steps > 1:
         client.end(error=None if steps == 2 else 0)
-    client.narrator.ended(0, 1, 9.0)
+    client.tracker.ended(0, 1, 9.0)
     client.close(10.0)
+    client.tracker.finish(20.0)
     assert client.kinds() == ["begin", *kinds]
+    assert steps == 3 or client.last()["t"] == 10.0
+
+
+def restarted(client):
+    client.tracker.ended(0, 1, client.now)
+    client.close(client.now)
+    client.tracker.started(0, 2)
+
+
+@pytest.mark.parametrize(("error", "outcome"), [(0, "ok"), (FENCED, "info")])
+@pytest.mark.parametrize("held", [False, True])
+def test_a_later_process_commits_a_transaction(client, held, error, outcome):
+    client.produce(40)
+    if held:
+        client.end(error=None)
+        client.wait()
+    restarted(client)
+    assert client.tracker.open_transactions(orphaned=True) == 1
+    client.send(END, {**ID, **PRODUCER, "committed": True}, {"errorCode": error}, connection=2)
+    first = [str(each.get("type", each["event"])) for each in client.told if each["incarnation"] == 1]
+    assert first == ["begin", "invoke", *(["at-phase", "went-on"] if held else []), outcome]
+    assert client.tracker.open_transactions() == 0
+
+
+def test_a_commit_of_another_epoch_ends_nothing(client):
+    client.produce(40)
+    client.send(END, {**ID, **PRODUCER, "producerEpoch": 1, "committed": True}, {"errorCode": 0})
+    restarted(client)
+    client.send(END, {**ID, **PRODUCER, "producerEpoch": 1, "committed": True}, {"errorCode": 0}, connection=2)
+    client.tracker.finish(20.0)
+    assert client.kinds() == ["begin", "fail"]
+
+
+def test_a_transaction_of_a_dead_process_fails_when_its_id_has_been_initialised(client):
+    client.produce(40)
+    restarted(client)
+    client.send(INIT, ID, {"errorCode": 51}, connection=2)
+    assert client.kinds() == ["begin"]
+    client.send(INIT, ID, {"errorCode": 0}, connection=2)
+    assert (client.kinds(), client.last()["incarnation"]) == (["begin", "fail"], 1)
+
+
+def test_the_transactional_id_of_a_worker_is_the_one_that_waits_at_a_phase(client):
+    client.produce(40)
+    client.send(ADD, {"v3AndBelowTransactionalId": "second"}, {})
+    client.wait(transaction=1)
+    client.send(ADD, {"v3AndBelowTransactionalId": "third"}, {})
+    assert client.tracker.transactional_ids == {0: "app"}
+    client.wait(event="went-on")
+    client.send(ADD, {"v3AndBelowTransactionalId": "fourth"}, {})
+    assert client.tracker.transactional_ids == {0: "fourth"}
 
 
 def test_what_a_process_had_sent_is_read_after_its_end(client: Client) -> None:
     """A killed client's request for a commit may still wait in a socket when its process has gone."""
     client.add()
-    client.narrator.ended(0, 1, client.now)
+    client.tracker.ended(0, 1, client.now)
     client.end()
     client.close(9.0)
     assert client.kinds() == ["begin", "invoke", "ok"]
@@ -186,34 +239,35 @@ def test_the_end_of_a_connection_that_is_never_seen(client: Client, asked: bool)
     client.add()
     if asked:
         client.end(error=None)
-    client.narrator.ended(0, 1, 8.0)
-    client.narrator.closed({"link": "lane1->broker1", "connection": 7, "at": 8.5})  # nothing was reported on it
-    assert not client.narrator.closed_all()
-    client.narrator.finish(9.0)
+    client.tracker.ended(0, 1, 8.0)
+    client.tracker.closed({"link": "lane1->broker1", "connection": 7, "at": 8.5})  # nothing was reported on it
+    assert not client.tracker.closed_all()
+    client.tracker.finish(9.0)
     assert client.kinds() == ["begin", *(["invoke"] if asked else []), "info"]
     client.close(10.0)
-    assert client.narrator.closed_all()
+    assert client.tracker.closed_all()
     assert client.kinds()[-1] == "info" and client.last()["t"] == 9.0
 
 
 def test_a_process_whose_successor_has_started_ends_its_own_transactions(client: Client) -> None:
     client.add()
-    client.narrator.started(0, 2)
+    client.tracker.started(0, 2)
     client.send(ADD, {"v3AndBelowTransactionalId": "app"}, {}, connection=2)
     client.close(8.0)
-    client.narrator.ended(0, 1, 9.0)
+    client.tracker.ended(0, 1, 9.0)
+    client.tracker.finish(9.5)
     assert client.kinds() == ["begin", "begin", "fail"]
     assert (client.last()["incarnation"], client.last()["transaction"]) == (1, 1)
-    assert client.narrator.closed_all()  # the other one runs, so nobody waits for its connections
-    client.narrator.finish(10.0)
+    assert client.tracker.closed_all()  # the other one runs, so nobody waits for its connections
+    client.tracker.finish(10.0)
     assert client.kinds() == ["begin", "begin", "fail"]
 
 
 def test_what_has_ended_is_not_told_again(client: Client) -> None:
     client.add()
     client.end()
-    client.narrator.ended(0, 1, 8.0)
-    client.narrator.finish(9.0)
+    client.tracker.ended(0, 1, 8.0)
+    client.tracker.finish(9.0)
     assert client.kinds() == ["begin", "invoke", "ok"]
 
 
@@ -307,8 +361,8 @@ def test_whose_a_batch_is(client: Client) -> None:
     client.produce(40)  # sent again, late
     client.produce(50, sequence=10)
     places = [(4000, 2, "out", 3, sequence) for sequence in (0, 10)]
-    assert client.narrator.batches == {places[0]: {None: (0, 1, 1)}, places[1]: {None: (0, 1, 2)}}
-    assert client.narrator.positions == {}
+    assert client.tracker.batches == {places[0]: {None: (0, 1, 1)}, places[1]: {None: (0, 1, 2)}}
+    assert client.tracker.positions == {}
 
 
 def test_a_sequence_number_that_was_refused_is_given_again(client: Client) -> None:
@@ -316,7 +370,7 @@ def test_a_sequence_number_that_was_refused_is_given_again(client: Client) -> No
     client.end(committed=False)
     client.produce(40, crc=6)
     client.produce(40, crc=6)
-    assert list(client.narrator.batches.values()) == [{5: (0, 1, 1), 6: (0, 1, 2)}]
+    assert list(client.tracker.batches.values()) == [{5: (0, 1, 1), 6: (0, 1, 2)}]
 
 
 @pytest.mark.parametrize(
@@ -327,6 +381,7 @@ def test_a_sequence_number_that_was_refused_is_given_again(client: Client) -> No
         ([None, 27], [(0, 1, 1)]),  # the first one may be in the log
         ([27, 0], [(0, 1, 1)]),
         ([15], [(0, 1, 1)]),  # COORDINATOR_NOT_AVAILABLE: it may have been appended
+        ([NOT_COORDINATOR], [(0, 1, 1)]),  # so may this
     ],
 )
 def test_offsets_that_were_refused_are_nobodys(client: Client, errors: list[int | None], first: list[Any]) -> None:
@@ -335,8 +390,19 @@ def test_offsets_that_were_refused_are_nobodys(client: Client, errors: list[int 
     client.end(committed=False)
     client.commit_offset(12)
     client.end()
-    assert client.narrator.positions == {(4000, 2, 3, 12): [*first, (0, 1, 2)]}
+    assert client.tracker.positions == {(4000, 2, 3, 12): [*first, (0, 1, 2)]}
     assert client.told[-1]["sources"] == {"3": (0, 12)}
+
+
+@pytest.mark.parametrize(("markers", "transactions"), [([7], [2]), ([5, 7], [1, 2])])
+def test_offsets_that_may_have_been_appended_are_looked_up_in_the_log(client, markers, transactions):
+    client.commit_offset(12, error=NOT_COORDINATOR)
+    client.end(committed=False)
+    client.commit_offset(12)
+    client.end()
+    row = {"producer_id": 4000, "producer_epoch": 2, "topic": "in", "partition": 3, "position": 12}
+    found = owners.of_commits(client.tracker, [row | {"marker": marker} for marker in markers])
+    assert [each["transaction"] for each in found] == transactions
 
 
 def test_offsets_that_were_refused_are_not_committed(client: Client) -> None:
@@ -351,8 +417,8 @@ def test_whose_a_committed_offset_is(client: Client) -> None:
         client.commit_offset(12)
         client.commit_offset(99, topic="other")
         client.end()
-    assert client.narrator.positions == {(4000, 2, 3, 12): [(0, 1, 1), (0, 1, 2)]}
-    assert client.narrator.batches == {}
+    assert client.tracker.positions == {(4000, 2, 3, 12): [(0, 1, 1), (0, 1, 2)]}
+    assert client.tracker.batches == {}
 
 
 def classic(*topics: tuple[str, list[int]]) -> str:
@@ -393,7 +459,7 @@ def test_no_assignment(client: Client, answer: Body) -> None:
 
 def test_partitions_that_are_added_are_no_offsets(client: Client) -> None:
     client.send(ADD, {**ID, **PRODUCER, "topics": [{"name": "in", "partitions": [3]}]}, {})
-    assert client.narrator.positions == {}
+    assert client.tracker.positions == {}
 
 
 def test_other_answers_tell_nothing(client: Client) -> None:
@@ -441,15 +507,15 @@ def test_whose_member_ids_and_transactional_ids(client: Client) -> None:
     client.send(SYNC_GROUP, {"memberId": "one"}, {})
     client.send(HEARTBEAT, {"memberId": "two"}, {})
     client.send(TXN_OFFSET, {**ID, "memberId": "three"}, {})
-    assert client.narrator.members == {0: {"one", "two"}}
-    assert client.narrator.transactional_ids == {0: "app"}
+    assert client.tracker.members == {0: {"one", "two"}}
+    assert client.tracker.transactional_ids == {0: "app"}
 
 
 def test_committed_offsets_of_an_application_without_transactions(client: Client) -> None:
-    client.narrator = Narrator(
+    client.tracker = TransactionTracker(
         read=lambda _: "in", emit=lambda _, event: client.told.append(event), transactional=False
     )
-    client.narrator.started(0, 1)
+    client.tracker.started(0, 1)
 
     def commit(position: int, topic: str = "in", error: int = 0) -> None:
         asked = {"partitionIndex": 3, "committedOffset": position}
@@ -485,16 +551,67 @@ def test_newer_errors_have_their_names_with_every_version_of_librdkafka():
 
 def test_time_outs_are_learned_from_the_requests():
     client = Client()
-    client.send(11, {"sessionTimeoutMs": 45_000})
+    client.send(11, {"groupId": "orders", "sessionTimeoutMs": 45_000, "rebalanceTimeoutMs": 300_000})
     client.send(INIT, {**ID, "transactionTimeoutMs": 60_000})
     client.send(INIT, {"transactionalId": None, "transactionTimeoutMs": 2**31 - 1})  # of an idempotent producer
-    assert (client.narrator.session_timeout_ms, client.narrator.transaction_timeout_ms) == (45_000, 60_000)
+    profile = client.tracker.profile
+    assert (profile.session_timeout_s, profile.rebalance_timeout_s, profile.transaction_timeout_s) == (45, 300, 60)
+    assert (profile.groups, profile.sends_offsets, profile.commit_interval_s) == ({0: {"orders"}}, False, 0)
+    for _ in range(3):
+        client.commit_offset(12)
+        client.end()
+    assert (profile.sends_offsets, profile.commit_interval_s) == (True, 2)
+
+
+def test_the_last_request_and_its_answer(client):
+    def says():
+        return client.tracker.last_requests.says(0, client.now + 30)
+
+    assert says() == "it has sent no request to join a group, produce or commit"
+    client.send(11, {})
+    assert says() == "its last request, JoinGroup 30 s ago, has no answer"
+    assert client.tracker.last_requests.rebalancing
+    client.end(error=51)
+    client.send(HEARTBEAT, {}, {"errorCode": 0})
+    assert says() == "its last request, EndTxn 31 s ago, was answered with CONCURRENT_TRANSACTIONS"
+    assert not client.tracker.last_requests.rebalancing
+
+
+def test_progress_without_answers_or_writes(client):
+    for produces, api, bodies in (
+        (True, PRODUCE, [{"acks": 0}]),
+        (
+            False,
+            1,
+            [{"topics": [{"topic": "in", "partitions": [{"partition": 3, "fetchOffset": at}]}]} for at in (5, 5, 9)],
+        ),
+    ):
+        client.told.clear()
+        client.tracker = TransactionTracker(
+            read=lambda _: "in",
+            emit=lambda _, event: client.told.append(event),
+            transactional=False,
+            commits=False,
+            produces=produces,
+        )
+        client.tracker.started(0, 1)
+        for body in bodies:
+            client.send(api, body)
+        assert client.kinds() == ["begin", "ok"]
+
+
+def test_an_instance_with_several_members_has_the_partitions_of_all(client):
+    for member, partitions in (("a", [0, 1]), ("b", [2]), ("b", [1]), ("a", []), ("b", [])):
+        client.send(SYNC_GROUP, {"memberId": member}, {"errorCode": 0, "assignment": classic(("in", partitions))})
+    assert [each["partitions"] for each in client.told] == [[0, 1], [0, 1, 2], [0, 1], [1], []]
 
 
 def test_partitions_of_several_topics_have_their_indexes():
     client = Client()
-    client.narrator = Narrator(read=lambda _: {"in": 0, "other": 6}, emit=lambda _, event: client.told.append(event))
-    client.narrator.started(0, 1)
+    client.tracker = TransactionTracker(
+        read=lambda _: {"in": 0, "other": 6}, emit=lambda _, event: client.told.append(event)
+    )
+    client.tracker.started(0, 1)
     client.commit_offset(10)
     client.commit_offset(20, "other")
     client.commit_offset(30, "unread")

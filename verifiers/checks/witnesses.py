@@ -1,6 +1,6 @@
 """Check that what the workers say of their transactions is what their clients sent to the brokers and were told.
 
-The history has the worker's word; the requests that the proxy recorded tell the same transactions (`record/narrator`):
+The history has the worker's word; the requests that the proxy recorded tell the same transactions:
 
     worker 0: commit of transaction 7 succeeded      an EndTxn that commits was sent, and answered without an error
     worker 0: transaction 8 was aborted              no EndTxn that commits was sent for it
@@ -20,9 +20,9 @@ from typing import Any
 import pyarrow.parquet as pq
 
 from onceproof.harness.record.events import Began, Invoked, Outcome, Started
-from onceproof.harness.record.narrator import Narrator
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.tables import REQUESTS as TABLE
+from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.evidence.check import DECODED_REQUESTS, REQUESTS, TRANSACTIONAL, Check, Judged
 from onceproof.verifiers.evidence.tables import Tables
 
@@ -41,20 +41,20 @@ def narrated(tables: Tables) -> list[tuple[int, dict[str, Any]]]:
     TABLE.check([path])
     pipeline = tables.pipeline
     found: list[tuple[int, dict[str, Any]]] = []
-    narrator = Narrator(
+    tracker = TransactionTracker(
         read=lambda worker: pipeline.reads(pipeline.stage_of(worker)),
         emit=lambda worker, event: found.append((worker, event)),
     )
-    for step in _steps(tables, pq.read_table(path).to_pylist(), narrator):
+    for step in _steps(tables, pq.read_table(path).to_pylist(), tracker):
         step()
     return found
 
 
-def _steps(tables: Tables, rows: list[dict[str, Any]], narrator: Narrator) -> Iterator[Any]:
-    """Yield what the narrator is to do, in the order of the times of starts, requests and responses."""
+def _steps(tables: Tables, rows: list[dict[str, Any]], tracker: TransactionTracker) -> Iterator[Any]:
+    """Yield what the tracker is to do, in the order of the times of starts, requests and responses."""
     requests: dict[int, Any] = {}
     times: list[tuple[float, int, Any]] = [
-        (each.at, 0, lambda each=each: narrator.started(each.worker, each.incarnation or 1))
+        (each.at, 0, lambda each=each: tracker.started(each.worker, each.incarnation or 1))
         for each in tables.events.of(Started)
         if each.source.startswith("worker-")
     ]
@@ -62,10 +62,10 @@ def _steps(tables: Tables, rows: list[dict[str, Any]], narrator: Narrator) -> It
         body = json.loads(row["request"])
 
         def ask(number: int = number, row: dict[str, Any] = row, body: Any = body) -> None:
-            requests[number] = narrator.asked(row, body)
+            requests[number] = tracker.on_request(row, body)
 
         def tell(number: int = number, row: dict[str, Any] = row, body: Any = body) -> None:
-            narrator.told(row, body, json.loads(row["response"]), requests[number])
+            tracker.on_response(row, body, json.loads(row["response"]), requests[number])
 
         times.append((row["at"], 1, ask))
         if row["answered"] is not None:

@@ -148,11 +148,11 @@ def _steps(
         work = logs.steps(spark, context, judged(context), facts, tables)
     outputs = read_outputs(spark, connection, context, pinned, "read_committed", folder / "ledger")
     inputs = partial(read_inputs, spark, connection, context, pinned)
-    if narrator := context.workers.narrator:
+    if tracker := context.workers.tracker:
         counts["batches"] = dict(work)["batches"]()
         work = [each for each in work if each[0] != "batches"]  # speed: they have been written
         places = owners.places(spark, folder / "ledger", inputs)
-        senders = owners.ranges(narrator, tables / "batches.parquet", pinned)
+        senders = owners.ranges(tracker, tables / "batches.parquet", pinned)
         outputs = {
             role: owners.named(spark, frame, senders.get(context.names.topic(role), []), places)
             for role, frame in outputs.items()
@@ -166,7 +166,7 @@ def _steps(
     ]
     if full:
         work.append(("inputs", partial(write, inputs(), tables / "inputs.parquet")))
-    if context.plan.scenario.collect.requests or narrator:
+    if context.plan.scenario.collect.requests or tracker:
         topics = context.cluster.patient_admin.topic_names
         work.append(("requests", lambda: context.requests.write(tables / "requests.parquet", topics())))
     return counts, work

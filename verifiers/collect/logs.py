@@ -70,8 +70,8 @@ def steps(
         groups = {stage.group: pipeline.reads(stage) for stage in pipeline.stages}
         every = (row for place in offsets for row in commits.read(read[place], place[1], groups, release=release))
         rows = (row for row in every if row["offset"] >= starts.get((_OFFSETS, row["log"]), 0))
-        narrator = context.workers.narrator
-        return write_rows(owners.of_commits(narrator, rows) if narrator else rows, COMMITS, tables / "commits.parquet")
+        tracker = context.workers.tracker
+        return write_rows(owners.of_commits(tracker, rows) if tracker else rows, COMMITS, tables / "commits.parquet")
 
     def states_of() -> int:
         commits_of()

@@ -2,9 +2,10 @@
 
 The outputs of onceproof's own workers name their input and their transaction in a header, and their commits do so in
 the metadata. An application writes neither. So the number in an output's payload gives the input, and the producer id,
-epoch and sequence number of its batch the request that sent it (`record/narrator`).
+epoch and sequence number of its batch the request that sent it (`TransactionTracker`).
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -14,8 +15,8 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.harness.record import provenance
-from onceproof.harness.record.narrator import Narrator
 from onceproof.harness.record.tables import LEDGER
+from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.spark.frames import small
 
 _COLUMNS = [
@@ -25,7 +26,7 @@ _COLUMNS = [
 
 
 def ranges(
-    narrator: Narrator, batches: Path, pinned: list[dict[str, Any]]
+    narrator: TransactionTracker, batches: Path, pinned: list[dict[str, Any]]
 ) -> dict[str, list[tuple[int, int, int, int]]]:
     """Return topic (on the cluster) → partition, first and last offset, and `told_1`, of batches with a known sender.
 
@@ -74,23 +75,28 @@ def named(
     return bare.join(senders, ["partition", "offset"], "left").join(F.broadcast(places), "number", "left")
 
 
-def of_commits(narrator: Narrator, rows: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:
+def of_commits(narrator: TransactionTracker, rows: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:
     """Yield the rows of the table `commits` with worker, incarnation and transaction.
 
     If an offset was sent in several transactions of one producer id and epoch, they are taken in their order. Rows
-    with the same marker are those of one transaction, whose client repeated a request.
+    with the same marker are those of one transaction, whose client repeated a request. If the log has fewer of them
+    than sent the offset, those are left out that no response has confirmed.
     """
+    keyed = [(_offset_key(narrator, row), row) for row in rows]
+    in_log = Counter(key for key, _ in {(key, row["marker"]) for key, row in keyed})
     waiting = {key: list(owners) for key, owners in narrator.positions.items()}
+    for key, sender in sorted(narrator.unconfirmed, key=lambda each: each[1]):
+        if sender in waiting[key] and len(waiting[key]) > in_log[key]:
+            waiting[key].remove(sender)
     last: dict[tuple[Any, ...], tuple[object, tuple[int | None, ...]]] = {}
-    for row in rows:
-        key = (
-            row["producer_id"],
-            row["producer_epoch"],
-            narrator.partition_index(row.get("topic", ""), row["partition"]),
-            row["position"],
-        )
+    for key, row in keyed:
         owners, (marker, owner) = waiting.get(key, []), last.get(key, (None, (None, None, None)))
         if marker is None or marker != row["marker"]:
             owner = owners.pop(0) if len(owners) > 1 else next(iter(owners), (None, None, None))
         last[key] = row["marker"], owner
         yield {**row, **dict(zip(("worker", "incarnation", "transaction"), owner, strict=True))}
+
+
+def _offset_key(tracker: TransactionTracker, row: Mapping[str, Any]) -> tuple[Any, ...]:
+    index = tracker.partition_index(row.get("topic", ""), row["partition"])
+    return row["producer_id"], row["producer_epoch"], index, row["position"]

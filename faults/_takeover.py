@@ -1,0 +1,50 @@
+"""Wait until the group of a paused instance of an application has given it up."""
+
+from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.record.events import Outcome
+
+_MARGIN_S = 2.0  # for the coordinator's timer, and the last heartbeat that was on its way
+
+
+def await_takeover(context: FaultContext, worker: int, *, deadline_s: float, commit: bool = True) -> str:
+    """Wait until others have the partitions or tasks of a paused instance, and one of them has committed since.
+
+    Returns that one, as `worker-1`. Without `commit`, or if there is no other instance or nothing to take over, nobody
+    must commit, and the result is empty. Raises DeadlineError when a step takes `deadline_s` longer than the
+    application's own time-outs, or when the instance is in no group.
+    """
+    workers, pipeline = context.workers, context.names.pipeline
+    if not workers.session_timeout_s:
+        raise DeadlineError(f"worker-{worker} is a member of no group, so it has no session that could end")
+    stage = pipeline.stage_of(worker)
+    others = {each for each in range(context.plan.scenario.workload.workers) if pipeline.stage_of(each) == stage}
+    others.discard(worker)
+    lost = workers.assignments(stage).get(worker, set())
+    if not (lost and others):
+        context.aborted.wait(workers.session_timeout_s + _MARGIN_S)
+        return ""
+
+    def remaining() -> str:
+        held = workers.assignments(stage)
+        left = lost.difference(*(held.get(each, ()) for each in others))
+        return ", ".join(f"{name}/{number}" for name, number in sorted(left))
+
+    what = f"other instances to be assigned what worker-{worker} had"
+    until_none(what, remaining, deadline_s=context.patient(deadline_s), abort=context.check_aborted)
+    if not commit:
+        return ""
+    read = pipeline.reads(stage)
+    indexes = {str(read[topic] + partition) for topic, partition in lost if topic in read}
+
+    def succeeds(event: Outcome) -> bool:
+        # A transaction without offsets does not show which partitions it has read.
+        on_lost = not (indexes and event.sources) or not indexes.isdisjoint(event.sources)
+        return event.type == "ok" and event.worker in others and on_lost
+
+    what = f"a successor of worker-{worker} to commit"
+    since = len(context.history)
+    return context.wait(
+        what, Outcome, succeeds, deadline_s=context.patient(deadline_s, paused=True), since=since
+    ).source

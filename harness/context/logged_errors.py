@@ -1,0 +1,28 @@
+"""Finds the error in what a process has printed. The last line is often a stack frame, or a note of the shutdown."""
+
+import os
+import re
+from pathlib import Path
+
+_TAIL_BYTES = 200_000
+_LINE_MAX = 300
+# The first pattern that any line matches decides, and its last match is taken.
+_ERRORS = (
+    re.compile(r"^(Caused by: |panic: |Exception in thread |([\w$]+\.)*\w*(Error|Exception)(: |$))"),
+    re.compile(r"\b(ERROR|FATAL|SEVERE|CRITICAL)\b|^(?i:fatal|error)\b"),
+)
+_OWN_WORDS = re.compile(r"^[^\s\[%{\d]")  # no stack frame, and no line of a logger
+_LOGGER = re.compile(r"^(TRACE|DEBUG|INFO|WARN|Traceback|Node\.js)")
+
+
+def last_error(log: Path) -> str:
+    """Return the line of a log that says best why its process has ended, of 300 characters at most."""
+    with log.open("rb") as file:
+        file.seek(max(0, os.fstat(file.fileno()).st_size - _TAIL_BYTES))
+        lines = [line for line in file.read().decode(errors="replace").splitlines() if line.strip()]
+    if not lines:
+        return "(it printed nothing)"
+    last = lines[-1]
+    if not (_OWN_WORDS.match(last) and not _LOGGER.match(last)):  # otherwise it is what the program said at its exit
+        last = next((line for pattern in _ERRORS for line in reversed(lines) if pattern.search(line)), last)
+    return last.strip()[:_LINE_MAX]

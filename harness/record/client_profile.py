@@ -1,0 +1,63 @@
+"""The time-outs and habits of an application's clients, as their requests show them.
+
+No description states them, and the deadlines of a run follow from them.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from onceproof.harness.record import apis
+
+_NAMES_A_GROUP = (
+    apis.JOIN_GROUP,
+    apis.CONSUMER_GROUP_HEARTBEAT,
+    apis.STREAMS_GROUP_HEARTBEAT,
+    apis.OFFSET_COMMIT,
+    apis.TXN_OFFSET_COMMIT,
+)
+# With these protocols a client asks for no session time-out: it is a setting of the brokers.
+_SESSION_SETTINGS = {
+    apis.CONSUMER_GROUP_HEARTBEAT: "group.consumer.session.timeout.ms",
+    apis.STREAMS_GROUP_HEARTBEAT: "group.streams.session.timeout.ms",
+}
+
+
+@dataclass(kw_only=True)
+class ClientProfile:
+    """What is known so far. Each time is the longest of any client, in seconds, and 0 while none has shown it.
+
+    `session_setting` names the brokers' setting for a session that the clients do not choose. `commit_interval_s` is
+    the time between two commits of one process. `sends_offsets` is whether a transaction has had offsets, and `groups`
+    has the groups that each worker has joined or committed offsets for.
+    """
+
+    session_timeout_s: float = 0.0
+    session_setting: str = ""
+    rebalance_timeout_s: float = 0.0
+    transaction_timeout_s: float = 0.0
+    commit_interval_s: float = 0.0
+    sends_offsets: bool = False
+    groups: dict[int, frozenset[str]] = field(default_factory=dict)
+    _committed_at: dict[tuple[int, int], float] = field(default_factory=dict)
+
+    def on_request(self, worker: int, api: int, body: Mapping[str, Any]) -> None:
+        """Take a request of a worker."""
+        self.session_timeout_s = max(self.session_timeout_s, body.get("sessionTimeoutMs", 0) / 1000)
+        self.session_setting = _SESSION_SETTINGS.get(api, self.session_setting)
+        self.rebalance_timeout_s = max(self.rebalance_timeout_s, body.get("rebalanceTimeoutMs", 0) / 1000)
+        if api == apis.INIT_PRODUCER_ID and body.get("transactionalId"):
+            self.transaction_timeout_s = max(self.transaction_timeout_s, body.get("transactionTimeoutMs", 0) / 1000)
+        self.sends_offsets |= api == apis.TXN_OFFSET_COMMIT
+        if api in _NAMES_A_GROUP and body.get("groupId"):
+            self.groups[worker] = self.groups.get(worker, frozenset()) | {body["groupId"]}
+
+    def on_commit(self, process: tuple[int, int], at: float) -> None:
+        """Take the time at which a process, a worker and its incarnation, has committed."""
+        self.commit_interval_s = max(self.commit_interval_s, at - self._committed_at.get(process, at))
+        self._committed_at[process] = at
+
+    @property
+    def has_session(self) -> bool:
+        """Whether a client is a member of a group, which gives it up when it falls silent."""
+        return bool(self.session_timeout_s or self.session_setting)

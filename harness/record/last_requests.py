@@ -1,0 +1,59 @@
+"""The last request of each worker and its answer, to say where an instance hangs."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from onceproof.harness.record import apis
+from onceproof.harness.record.refusals import error_names
+
+# A client sends these in the background, whatever its application does.
+_BACKGROUND = (apis.FETCH, apis.CONSUMER_GROUP_HEARTBEAT, apis.STREAMS_GROUP_HEARTBEAT)
+
+
+@dataclass(frozen=True)
+class _Request:
+    api: int
+    at: float
+    answer: str
+
+
+class LastRequests:
+    """The last request of each worker that is no Fetch and no heartbeat."""
+
+    def __init__(self) -> None:
+        self._last: dict[int, _Request] = {}
+        self._joining: dict[tuple[str, int], float] = {}
+
+    def on_request(self, row: Mapping[str, Any], body: Mapping[str, Any]) -> None:
+        """Take a request: a row of the table `requests`, with its body."""
+        if row["api"] == apis.JOIN_GROUP:
+            self._joining[row["link"], row["connection"]] = row["at"]
+        if row["api"] not in _BACKGROUND:
+            answer = "has acks=0" if body.get("acks") == 0 else "has no answer"
+            self._last[row["worker"]] = _Request(row["api"], row["at"], answer)
+
+    def on_response(self, row: Mapping[str, Any], response: Mapping[str, Any]) -> None:
+        """Take the response to such a request."""
+        self.on_close((row["link"], row["connection"]))
+        last = self._last.get(row["worker"])
+        if last is not None and last.at == row["at"]:
+            errors = ", ".join(error_names(response))
+            answer = f"was answered with {errors}" if errors else "was answered without an error"
+            self._last[row["worker"]] = _Request(last.api, last.at, answer)
+
+    def on_close(self, connection: tuple[str, int]) -> None:
+        """Note that nothing waits on a connection any more."""
+        self._joining.pop(connection, None)
+
+    @property
+    def rebalancing(self) -> bool:
+        """Whether a JoinGroup waits for its answer."""
+        return bool(self._joining)
+
+    def says(self, worker: int, now: float) -> str:
+        """Return the last request of a worker and its answer, in words."""
+        last = self._last.get(worker)
+        if last is None:
+            return "it has sent no request to join a group, produce or commit"
+        return f"its last request, {apis.NAMES[last.api]} {now - last.at:.0f} s ago, {last.answer}"

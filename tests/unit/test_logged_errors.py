@@ -1,0 +1,37 @@
+"""The error of a process is found in its log, whatever it printed afterwards."""
+
+import pytest
+
+from onceproof.harness.context.logged_errors import last_error
+
+JAVA = """\
+[main] ERROR app.Orders - the listener has failed
+org.springframework.kafka.KafkaException: Seek to current after exception
+\tat app.Orders.main(Orders.java:9)
+Caused by: org.apache.kafka.common.errors.ProducerFencedException: There is a newer producer
+\t... 7 more
+[shutdown] INFO app.Orders - closed
+"""
+PYTHON = """\
+Traceback (most recent call last):
+  File "app.py", line 3, in <module>
+KeyError: 'price'
+%4|1766.1|TERMINATE|rdkafka#producer-1| Producer terminating with 3 messages still in queue
+"""
+
+
+@pytest.mark.parametrize(
+    ("log", "error"),
+    [
+        (JAVA, "Caused by: org.apache.kafka.common.errors.ProducerFencedException: There is a newer producer"),
+        (PYTHON, "KeyError: 'price'"),
+        ("panic: no broker\n\ngoroutine 1 [running]:\n\t/app/main.go:12 +0x1d\n", "panic: no broker"),
+        ("2026-01-01 ERROR disk is full\n2026-01-01 INFO stopping\n", "2026-01-01 ERROR disk is full"),
+        ("ValueError: skipped 3\ncannot handle input 4000\n", "cannot handle input 4000"),
+        ("[main] INFO started\n", "[main] INFO started"),
+        ("\n", "(it printed nothing)"),
+    ],
+)
+def test_the_last_error(tmp_path, log, error):
+    (tmp_path / "log").write_text(log)
+    assert last_error(tmp_path / "log") == error
