@@ -66,7 +66,9 @@ def command(options: argparse.Namespace) -> int:
             command=repeat,
             keep=options.keep,
         )
-        done = battery.battery(first.name, plans, seed=options.seed, options=how, say=commands.say)
+        done = battery.battery(
+            first.name, plans, seed=options.seed, options=how, say=commands.say, adapt=not options.only
+        )
     commands.say(done.page())
     commands.say(f"page: {folder / 'battery.md'}")
     return commands.AS_EXPECTED if done.held else commands.NOT_AS_EXPECTED

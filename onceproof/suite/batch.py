@@ -94,12 +94,13 @@ def run(
     done: Callable[[Run, Results, Line], None],
     *,
     not_started: Callable[[Results], None] | None = None,
+    skip: Callable[[Scenario], bool] = lambda _: False,
 ) -> list[Line]:
     """Execute all runs and return their lines; `done` is called after each run.
 
     A file `stop` that is put into the folder of `options` ends the batch before its next run, and is removed. Raises
     HarnessError when a cluster does not come up, and BadInput when Spark does not accept a workload's SQL. With
-    `not_started`, that is called in place of the HarnessError, and the batch goes on.
+    `not_started`, that is called in place of the HarnessError, and the batch goes on. `skip` is asked before each run.
     """
     lines: list[Line] = []
     failures: dict[str, list[HarnessError]] = {}  # of each cluster, since its last start
@@ -111,6 +112,8 @@ def run(
             if told_to_stop(options.folder):
                 options.progress.say(f"stopped after {number} of {len(runs)} runs, because there was a file stop")
                 break
+            if skip(scenario):
+                continue
             clusters.keep_only(each.cluster for each, _ in runs[number:])
             options.progress.seconds.clear()
             if len(runs) > 1:

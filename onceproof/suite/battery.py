@@ -9,75 +9,34 @@ again, and what the requests of the clients break (`docs/lints.md`).
 
 import re
 import tomllib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from types import MappingProxyType
 
 from onceproof.harness.base import files
 from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.spec import SEEN_PHASES
 from onceproof.harness.record.events import FaultInjected, Outcome
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Lint, Results
 from onceproof.run.run import Run
 from onceproof.suite import batch
+from onceproof.suite.battery_plans import PLANS as PLANS
+from onceproof.suite.battery_plans import suited as suited
+from onceproof.suite.battery_plans import unfit
 
 _BROUGHT = ("faults", "random", "expect", "bug")
 _NAME = re.compile(r"^name\s*=.*$", re.MULTILINE)
 
 
-def _fault(name: str, *keys: str) -> str:
-    return "\n".join(("[[faults]]", f'name = "{name}"', *keys))
-
-
-def _at(phase: str) -> str:
-    return f'when = {{ worker = 0, phase = "{phase}", count = 6 }}'
-
-
-def _killed(phase: str) -> str:
-    return _fault("kill-worker", 'target = "worker-0"', _at(phase), "lasts_s = 2")
-
-
-def _zombie(phase: str, *past: str) -> str:
-    return _fault("zombie", _at(phase), f"past = [{', '.join(past)}]", 'fenced = "any"')
-
-
-# The name of a plan → its tables. What a plan with @ does begins at that phase of a transaction of the first worker.
-# {input} and {output} are the first input and the first output topic of the pipeline.
-PLANS: Mapping[str, str] = MappingProxyType(
-    {
-        "no-faults": "",
-        **{f"kill-worker@{phase}": _killed(phase) for phase in SEEN_PHASES},
-        "zombie@produced": _zombie("produced", '"session"'),
-        "zombie@before-commit": _zombie("before-commit", '"transaction"'),
-        "zombie@offsets-sent": _zombie("offsets-sent", '"session"', '"transaction"'),
-        "drop-response@before-commit": _fault(
-            "drop-response", 'target = "worker-0"', 'api = "EndTxn"', _at("before-commit")
-        ),
-        "cut@begun": _fault("partition", 'target = "worker-0"', 'mode = "cut"', _at("begun"), "lasts_s = 4"),
-        "stall@produced": _fault("partition", 'target = "worker-0"', 'mode = "stall"', _at("produced"), "lasts_s = 4"),
-        "kill-coordinator@before-commit": _fault(
-            "kill", 'target = "transaction-coordinator:worker-0"', _at("before-commit"), "lasts_s = 4"
-        ),
-        "stop-group-coordinator": _fault("stop", 'target = "group-coordinator"', "at_s = 3", "lasts_s = 3"),
-        "kill-leader": _fault("kill", 'target = "leader:{input}/0"', "at_s = 3", "lasts_s = 4"),
-        "roll-brokers": _fault("stop", 'target = "every-broker"', "at_s = 3", "lasts_s = 1"),
-        "rebalances": _fault("rebalances", "at_s = 3", "lasts_s = 6"),
-        "refuse-writes": _fault("refuse-writes", 'topic = "{output}"', "at_s = 3", "lasts_s = 3"),
-        "delete-records": _fault("delete-records", 'to = "behind"', 'topic = "{input}"', "at_s = 5"),
-        "drawn-1": "[random]\nperiods = 1\nperiod_s = 20",
-        "drawn-2": "[random]\nperiods = 1\nperiod_s = 20",
-    }
-)
-
-
 @dataclass(frozen=True, kw_only=True)
 class Tried:
-    """The result of one plan. `recovery_s` is None if there was no fault, or if a worker did not commit again."""
+    """The result of one plan. `recovery_s` is None if there was no fault, or if a worker did not commit again.
+
+    `lints` is None if the run ended before its requests were judged.
+    """
 
     plan: str
     headline: str
@@ -85,22 +44,23 @@ class Tried:
     says: list[str]
     recovery_s: float | None
     seconds: float
-    lints: list[Lint]
+    lints: list[Lint] | None
     repeat: str
     report: Path
 
 
 @dataclass(kw_only=True)
 class Battery:
-    """The plans of a battery that have been tried so far."""
+    """The plans of a battery that have been tried so far, and those that were `skipped`, each with its reason."""
 
     name: str
     tried: list[Tried] = field(default_factory=list)
+    skipped: dict[str, str] = field(default_factory=dict)
 
     @property
     def held(self) -> bool:
-        """Return whether every run was valid, and no request of a client broke a rule."""
-        return all(each.verdict == "valid" and not each.lints for each in self.tried)
+        """Return whether every run was valid, and no request of a client broke a rule that is not waived."""
+        return all(each.verdict == "valid" and all(lint.waived for lint in each.lints or ()) for each in self.tried)
 
     def page(self) -> str:
         """Return the battery in Markdown: a table of its plans, its lints, and how to repeat what was not valid."""
@@ -118,6 +78,7 @@ class Battery:
                 f"| {each.plan} | {each.headline} | {_seconds(each.recovery_s)} | [report]({each.report}) |"
                 for each in self.tried
             ),
+            *_skipped(self.skipped),
             "",
             "## What the requests break",
             "",
@@ -134,13 +95,34 @@ def _seconds(recovery_s: float | None) -> str:
     return "" if recovery_s is None else f"{recovery_s:.1f} s"
 
 
-def _lints(tried: Iterable[Tried]) -> list[str]:
+def _skipped(reasons: Mapping[str, str]) -> list[str]:
+    if not reasons:
+        return []
+    rows = (f"- {plan}: {reason}." for plan, reason in reasons.items())
+    return ["", "These plans do not fit what the application sent without faults; `--only PLAN` runs one:", "", *rows]
+
+
+def _lints(tried: Sequence[Tried]) -> list[str]:
     """Return the lints of all runs in Markdown, each once."""
-    found = {lint.name: lint for each in tried for lint in each.lints}
-    if not found:
-        return ["Nothing."]
-    rows = (f"| {each.name} | {each.kip} | {each.says} |" for each in found.values())
-    return ["| lint | source | what can go wrong |", "|---|---|---|", *rows]
+    found = {lint.name: lint for each in tried for lint in each.lints or ()}
+    unjudged = [each.plan for each in tried if each.lints is None]
+    if len(unjudged) == len(tried):
+        return ["Not known: no run got far enough for its requests to be judged."]
+    rows = [f"| {each.name} | {each.kip} | {each.says}{_waived(each)} |" for each in found.values()]
+    lines = ["| lint | source | what can go wrong |", "|---|---|---|", *rows] if rows else ["Nothing."]
+    if unjudged:
+        lines = [*(lines if rows else ["Nothing in the runs that were judged."]), ""]
+        lines.append(f"The requests of these runs were not judged: {', '.join(unjudged)}.")
+    return lines
+
+
+def _as_text(text: str) -> str:
+    """Return a user's text for a cell of a Markdown table."""
+    return re.sub(r"([\\`*_\[\]<>|&])", r"\\\1", " ".join(text.split()))
+
+
+def _waived(lint: Lint) -> str:
+    return f" (waived: {_as_text(lint.waived)})" if lint.waived else ""
 
 
 def write(file: Path, target: Path, wanted: Sequence[str]) -> list[tuple[str, Path]]:
@@ -156,19 +138,6 @@ def write(file: Path, target: Path, wanted: Sequence[str]) -> list[tuple[str, Pa
     return files_of
 
 
-def suited(loaded: Scenario) -> list[str]:
-    """Return the plans that fit a scenario: phases and refused writes need transactions, the latter an output topic."""
-    work = loaded.pipeline
-    without = {
-        *(plan for plan in PLANS if "@" in plan and not work.claim.transactional),
-        *(["refuse-writes"] if not (work.topics and work.claim.transactional) else []),
-        *(plan for plan in PLANS if plan.endswith("@produced") and not work.topics),
-        *(["delete-records"] if not work.sources[0].tracked else []),
-        *(["kill-leader"] if not work.input_topics else []),
-    }
-    return [plan for plan in PLANS if plan not in without]
-
-
 def text(file: Path, plan: str) -> str:
     """Return the scenario of a plan as TOML. Raises BadInput as `write` does."""
     if plan not in PLANS:
@@ -181,6 +150,7 @@ def text(file: Path, plan: str) -> str:
             raise BadInput(f"{file}: {key}: a battery brings its own faults and expectations; leave this table out")
     named = _NAME.sub(f'name = "{loaded.name}-{_plain(plan)}"', whole, count=1)
     tables = PLANS[plan].replace("{output}", next(iter(loaded.pipeline.topics), ""))
+    tables = tables.replace("{fenced}", 'fenced = "any"' if loaded.app is None else "")
     tables = tables.replace("{input}", next(iter(loaded.pipeline.input_topics), ""))
     made = f"{named.rstrip()}\n\n{_recorded(loaded)}{tables}".rstrip() + "\n"
     scenario.parse(tomllib.loads(made), where=f"{file}, with the plan {plan}")
@@ -203,12 +173,13 @@ def battery(
     seed: int,
     options: batch.Options,
     say: Callable[[str], None],
+    adapt: bool = False,
 ) -> Battery:
     """Try the plans on one cluster, and return what came of them.
 
     `name` is the name of what is tried, and `plans` has the scenario of each plan. `battery.md` in the folder of
-    `options` is rewritten after each run, and `say` gets a line about it. Raises HarnessError when a cluster does not
-    come up.
+    `options` is rewritten after each run, and `say` gets a line about it. With `adapt`, plans are skipped that do not
+    fit what an application has sent in the run without faults. Raises HarnessError when a cluster does not come up.
     """
     done = Battery(name=name)
     plan_of = {each.name: plan for plan, each in plans}
@@ -224,15 +195,17 @@ def battery(
                 says=line.reasons,
                 recovery_s=recovery_s(run.history.events(), run.plan.scenario.workload.workers),
                 seconds=line.seconds,
-                lints=list(results.lints or ()),
+                lints=None if results.lints is None else list(results.lints),
                 repeat=options.command(run.plan.scenario, line.seed),
                 report=Path(run.folder.name) / "report.html",
             )
         )
+        if adapt and plan == "no-faults" and (tracker := run.workers.tracker) and results.counts.get("committed"):
+            done.skipped = {each: reason for each, _ in plans if (reason := unfit(each, tracker))}
         files.write(options.folder / "battery.md", done.page())
-        say(f"{len(done.tried)}/{len(plans)}  {plan}: {line.headline}")
+        say(f"{len(done.tried)}/{len(plans) - len(done.skipped)}  {plan}: {line.headline}")
 
-    batch.run(runs, options, after)
+    batch.run(runs, options, after, skip=lambda each: plan_of[each.name] in done.skipped)
     return done
 
 

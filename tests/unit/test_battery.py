@@ -1,6 +1,7 @@
 """The plans of a battery are scenarios that anybody can run, and its page says what came of them."""
 
 import tomllib
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -9,11 +10,14 @@ from onceproof.cli.main import main
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import scenario
+from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.events import FaultInjected, Outcome
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Lint
+from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.suite import battery
 from onceproof.suite.battery import PLANS, Battery, Tried
+from onceproof.suite.battery_plans import unfit
 
 APP = paths.applications_dir() / "confluent-kafka" / "app.toml"
 OWN = 'name = "mine"\nabout = "x"\n[workload]\nname = "copy"\n'
@@ -84,6 +88,31 @@ def test_the_page_of_a_battery_that_did_not_hold() -> None:
     assert "# inputs were lost\n$ onceproof run runs/rebalances.toml --seed 1\n" in done.page()
 
 
+def test_a_waived_lint_holds_and_is_shown():
+    done = Battery(name="orders", tried=[tried("no-faults", lints=(replace(ACKS, waived="a | <b>\nc"),))])
+    assert done.held
+    assert r"a new leader may lack records (waived: a \| \<b\> c) |" in done.page()
+
+
+def test_requests_that_were_not_judged_break_not_nothing():
+    unjudged = replace(tried("rebalances", "unknown"), lints=None)
+    assert "Nothing" not in Battery(name="orders", tried=[unjudged]).page()
+    page = Battery(name="orders", tried=[tried("no-faults"), unjudged]).page()
+    assert "Nothing in the runs that were judged.\n\nThe requests of these runs were not judged: rebalances." in page
+
+
+def test_the_plans_that_do_not_fit_what_was_sent():
+    tracker = TransactionTracker(read=lambda _: "in", emit=lambda *_: None)
+    tracker.profile.transaction_timeout_s = 900
+    skipped = {plan: reason for plan in PLANS if (reason := unfit(plan, tracker))}
+    assert set(skipped) == {"kill-worker@offsets-sent", "rebalances", *(each for each in PLANS if "zombie" in each)}
+    page = Battery(name="orders", tried=[tried("no-faults")], skipped=skipped).page()
+    assert "- zombie@before-commit: its transactions time out only after 900 s." in page
+    tracker.profile = ClientProfile(session_timeout_s=45, transaction_timeout_s=60, sends_offsets=True)
+    tracker.memberships.protocols["orders"] = "consumer"
+    assert not any(unfit(plan, tracker) for plan in PLANS)
+
+
 def test_a_lint_is_enough_not_to_hold() -> None:
     assert not Battery(name="orders", tried=[tried("no-faults", lints=(ACKS,))]).held
 
@@ -108,8 +137,11 @@ def test_the_scenarios_are_printed(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_a_plan_that_does_not_exist(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["battery", str(APP), "--print", "--only", "kill-worker"]) == 2
-    assert "kill-worker: no such plan; did you mean kill-worker@begun?; allowed: no-faults, " in capsys.readouterr().err
+    assert main(["battery", str(APP), "--print", "--only", "kill-worker@began"]) == 2
+    assert (
+        "kill-worker@began: no such plan; did you mean kill-worker@begun?; allowed: no-faults, "
+        in capsys.readouterr().err
+    )
 
 
 def test_init_writes_what_runs_as_it_is(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -137,7 +169,7 @@ def test_the_plans_that_fit_an_application() -> None:
         for name in ("confluent-kafka/app.toml", "confluent-kafka/assigned.toml", "postgresql/rows.toml")
     }
     assert left_out == {
-        "confluent-kafka/app.toml": set(),
-        "confluent-kafka/assigned.toml": {"delete-records"},
+        "confluent-kafka/app.toml": {"kill-worker", "pause-worker"},
+        "confluent-kafka/assigned.toml": {"delete-records", "kill-worker", "pause-worker"},
         "postgresql/rows.toml": {"refuse-writes", *(plan for plan in PLANS if "@" in plan)},
     }
