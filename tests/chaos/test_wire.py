@@ -118,3 +118,16 @@ def test_others_are_left_alone(lane: Lane, other: dict[str, Any]) -> None:
     lane.wire.rule("the-rule", **{"links": lane.links, "action": "hold", "api": "Produce", "requests": 0, **other})
     assert lane.produce() is None
     assert not lane.journal
+
+
+@pytest.mark.long
+def test_records_that_are_never_answered_are_not_kept(lane: Lane) -> None:
+    """They are more than the proxy has memory for."""
+    lane.wire.report(set(lane.links))
+    settings = {"bootstrap.servers": lane.cluster.bootstrap(_LANE), "acks": 0, "compression.type": "none"}
+    producer, value = Producer(settings), bytes(900_000)
+    for _ in range(500):
+        producer.produce(lane.topic, value, partition=0)
+        assert producer.flush(30) == 0
+    until("all records", lambda: lane.records() == 500, deadline_s=60)
+    assert sum(event["api"] == 0 for event in lane.events("request")) == 500
