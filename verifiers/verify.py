@@ -143,7 +143,11 @@ def verify(
         mode=checked.mode,
         level=2 if declared is None else levels.level(declared),
         classes={} if declared is None else levels.classes(declared, judged),
-        lints=None if declared is None else lints.lints(folder, declared, faults=bool(planned.faults)),
+        lints=None
+        if declared is None
+        else lints.lints(
+            folder, declared, faults=bool(planned.faults), events=events, waived=planned.scenario.lints.waive
+        ),
         issue=bug.issue if bug else "",
         result=met.result,
         guarantee="exactly-once" if declared is None else declared.guarantee,

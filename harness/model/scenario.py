@@ -9,6 +9,7 @@
     [[faults]]          name, and the start: at_s, or when = { worker, phase, count }, or after = 0 (a healed fault)
     [random]            faults drawn from the seed: periods, period_s
     [collect]           read_uncommitted, requests
+    [lints.waive]       the lints that are accepted, each with its reason
     [expect]            verdict or findings, and conditions without which the run is vacuous
     [bug]               issue, and the versions in which it is fixed (harness/model/bug.py)
 
@@ -34,6 +35,7 @@ from onceproof.harness.model.description import Description
 from onceproof.harness.model.endpoints import Name
 from onceproof.harness.model.inputs import LoadSpec
 from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.lints import LintsSpec
 from onceproof.harness.model.numbering import SOURCES_MAX
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.pipeline import Pipeline
@@ -135,6 +137,7 @@ class Scenario(Strict):
     - `checks`: additional checks, as registered names or `FILE.py:NAME`; they run after the registered ones.
     - `random`: faults drawn from the seed, in addition to `faults`.
     - `collect`: data that is collected in addition.
+    - `lints`: the lints that are accepted.
     - `expect`: the expected result.
     - `bug`: the published bug that the scenario reproduces.
     """
@@ -154,6 +157,7 @@ class Scenario(Strict):
     checks: Annotated[tuple[str, ...], Field(strict=False, max_length=100)] = ()
     random: RandomSpec | None = None
     collect: CollectSpec = CollectSpec()
+    lints: LintsSpec = LintsSpec()
     expect: Expect = Expect()
     bug: BugSpec | None = None
 

@@ -134,7 +134,8 @@ def print_results(results: Results) -> None:
     if older := [check.name for check in results.checks if check.not_judged == NOT_RECORDED]:
         console.print(shown(f"  not judged: {', '.join(older)}: {NOT_RECORDED}"), markup=False, soft_wrap=True)
     for lint in results.lints or ():
-        console.print(shown(f"  lint {lint.name} × {lint.count:,}: {lint.says}"), markup=False, soft_wrap=True)
+        waived = f" (waived: {lint.waived})" if lint.waived else ""
+        console.print(shown(f"  lint {lint.name} × {lint.count:,}: {lint.says}{waived}"), markup=False, soft_wrap=True)
     counts = ", ".join(f"{value:,} {name.replace('_', ' ')}" for name, value in results.counts.items())
     console.print(counts, markup=False, soft_wrap=True)
 

@@ -34,6 +34,7 @@ from onceproof.harness.model.app import AppSpec, JavaSpec, StageSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec, FixedSpec
 from onceproof.harness.model.endpoints import FormatSpec
 from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.lints import LintsSpec
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
@@ -59,6 +60,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[done]": DoneSpec,
     "[random]": RandomSpec,
     "[collect]": CollectSpec,
+    "[lints]": LintsSpec,
     "[expect]": Expect,
     "expect.client_error": ClientErrorSpec,
     "[bug]": BugSpec,

@@ -30,7 +30,11 @@ TESTED: Mapping[str, tuple[str, ...]] = {
     "collect.logs": ("test_collect",),
     "collect.final_offsets": ("test_collect",),
     "collect.parquet": ("test_collect",),
-    "lints": ("test_lints",),
+    "lints": ("test_lints", "test_lints_of_designs"),
+    **{
+        f"lints.{name}": ("test_lints", "test_lints_of_designs")
+        for name in ("design", "fencing", "offsets", "records", "transactions")
+    },
     "checks.witnesses": ("test_witnesses",),
     "checks.written": ("test_written",),
     "onceproof.harness.record.narrator": ("test_narrator", "test_witnesses"),

@@ -19,6 +19,7 @@ PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, INIT, ADD, END, TXN_OFFSET = 0, 1, 
 JOIN: tuple[int, dict[str, Any]] = (11, {"groupId": "g"})
 BATCH = {"producerId": 4000, "transactional": True}
 Request = tuple[int, dict[str, Any]]
+COMMIT = OFFSET_COMMIT, {"groupId": "g", "topics": [{"partitions": [{"partitionIndex": 0, "committedOffset": 5}]}]}
 
 
 def produced(**batch: Any) -> Request:
@@ -37,11 +38,11 @@ def sent(generation: int = 3, member: str = "m", name: str = "app") -> Request:
     return TXN_OFFSET, {"transactionalId": name, "generationId": generation, "memberId": member}
 
 
-def linted(tmp_path: Path, *requests: Request, workload: str = "copy", written: str = "", worker: int = 0) -> list[str]:
+def linted(tmp_path: Path, *requests: Request, workload: str = "copy", written: str = "") -> list[str]:
     """The lints of these requests of a worker, one each second; `written` is a topic with transactions."""
     journal, pipeline = Journal(), pipeline_of(registry.workload(workload)).of_run("op-1")
     for number, (api, body) in enumerate(requests):
-        about = {"link": f"lane{worker + 1}->broker1", "connection": 1, "correlation": number}
+        about = {"link": "lane1->broker1", "connection": 1, "correlation": number}
         asked = {"at": float(number), "api": api, "version": 9, "client": "worker-0", "body": body}
         assert journal.takes({"event": "request", **about, **asked})
     (tmp_path / "tables").mkdir()
@@ -63,7 +64,7 @@ GOOD = (JOIN, started(), (ADD, {"v3AndBelowTransactionalId": "app"}), produced()
 
 
 def test_a_right_pipeline_has_none(tmp_path: Path) -> None:
-    uncommitted = FETCH, {"isolationLevel": 0}
+    uncommitted = FETCH, {"isolationLevel": 0, "topics": [{"name": "op-1-input"}]}
     stable = OFFSET_FETCH, {"requireStable": True}
     assert linted(tmp_path, stable, uncommitted, *GOOD, ended(), written="op-1-output") == []
 
@@ -73,9 +74,9 @@ def test_a_right_pipeline_has_none(tmp_path: Path) -> None:
     [
         ([JOIN, started(), sent(generation=-1)], "no-generation"),
         ([JOIN, started(), sent(member="")], "no-generation"),
-        ([(OFFSET_FETCH, {"requireStable": False})], "unstable-offsets"),
-        ([(OFFSET_FETCH, {})], "unstable-offsets"),
-        ([(OFFSET_COMMIT, {"groupId": "g"})], "offsets-apart"),
+        ([(OFFSET_FETCH, {"requireStable": False}), *GOOD], "unstable-offsets"),
+        ([(OFFSET_FETCH, {}), *GOOD], "unstable-offsets"),
+        ([COMMIT], "offsets-apart"),
         ([(PRODUCE, {"acks": 1, "batches": [BATCH]})], "acks"),
         ([produced(producerId=-1)], "not-idempotent"),
         ([produced(transactional=False)], "outside-transaction"),
@@ -104,14 +105,16 @@ def test_what_breaks_no_rule(tmp_path: Path, requests: list[Request]) -> None:
 
 
 def test_faults_may_make_transactions_long(tmp_path: Path) -> None:
-    linted(tmp_path, started(timeout_ms=500), produced(), ended(), (OFFSET_FETCH, {}))
+    linted(tmp_path, started(timeout_ms=500), produced(), ended(), (OFFSET_FETCH, {}), sent())
     found = lints.lints(tmp_path, registry.workload("copy"), faults=True) or []
     assert [each.name for each in found] == ["unstable-offsets"]
 
 
-def test_read_uncommitted_is_one_of_a_topic_with_transactions_only(tmp_path: Path) -> None:
-    fetch = FETCH, {"isolationLevel": 0}
-    assert linted(tmp_path, JOIN, fetch, written="op-1-input") == ["read-uncommitted"]
+@pytest.mark.parametrize("key", ["name", "topic"])
+@pytest.mark.parametrize(("topic", "expected"), [("op-1-input", []), ("op-1-middle", ["read-uncommitted"])])
+def test_read_uncommitted_rests_on_the_topics_of_the_fetch(tmp_path, key, topic, expected):
+    fetch = FETCH, {"isolationLevel": 0, "topics": [{key: topic}]}
+    assert linted(tmp_path, fetch, workload="chain", written="op-1-middle") == expected
 
 
 def test_a_producer_without_transactions_is_no_new_id(tmp_path: Path) -> None:
@@ -119,31 +122,15 @@ def test_a_producer_without_transactions_is_no_new_id(tmp_path: Path) -> None:
     assert linted(tmp_path, JOIN, started(), sent(generation=-1), alone) == ["no-generation"]
 
 
-def test_each_worker_of_one_service_reads_the_input(tmp_path: Path) -> None:
-    assert linted(tmp_path, (FETCH, {"isolationLevel": 0}), written="op-1-input", worker=1) == ["read-uncommitted"]
-
-
-@pytest.mark.parametrize(("worker", "expected"), [(0, []), (1, ["read-uncommitted"]), (3, ["read-uncommitted"])])
-def test_the_second_service_of_a_chain_reads_transactions(tmp_path: Path, worker: int, expected: list[str]) -> None:
-    fetch = FETCH, {"isolationLevel": 0}
-    assert linted(tmp_path, fetch, workload="chain", written="op-1-middle", worker=worker) == expected
-
-
 def test_a_reader_of_committed_records_of_a_topic_with_transactions(tmp_path: Path) -> None:
-    assert linted(tmp_path, JOIN, (FETCH, {"isolationLevel": 1}), written="op-1-input") == []
-
-
-def test_a_new_id_at_each_start(tmp_path: Path) -> None:
-    again = [JOIN, started("a"), sent(-1, name="a"), started("b"), sent(-1, name="b")]
-    assert linted(tmp_path, *again) == ["no-generation", "new-transactional-id"]
+    assert (
+        linted(tmp_path, JOIN, (FETCH, {"isolationLevel": 1, "topics": [{"name": "op-1-input"}]}), written="op-1-input")
+        == []
+    )
 
 
 def test_the_same_id_at_each_start(tmp_path: Path) -> None:
     assert linted(tmp_path, JOIN, started(), sent(-1), started()) == ["no-generation"]
-
-
-def test_an_id_that_is_bound_to_a_partition_needs_no_generation(tmp_path: Path) -> None:
-    assert linted(tmp_path, JOIN, started(), sent(generation=-1), workload="copy-per-partition") == []
 
 
 def test_a_new_id_with_a_generation(tmp_path: Path) -> None:
@@ -151,7 +138,7 @@ def test_a_new_id_with_a_generation(tmp_path: Path) -> None:
 
 
 def test_what_a_pipeline_does_not_claim_is_not_asked_of_it(tmp_path: Path) -> None:
-    outside = [produced(transactional=False), (OFFSET_COMMIT, {"groupId": "g"})]
+    outside = [produced(transactional=False), COMMIT]
     assert linted(tmp_path, *outside, workload="produce") == []
 
 

@@ -1,0 +1,117 @@
+"""Reads tables/requests.parquet: each request with its decoded bodies and the process that sent it."""
+
+import json
+from bisect import bisect_right
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pyarrow.parquet as pq
+
+from onceproof.harness.record import undecodable
+from onceproof.harness.record.events import Started
+from onceproof.harness.record.history import Events
+from onceproof.harness.record.tables import REQUESTS
+
+PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP, CREATE_TOPICS = 0, 1, 8, 9, 11, 14, 19
+INIT_PRODUCER_ID, ADD_PARTITIONS, ADD_OFFSETS, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
+CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT = 68, 88
+Body = Mapping[str, Any]
+Process = tuple[int, int]  # a worker, and how often it had been started
+Partition = tuple[str, int]
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Request:
+    """A row of the table. `answered` is None and `response` empty if no response came."""
+
+    at: float
+    answered: float | None
+    process: Process
+    link: str
+    api: int
+    body: Body
+    response: Body
+
+    @property
+    def worker(self) -> int:
+        """The number of the worker that sent it."""
+        return self.process[0]
+
+    @property
+    def decoded(self) -> bool:
+        """Whether the body of the request could be read."""
+        return undecodable.KEY not in self.body
+
+    @property
+    def transactional_id(self) -> str:
+        """The transactional id that it names; empty if there is none."""
+        return self.body.get("transactionalId") or self.body.get("v3AndBelowTransactionalId") or ""
+
+    @property
+    def group(self) -> str:
+        """The group that it names, or the first of them; empty if there is none."""
+        return str((self.body.get("groups") or [self.body])[0].get("groupId", ""))
+
+    @property
+    def generation(self) -> int:
+        """The generation or member epoch that it has; -1 if it has none."""
+        names = ("generationIdOrMemberEpoch", "generationId", "memberEpoch")
+        return next((int(self.body[name]) for name in names if name in self.body), -1)
+
+    @property
+    def of_member(self) -> bool:
+        """Whether it names a member of a group and its generation, so that the coordinator can refuse a former one."""
+        return self.generation >= 0 and bool(self.body.get("memberId"))
+
+    @property
+    def offsets(self) -> dict[Partition, int]:
+        """The offsets that it commits, or that an OffsetFetch was told: -1 if none is committed."""
+        body = self.response if self.api == OFFSET_FETCH else self.body
+        return {
+            (topic.get("name", ""), each["partitionIndex"]): each["committedOffset"]
+            for group in body.get("groups") or [body]
+            for topic in group.get("topics") or ()
+            for each in topic.get("partitions") or ()
+            if "partitionIndex" in each and "committedOffset" in each and not each.get("errorCode")
+        }
+
+    @property
+    def errors(self) -> list[int]:
+        """The error codes in the response, each once and without 0."""
+        return list(dict.fromkeys(code for code in _codes(self.response) if code))
+
+
+def read(folder: Path, events: Events | None, *, window: tuple[float, float] | None = None) -> list[Request] | None:
+    """Return the requests of a run folder in order, or those within `window`; None if they were not recorded.
+
+    Without `events`, each worker counts as one process. Raises BadInput when the table is damaged.
+    """
+    path = folder / "tables" / "requests.parquet"
+    if not path.exists():
+        return None
+    REQUESTS.check([path])
+    starts: dict[str, list[float]] = {}
+    for each in () if events is None else events.of(Started):
+        starts.setdefault(each.source, []).append(each.at)
+    filters = None if window is None else [("at", ">=", window[0]), ("at", "<=", window[1])]
+    return [
+        Request(
+            at=row["at"],
+            answered=row["answered"],
+            process=(row["worker"], max(1, bisect_right(starts.get(f"worker-{row['worker']}", ()), row["at"]))),
+            link=row["link"],
+            api=row["api"],
+            body=json.loads(row["request"]),
+            response=json.loads(row["response"] or "{}"),
+        )
+        for row in pq.read_table(path, filters=filters).sort_by("at").to_pylist()
+    ]
+
+
+def _codes(body: Any) -> Iterator[int]:
+    for each in body.values() if isinstance(body, dict) else body if isinstance(body, list) else ():
+        yield from _codes(each)
+    if isinstance(body, dict):
+        yield from (body[key] for key in ("errorCode", "partitionErrorCode") if key in body)

@@ -1,0 +1,159 @@
+"""Find what is unsafe in the requests that the workers' clients sent, from tables/requests.parquet.
+
+A lint is no finding: nothing needs to have broken. It names a request that is legal, and with which a failure at the
+wrong moment breaks exactly-once. Whether it does depends on the design that all requests together show (`design`).
+
+    no-generation            TxnOffsetCommit without the generation and the member of the group (KIP-447)
+    unstable-offsets         OffsetFetch that does not wait for offsets of open transactions (KIP-447)
+    read-uncommitted         Fetch with isolation level 0 from a topic that is written in transactions (KIP-98)
+    offsets-apart            OffsetCommit of offsets that belong in the transaction of their outputs (KIP-98)
+    acks                     Produce with acks other than all (KIP-98)
+    not-idempotent           Produce of batches without a producer id (KIP-98)
+    outside-transaction      Produce of batches outside of a transaction, in a pipeline that claims to use them (KIP-98)
+    new-transactional-id     a transactional id for each start of a worker, and no generation (KIP-447)
+    shared-transactional-id  instances that fence each other with one transactional id (KIP-98)
+    empty-commit             EndTxn that commits a transaction in which nothing was sent (KIP-98)
+    short-timeout            a transaction that took longer than its transaction.timeout.ms (KIP-98)
+    unnamed-topic            Produce to a topic that the scenario does not name, whose records are not judged
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from pathlib import Path
+
+import pyarrow.parquet as pq
+
+from onceproof.harness.migration import pipeline_file
+from onceproof.harness.model.lints import LintName
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.workload import Declaration
+from onceproof.harness.record import requests
+from onceproof.harness.record.events import FaultBegins, FaultHealed
+from onceproof.harness.record.history import Events
+from onceproof.harness.record.requests import Request
+from onceproof.harness.record.results import Lint
+from onceproof.harness.record.tables import BATCHES
+from onceproof.verifiers.lints import fencing, offsets, records, transactions
+from onceproof.verifiers.lints.design import Design
+
+# The function of each rule, its source, and what can go wrong.
+_RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]] = {
+    "no-generation": (
+        fencing.no_generation,
+        "KIP-447",
+        "offsets were sent in a transaction without the generation and member of the group, so a worker that has lost "
+        "its partitions can still commit them",
+    ),
+    "unstable-offsets": (
+        offsets.unstable_offsets,
+        "KIP-447",
+        "committed offsets were fetched without waiting for those of open transactions, so inputs may be processed "
+        "twice after a rebalance",
+    ),
+    "read-uncommitted": (
+        records.read_uncommitted,
+        "KIP-98",
+        "a topic that is written in transactions is read with isolation level read_uncommitted, so records of aborted "
+        "transactions are processed",
+    ),
+    "offsets-apart": (
+        offsets.offsets_apart,
+        "KIP-98",
+        "offsets were committed outside of a transaction, so a failure between the outputs and the offsets duplicates "
+        "or loses outputs",
+    ),
+    "acks": (
+        records.acks,
+        "KIP-98",
+        "records were sent with acks other than all, so a new leader may lack what was acknowledged",
+    ),
+    "not-idempotent": (
+        records.not_idempotent,
+        "KIP-98",
+        "records were sent without a producer id, so a retry may append them twice",
+    ),
+    "outside-transaction": (
+        records.outside_transaction,
+        "KIP-98",
+        "records were sent outside of any transaction, so they are visible although their offsets may not be committed",
+    ),
+    "new-transactional-id": (
+        fencing.new_transactional_id,
+        "KIP-447",
+        "a worker has a new transactional id at each start and sends no generation, so nothing fences its predecessor",
+    ),
+    "shared-transactional-id": (
+        fencing.shared_transactional_id,
+        "KIP-98",
+        "instances that run at the same time share a transactional id and fence each other, so their transactions are "
+        "aborted; each needs an id of its own",
+    ),
+    "empty-commit": (transactions.empty_commit, "KIP-98", "transactions were committed in which nothing was sent"),
+    "short-timeout": (
+        transactions.short_timeout,
+        "KIP-98",
+        "transactions took longer than their time-out, so the coordinator may abort them while they are in progress",
+    ),
+    "unnamed-topic": (
+        records.unnamed_topic,
+        "KIP-98",
+        "records were sent to a topic that the scenario does not name, and are not judged",
+    ),
+}
+# What can go wrong with these is allowed by a weaker guarantee.
+_HARMLESS = {"at-least-once": ("not-idempotent", "unstable-offsets"), "at-most-once": ("acks",)}
+
+
+def lints(
+    folder: Path,
+    workload: Pipeline | Declaration,
+    *,
+    faults: bool = False,
+    events: Events | None = None,
+    waived: Mapping[str, str] | None = None,
+) -> list[Lint] | None:
+    """Return the lints of a run's folder, the rules in order; None if the run recorded no request.
+
+    With `faults`, how long transactions took says nothing of the pipeline, and is not looked at. `events` tells the
+    processes of a worker apart, and `waived` has the reasons of the lints that the scenario accepts. Raises BadInput
+    when a table is damaged.
+    """
+    recorded = requests.read(folder, events)
+    if not recorded:
+        return None
+    design = Design(
+        requests=[each for each in recorded if each.decoded],
+        pipeline=pipeline_file.in_folder(workload, folder),
+        logged=_logged(folder),
+        faults=[] if events is None else list(_faults(events)),
+    )
+    left_out = {*_HARMLESS.get(design.pipeline.guarantee, ()), *(["short-timeout"] if faults else [])}
+    if any(each.api in transactions.APIS and not each.decoded for each in recorded):
+        left_out |= {"empty-commit", "short-timeout"}  # they need every request of a transaction
+    return [
+        Lint(
+            name=name,
+            kip=kip,
+            count=len(found),
+            says=says,
+            first={"at": found[0].at, "worker": found[0].worker, "link": found[0].link},
+            waived=(waived or {}).get(name, ""),
+        )
+        for name, (rule, kip, says) in _RULES.items()
+        if name not in left_out and (found := list(rule(design)))
+    ]
+
+
+def _logged(folder: Path) -> frozenset[str]:
+    """Return the topics whose logs have transactional batches; none if the system's segments cannot be read."""
+    path = folder / "tables" / "batches.parquet"
+    if not path.exists():
+        return frozenset()
+    BATCHES.check([path])
+    columns = pq.read_table(path, columns=["topic"], filters=[("transactional", "=", True)])
+    return frozenset(columns["topic"].unique().to_pylist())
+
+
+def _faults(events: Events) -> Iterator[tuple[float, float]]:
+    for begins in events.of(FaultBegins):
+        healed = events.first(FaultHealed, fault=begins.fault)
+        yield begins.at, healed.at if healed else float("inf")

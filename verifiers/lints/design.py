@@ -1,0 +1,145 @@
+"""What the requests of a whole run show of an application's design, on which it depends whether one of them is safe."""
+
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from onceproof.harness.model.pipeline import PREFIX, Pipeline
+from onceproof.harness.record import requests as api
+from onceproof.harness.record.requests import Partition, Process, Request
+
+_JOINS = (api.JOIN_GROUP, api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Design:
+    """The decoded requests of a run in order, and what follows from them.
+
+    `logged` has the topics whose logs have transactional batches, and `faults` the times from which and until which
+    each fault lasted.
+    """
+
+    requests: Sequence[Request]
+    pipeline: Pipeline
+    logged: frozenset[str]
+    faults: Sequence[tuple[float, float]]
+
+    def of(self, *apis: int) -> list[Request]:
+        """Return the requests of some APIs, in order."""
+        return [each for each in self.requests if each.api in apis]
+
+    # Groups
+
+    @cached_property
+    def connect(self) -> bool:
+        """Whether the instances are workers of Kafka Connect."""
+        return any(each.body.get("protocolType") == "connect" for each in self.of(api.JOIN_GROUP))
+
+    @cached_property
+    def joined(self) -> dict[Process, float]:
+        """When each process first asked to join a group that assigns partitions."""
+        joins = (each for each in reversed(self.of(*_JOINS)) if each.body.get("protocolType") != "connect")
+        return {each.process: each.at for each in joins}
+
+    @cached_property
+    def transactional_groups(self) -> set[str]:
+        """The groups whose offsets are sent in transactions."""
+        return {each.group for each in self.of(api.TXN_OFFSET_COMMIT)}
+
+    # Transactional ids
+
+    @cached_property
+    def inits(self) -> list[Request]:
+        """The requests that take a transactional id, without those in which a producer raises its own epoch."""
+        inits = self.of(api.INIT_PRODUCER_ID)
+        return [each for each in inits if each.transactional_id and each.body.get("producerId", -1) < 0]
+
+    @cached_property
+    def partitions_of(self) -> dict[str, set[tuple[str, Partition]]]:
+        """The groups and partitions whose offsets were sent with each transactional id."""
+        found: dict[str, set[tuple[str, Partition]]] = defaultdict(set)
+        for each in self.of(api.TXN_OFFSET_COMMIT):
+            found[each.transactional_id].update((each.group, partition) for partition in each.offsets)
+        return dict(found)
+
+    @cached_property
+    def exclusive(self) -> set[str]:
+        """The transactional ids with whose partitions no other id was used."""
+        users = Counter(partition for partitions in self.partitions_of.values() for partition in partitions)
+        return {name for name, mine in self.partitions_of.items() if mine and all(users[each] == 1 for each in mine)}
+
+    @cached_property
+    def bound(self) -> set[str]:
+        """The transactional ids that go with a partition, so that its next owner fences the previous one.
+
+        Such an id is exclusive, has one partition number (of several topics in a join), and no process takes it before
+        it has joined its group.
+        """
+        early = {each.transactional_id for each in self.inits if each.at < self.joined.get(each.process, 0.0)}
+        return {name for name in self.exclusive - early if len({n for _, (_, n) in self.partitions_of[name]}) == 1}
+
+    @cached_property
+    def checkpointed(self) -> bool:
+        """Whether transactions belong to checkpoints that hold the offsets, as in Flink.
+
+        An instance then takes several transactional ids, each anew for every transaction, and sends no offsets in any.
+        """
+        if self.transactional_groups:
+            return False
+        ids: dict[int, set[str]] = defaultdict(set)
+        committed: set[str] = set()
+        for each in self.of(api.INIT_PRODUCER_ID, api.PRODUCE, api.END_TXN):
+            name = each.transactional_id
+            if each.api == api.INIT_PRODUCER_ID and name:
+                ids[each.worker].add(name)
+                committed.discard(name)
+            elif each.api == api.END_TXN and each.body.get("committed"):
+                committed.add(name)
+            elif each.api == api.PRODUCE and name in committed:
+                return False
+        return any(len(mine) > 1 for mine in ids.values())
+
+    # Topics
+
+    @cached_property
+    def written_in_transactions(self) -> set[str]:
+        """The topics to which the workers sent transactional batches."""
+        batches = (batch for each in self.of(api.PRODUCE) for batch in each.body.get("batches", ()))
+        return {batch.get("topic", "") for batch in batches if batch["transactional"]}
+
+    @cached_property
+    def _state_topics(self) -> set[str]:
+        """The topics that the application reads, or creates as compacted ones."""
+        created = (topic for each in self.of(api.CREATE_TOPICS) for topic in each.body.get("topics", ()))
+        return {topic for each in self.of(api.FETCH) for topic in fetched(each)} | {
+            topic["name"]
+            for topic in created
+            for config in topic.get("configs", ())
+            if config["name"] == "cleanup.policy" and "compact" in (config["value"] or "")
+        }
+
+    @cached_property
+    def _groups(self) -> set[str]:
+        return {each.group for each in self.pipeline.stages} | {each.group for each in self.of(*_JOINS)}
+
+    def unnamed(self, topic: str) -> bool:
+        """Return whether a topic is known by its name, and is none of the scenario."""
+        return self.pipeline.prefix != PREFIX and bool(topic) and topic not in self.pipeline.on_cluster
+
+    def internal(self, topic: str) -> bool:
+        """Return whether the application keeps its own state in a topic that the scenario does not name.
+
+        Kafka Streams names such topics GROUP-…, and Quix Streams changelog__GROUP--… and repartition__GROUP--….
+        """
+        of_group = any(topic.startswith(f"{group}-") or f"__{group}--" in topic for group in self._groups)
+        return self.unnamed(topic) and (of_group or topic in self._state_topics)
+
+    def of_connect(self, topic: str) -> bool:
+        """Return whether a topic has the configuration, status or offsets of Kafka Connect or of a connector."""
+        return self.connect and self.internal(topic)
+
+
+def fetched(request: Request) -> set[str]:
+    """Return the topics that a Fetch names."""
+    return {each.get("name") or each.get("topic", "") for each in request.body.get("topics", ())} - {""}
