@@ -26,7 +26,7 @@ from onceproof.harness.record.events import (
 )
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Results
-from onceproof.report import embedded, explained, pages, timeline
+from onceproof.report import embedded, explained, pages, sequence, timeline
 from onceproof.report.junit import Case, junit
 from onceproof.report.timeline import FaultSpan
 
@@ -60,6 +60,8 @@ def write(folder: Path) -> Path:
             script=pages.text("uplot/uPlot.iife.min.js", *_SCRIPTS),
             tables=(folder / "tables" / "collect.json").exists(),
             explained=explained.of(judged, told, spans, events[0].at),
+            diagrams=[sequence.of(finding, folder, events, told) for finding in judged.findings],
+            reason_diagrams=[sequence.of(reason, folder, events, told) for reason in judged.reasons],
             longest=timeline.longest_without(events),
             faults=_faults(events, spans),
             requests=_requests(events),

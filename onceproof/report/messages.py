@@ -1,0 +1,176 @@
+"""A request as an arrow of a sequence diagram: whom it is for, its key fields, and its answer, in a few words."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from confluent_kafka import KafkaError
+
+from onceproof.harness.record import requests as api
+from onceproof.harness.record import undecodable
+from onceproof.harness.record.apis import NAMES
+from onceproof.harness.record.requests import Partition, Request
+
+TRANSACTION, GROUP, LEADER = "transaction coordinator", "group coordinator", "partition leader"
+ROLES: Mapping[int, str] = {
+    **dict.fromkeys((api.INIT_PRODUCER_ID, api.ADD_PARTITIONS, api.ADD_OFFSETS, api.END_TXN), TRANSACTION),
+    **dict.fromkeys((api.OFFSET_COMMIT, api.OFFSET_FETCH, api.TXN_OFFSET_COMMIT, api.JOIN_GROUP), GROUP),
+    **dict.fromkeys((api.SYNC_GROUP, api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT), GROUP),
+    **dict.fromkeys((api.PRODUCE, api.FETCH), LEADER),
+}
+_HEARTBEATS = (api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT)
+# Kafka's names, where librdkafka has another one, or none in a supported version.
+_ERRORS = {
+    -1: "UNKNOWN_SERVER_ERROR",
+    3: "UNKNOWN_TOPIC_OR_PARTITION",
+    6: "NOT_LEADER_OR_FOLLOWER",
+    10: "MESSAGE_TOO_LARGE",
+    110: "FENCED_MEMBER_EPOCH",
+    113: "STALE_MEMBER_EPOCH",
+    120: "TRANSACTION_ABORTABLE",
+}
+_ROUTINE = {51, 79}  # CONCURRENT_TRANSACTIONS and MEMBER_ID_REQUIRED occur in every run
+_LISTED_MAX = 3
+Names = Callable[[str], str]  # the scenario's name of a topic
+
+
+@dataclass(frozen=True, kw_only=True)
+class Message:
+    """One request, or a run of like ones.
+
+    `failed` is whether it was refused or got no answer, and `takes_over` whether an instance takes an id or partitions.
+    """
+
+    at: float
+    worker: int
+    role: str
+    brokers: tuple[str, ...]
+    says: str
+    answer: str
+    failed: bool
+    takes_over: bool
+
+
+def messages(requests: Iterable[Request], names: Names) -> list[Message]:
+    """Return the arrows of requests, in order.
+
+    The Produce and AddPartitionsToTxn that follow each other in a process are folded, as far as they have the same
+    producer and the same answer. So are a request's retries. Heartbeats and fetches that say nothing
+    new are left out.
+    """
+    runs: list[list[Request]] = []
+    foldable: dict[api.Process, dict[object, list[Request]]] = {}
+    for each in requests:
+        if each.api not in ROLES or _idle(each):
+            continue
+        if each.api == api.FETCH:  # a consumer fetches while the producer sends, and ends no run
+            runs.append([each])
+            continue
+        mine, sends = foldable.setdefault(each.process, {}), each.api in (api.PRODUCE, api.ADD_PARTITIONS)
+        what = _epoch(each) if sends else (each.link, _fields([each], names))
+        key = (sends, each.api, each.transactional_id, what, _answer(each, names))
+        if key not in mine:
+            foldable[each.process] = mine = {old: run for old, run in mine.items() if sends and _of_sends(run)}
+            runs.append(mine.setdefault(key, []))
+        mine[key].append(each)
+    return [_message(run, names) for run in runs]
+
+
+def _of_sends(run: Sequence[Request]) -> bool:
+    return run[0].api in (api.PRODUCE, api.ADD_PARTITIONS)
+
+
+def _idle(each: Request) -> bool:
+    if each.api == api.FETCH:
+        return not each.body.get("topics")
+    assigned = each.response.get("assignment") is not None or each.response.get("activeTasks") is not None
+    return (
+        each.api in _HEARTBEATS and each.answered is not None and each.generation > 0 and not (assigned or each.errors)
+    )
+
+
+def _message(run: Sequence[Request], names: Names) -> Message:
+    first = run[0]
+    name = {api.STREAMS_GROUP_HEARTBEAT: "StreamsGroupHeartbeat", **NAMES}[first.api]
+    name += f" × {len(run):,}" if len(run) > 1 else ""
+    fields, answer = _fields(run, names), _answer(first, names)
+    return Message(
+        at=first.at,
+        worker=first.worker,
+        role=ROLES[first.api],
+        brokers=tuple(sorted({each.link.partition("->")[2] for each in run})),
+        says=f"{name}: {fields}" if fields else name,
+        answer=answer,
+        failed=not _ROUTINE.issuperset(first.errors) or answer == "no answer",
+        takes_over=first.api in (api.INIT_PRODUCER_ID, api.SYNC_GROUP, api.OFFSET_FETCH),
+    )
+
+
+def _epoch(each: Request) -> int:
+    body = (each.body.get("batches") or [each.body])[0]
+    return int(body.get("producerEpoch", body.get("v3AndBelowProducerEpoch", -1)))
+
+
+def _fields(run: Sequence[Request], names: Names) -> str:
+    first = run[0]
+    if not first.decoded:
+        return "not decoded"
+    said = [_subject(run, names)]
+    if first.generation >= 0:
+        said.append(f"{'member epoch' if first.api in _HEARTBEATS else 'generation'} {first.generation}")
+    elif first.api == api.TXN_OFFSET_COMMIT:
+        said.append("no generation")
+    if _epoch(first) >= 0:
+        said.append(f"epoch {_epoch(first)}")
+    return ", ".join(filter(None, said))
+
+
+def _subject(run: Sequence[Request], names: Names) -> str:
+    first = run[0]
+    match first.api:
+        case api.PRODUCE:
+            batches = [batch for each in run for batch in each.body.get("batches", ())]
+            places = sorted({(batch.get("topic", ""), batch["partition"]) for batch in batches})
+            records = sum(batch["records"] for batch in batches)
+            outside = "" if all(batch["transactional"] for batch in batches) else " outside a transaction"
+            where = _listed([f"{names(topic)}/{number}" for topic, number in places])
+            return f"{records:,} record{'' if records == 1 else 's'}{outside} to {where}"
+        case api.FETCH:
+            return _offsets(
+                {
+                    (topic.get("name") or topic.get("topic", ""), each["partition"]): each["fetchOffset"]
+                    for topic in first.body.get("topics", ())
+                    for each in topic.get("partitions", ())
+                },
+                names,
+            )
+        case api.OFFSET_COMMIT | api.TXN_OFFSET_COMMIT:
+            return _offsets(first.offsets, names)
+        case api.OFFSET_FETCH:
+            return "stable" if first.body.get("requireStable") else "not stable"
+        case api.END_TXN:
+            return "commit" if first.body.get("committed") else "abort"
+    return first.transactional_id if first.api == api.INIT_PRODUCER_ID else ""
+
+
+def _answer(each: Request, names: Names) -> str:
+    if each.api == api.FETCH or each.body.get("acks") == 0:  # the one's is not recorded, and the other has none
+        return ""
+    if each.answered is None:
+        return "no answer"
+    if undecodable.KEY in each.response:
+        return "answer not decoded"
+    if each.errors:
+        return ", ".join(_ERRORS.get(code) or KafkaError(code).name() for code in each.errors)
+    if each.api == api.OFFSET_FETCH:
+        return _offsets(each.offsets, names) or "ok"
+    told = {"producerEpoch": "epoch", "generationId": "generation", "memberEpoch": "member epoch"}
+    return ", ".join(["ok", *(f"{word} {each.response[key]}" for key, word in told.items() if key in each.response)])
+
+
+def _offsets(offsets: Mapping[Partition, int], names: Names) -> str:
+    return _listed([f"{names(topic)}/{n} at {at if at >= 0 else 'none'}" for (topic, n), at in sorted(offsets.items())])
+
+
+def _listed(items: Sequence[str]) -> str:
+    more = f" and {len(items) - _LISTED_MAX} more" if len(items) > _LISTED_MAX else ""
+    return ", ".join(items[:_LISTED_MAX]) + more
