@@ -8,6 +8,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, get_args
@@ -69,17 +70,17 @@ def run_scenario(
     )
     if kafka is not None:
         loaded = lookup.on_release(loaded, str(kafka))
-    from onceproof.suite import batch, preflight
+    from onceproof.suite import batch, preflight, repeat
 
     preflight.machine(spark_master)
     preflight.check(loaded, where, spark_master)
-    flags = ("" if faults else " --no-faults") + (" --mode ledger" if mode == "ledger" else "")
+    source = "" if isinstance(scenario, Scenario) else where
     done: list[CompletedRun] = []
     with Progress(quiet=quiet) as progress:
         options = batch.Options(
             folder=preflight.writable(Path(runs)),
             progress=progress,
-            command=lambda each, its_seed: lookup.repeat_command(each, its_seed, where) + flags,
+            command=partial(repeat.command, runs=Path(runs), source=source, faults=faults, mode=mode),
             master=spark_master,
             mode=mode,
             keep=keep,

@@ -213,6 +213,7 @@ class Chaos:
         """
         from onceproof.harness.base.errors import BadInput, HarnessError
         from onceproof.run.run import Run
+        from onceproof.suite import repeat
 
         self.started = True
         named = scenario or self._scenario
@@ -222,7 +223,8 @@ class Chaos:
             loaded = self._checked(named)
         except (BadInput, HarnessError) as error:
             pytest.fail(str(error), pytrace=False)
-        command = f"onceproof run {self._scenario or loaded.name} --seed {self.seed} --kafka {loaded.cluster.version}"
+        source = named if isinstance(named, Path) else ""
+        command = repeat.command(loaded, self.seed, runs=self._runs, source=source, faults=faults)
         return Run(
             loaded,
             seed=self.seed,

@@ -38,7 +38,7 @@ def command(options: argparse.Namespace) -> int:
     loaded = once.load(options)
     if loaded.app is None:
         raise BadInput(f"{options.scenario}: app: missing; allowed: a scenario with a table [app]")
-    results, folder = once.once(options, loaded, command=f"onceproof app check {options.scenario}")
+    results, folder = once.once(options, loaded)
     _print(results)
     commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
     return commands.AS_EXPECTED if results.verdict == "valid" else commands.NOT_AS_EXPECTED

@@ -2,7 +2,7 @@
 
     onceproof lint SCENARIO          run its pipeline for some seconds without a fault, and look at the requests
 
-Exit status: 0 if no request breaks a rule, 1 if one does or if the run failed, 2 for bad input.
+Exit status: 0 if no request breaks a rule that is not waived, 1 if one does or if the run failed, 2 for bad input.
 """
 
 from __future__ import annotations
@@ -16,6 +16,8 @@ from onceproof.cli import commands, once
 if TYPE_CHECKING:
     from onceproof.harness.record.results import Results
 
+_FAILED = ("stalled", "unplanned-failure", "interrupted", "workload-error", "harness-error")
+
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
@@ -27,17 +29,26 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Run the pipeline of a scenario without its faults, print the lints, and return the exit status."""
-    results, folder = once.once(options, once.load(options), command=f"onceproof lint {options.scenario}")
-    _print(results, folder / "report.html")
-    return 0 if results.lints is not None and not results.lints else 1
+    results, folder = once.once(options, once.load(options))
+    failures = [reason for reason in results.reasons if reason.kind in _FAILED]
+    _print(results, failed=bool(failures))
+    for reason in results.reasons if results.lints is None else failures:
+        commands.say(f"{reason.kind}: {reason.says}")
+    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
+    held = results.lints is not None and all(each.waived for each in results.lints) and not failures
+    return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
 
 
-def _print(results: Results, report: Path) -> None:
+def _print(results: Results, *, failed: bool) -> None:
     if results.lints is None:
-        commands.say(f"the requests were not recorded: {'; '.join(reason.says for reason in results.reasons)}")
-    elif not results.lints:
-        commands.say("no lint: no request of the workers breaks a rule")
-    else:
+        commands.say("the lints did not run: no requests were recorded, or the run was not judged")
+    elif results.lints:
         rows = ((each.name, each.kip, f"{each.count:,}", each.says) for each in results.lints)
         commands.table(("lint", "source", "requests", "what can go wrong"), rows)
-    commands.say(f"verdict: {results.headline}; report: {report}")
+        for each in results.lints:
+            if each.waived:
+                commands.say(f"{each.name} is waived: {each.waived}")
+    elif failed:
+        commands.say("no lint in the requests that were sent before the run failed")
+    else:
+        commands.say("no lint: no request of the workers breaks a rule")

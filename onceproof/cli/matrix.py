@@ -7,6 +7,7 @@ import secrets
 from collections.abc import Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -76,7 +77,7 @@ def command(options: argparse.Namespace) -> int:
 
     With `--against`, the exit status says whether the result of a cell has changed since an earlier matrix.
     """
-    from onceproof.suite import batch, matrix, preflight
+    from onceproof.suite import batch, matrix, preflight, repeat
 
     loaded = [scenario.load(file) for path in options.scenarios for file in scenarios.find(path)]
     axes = matrix.Axes(
@@ -117,7 +118,7 @@ def command(options: argparse.Namespace) -> int:
 
     with Progress(quiet=options.quiet or alone) as progress:
         how = batch.Options(
-            folder=folder, progress=progress, command=scenarios.repeat_command, master=options.spark_master
+            folder=folder, progress=progress, command=partial(repeat.command, runs=folder), master=options.spark_master
         )
         found = matrix.run(wanted, seed, how, done)
     if not alone:

@@ -62,6 +62,12 @@ def add(subcommands: Any) -> None:
         default="full",
         help="full: read the input topic; ledger: trust the acknowledgements (default: full)",
     )
+    run.add_argument(
+        "--secrets",
+        type=Path,
+        metavar="FILE",
+        help="a scenario with the values that are *** in this one",
+    )
     run.add_argument("--dry-run", action="store_true", help="check the scenario, print the plan, and run nothing")
     run.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
     run.add_argument("--runs", type=Path, default=Path("runs"), help="parent of the run's folder (default: runs)")
@@ -74,11 +80,13 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Run a scenario, or all scenarios in a folder, and print each verdict with the path of its report."""
     from onceproof.report.documents import JudgedRun
-    from onceproof.suite import batch, preflight
+    from onceproof.suite import batch, preflight, repeat
 
     files = scenarios.find(options.scenario)
     options.kafka = options.kafka and jars.release(options.kafka)  # once, for all scenarios
-    loaded = {path: scenarios.with_options(scenario.load(path), options) for path in files}
+    source = options.secrets and scenario.load(scenarios.find_one(options.secrets))
+    whole = {path: repeat.with_secrets(scenario.load(path), source, where=str(path)) for path in files}
+    loaded = {path: scenarios.with_options(each, options) for path, each in whole.items()}
     preflight.writable(options.runs)
     machine.check(options)
     preflight.machine(options.spark_master)
@@ -86,7 +94,6 @@ def command(options: argparse.Namespace) -> int:
         preflight.check(each, str(path), options.spark_master)
     seed = secrets.randbelow(1_000_000) if options.seed is None else options.seed
     runs = batch.by_cluster((each, seed + number) for number in range(options.count) for each in loaded.values())
-    named = {each.name: str(path) for path, each in loaded.items()} if len(files) > 1 else {}
     if options.dry_run:
         for each, seed in runs:
             commands.say(plan.make(each, seed).to_json().rstrip())
@@ -94,9 +101,9 @@ def command(options: argparse.Namespace) -> int:
     scenarios.prepare((each.cluster.version, each.workload.client) for each in loaded.values())
 
     def named_command(each: Scenario, seed: int) -> str:
-        said = scenarios.repeat_command(each, seed, named.get(each.name, str(options.scenario)))
-        said += (" --faults random" if options.faults else "") + (" --no-faults" if options.no_faults else "")
-        return said + (" --mode ledger" if options.mode == "ledger" else "") + (" --twin" if options.twin else "")
+        file = options.secrets or next(path for path, one in loaded.items() if one is each)
+        faults = not options.no_faults
+        return repeat.command(each, seed, runs=options.runs, source=file, faults=faults, mode=options.mode)
 
     statuses = [commands.AS_EXPECTED]
     judged: list[JudgedRun] = []

@@ -6,6 +6,7 @@ import argparse
 import json
 from contextlib import closing
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -140,7 +141,12 @@ def _prepared(options: argparse.Namespace, what: str) -> tuple[Scenario, int, st
 def _player(
     options: argparse.Namespace, seed: int, cls: str, folder: Path, progress: Progress, say: bool = True
 ) -> Player:
-    from onceproof.suite import batch, replay
+    from onceproof.suite import batch, repeat, replay
 
-    how = batch.Options(folder=folder, progress=progress, master=options.spark_master, command=scenarios.repeat_command)
+    how = batch.Options(
+        folder=folder,
+        progress=progress,
+        master=options.spark_master,
+        command=partial(repeat.command, runs=folder, source=options.scenario or ""),
+    )
     return replay.Player(cls=cls, seed=seed, options=how, say=commands.say if say else progress.say)

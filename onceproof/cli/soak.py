@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -58,7 +59,7 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Execute a soak, and print and write its summary."""
-    from onceproof.suite import batch, hours, preflight, soak
+    from onceproof.suite import batch, hours, preflight, repeat, soak
 
     if options.hours and options.resume:
         raise BadInput("--resume: not with --hours; allowed with --count")
@@ -77,7 +78,7 @@ def command(options: argparse.Namespace) -> int:
         say(f"{name}: skipped: {why}")
     with Progress(quiet=options.quiet or alone) as progress:
         how = batch.Options(
-            folder=folder, progress=progress, master=options.spark_master, command=scenarios.repeat_command
+            folder=folder, progress=progress, master=options.spark_master, command=partial(repeat.command, runs=folder)
         )
         if options.hours:
             done = hours.soak(loaded, hours=options.hours, seed=options.seed, options=how, say=say)

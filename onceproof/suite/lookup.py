@@ -1,13 +1,12 @@
 """From what a user names to a scenario on a Kafka release, and from a scenario back to its command line."""
 
-import shlex
 from pathlib import Path
 
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.spec import WorkloadSpec
+from onceproof.suite import repeat
 
 
 def find(path: Path) -> list[Path]:
@@ -23,7 +22,7 @@ def find(path: Path) -> list[Path]:
         says = getattr(error, "strerror", None) or error
         raise BadInput(f"{str(path)[:80]}: no such scenario: {says}") from None
     if path.is_dir():
-        files = sorted(path.rglob("*.toml"))
+        files = sorted(each for each in path.rglob("*.toml") if each.parent == path or not repeat.is_copy(each))
         if not files:
             raise BadInput(f"{path}: there is no scenario in this folder; scenarios are TOML files")
         return files
@@ -55,9 +54,5 @@ def on_release(loaded: Scenario, kafka: str | None) -> Scenario:
 
 
 def repeat_command(each: Scenario, seed: int, path: str = "") -> str:
-    """Return the command line that repeats a run."""
-    said = f"onceproof run {shlex.quote(path or each.name)} --seed {seed} --kafka {each.cluster.version}"
-    defaults, work = WorkloadSpec(name=each.workload.name), each.workload
-    said += f" --client {work.client}" if work.client != defaults.client else ""
-    said += f" --group-protocol {work.group_protocol}" if work.group_protocol != defaults.group_protocol else ""
-    return said + "".join(f" --feature {name}={level}" for name, level in each.cluster.features.items())
+    """Return `repeat.command` for a scenario whose file `path` is in the folder of its runs, as a battery's are."""
+    return repeat.command(each, seed, runs=Path(path).parent if path else Path("runs"), source=path)

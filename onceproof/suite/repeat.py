@@ -1,0 +1,114 @@
+"""The command that repeats a run, and that means the same run later and in any folder.
+
+    onceproof run copy-broker-killed --seed 7 --kafka 4.3.1
+    cd /srv/shop && onceproof run /srv/shop/runs/repeat/orders-1f0c52aa71d3.toml --seed 7
+
+A scenario that comes with onceproof is named, if options can say how the run differs from it. Any other one may be
+edited or exist in memory only. So it is copied as it was run, to a file whose name has the digest of its content.
+"""
+
+import hashlib
+import re
+import shlex
+from pathlib import Path
+from typing import Any
+
+import tomli_w
+
+from onceproof.harness.base import files, paths, redaction
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model import scenario
+from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.model.spec import RandomSpec, WorkloadSpec
+from onceproof.harness.record.results import Mode
+
+FOLDER = "repeat"
+_BY_OPTIONS: Any = {
+    "cluster": {"version", "features"},
+    "workload": {"client", "group_protocol"},
+    "random": True,
+    "faults": True,  # compared as models, since each has a class of its own
+}
+
+
+def command(
+    each: Scenario, seed: int, *, runs: Path, source: str | Path = "", faults: bool = True, mode: Mode = "full"
+) -> str:
+    """Return the shell command that repeats a run, and write the copy that it names below `runs`.
+
+    The copy has no value that may be a secret; the command takes these from `source`, the scenario's own file. Raises
+    OSError when the copy cannot be written.
+    """
+    flags = ("" if faults else " --no-faults") + (" --mode ledger" if mode == "ledger" else "")
+    if (options := _options(each)) is not None:
+        return f"onceproof run {each.name} --seed {seed}{options}{flags}"
+    text = tomli_w.dumps(_document(each))
+    copy = runs.absolute() / FOLDER / f"{each.name}-{hashlib.sha256(text.encode()).hexdigest()[:12]}.toml"
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    files.write(copy, text)
+    if source and _hidden(redaction.shown(each.client_config) | redaction.shown(each.cluster.settings)):
+        flags += f" --secrets {shlex.quote(str(source))}"
+    # The paths in a scenario are relative to the current folder, in which an application also runs.
+    return f"cd {shlex.quote(str(Path.cwd()))} && onceproof run {shlex.quote(str(copy))} --seed {seed}{flags}"
+
+
+def is_copy(path: Path) -> bool:
+    """Return whether a file is one that `command` has written."""
+    return path.parent.name == FOLDER and bool(re.fullmatch(r".*-[0-9a-f]{12}", path.stem))
+
+
+def _options(each: Scenario) -> str | None:
+    """Return the options that make a scenario of the shipped one of its name; None if there are none."""
+    path = next(paths.scenarios_dir().rglob(f"{each.name}.toml"), None)
+    if path is None or each.app is not None or Path(each.name).exists():  # a file or folder comes before a name
+        return None
+    shipped = scenario.load(path)
+    drawn = shipped.random is None and each.random == RandomSpec()
+    if (
+        each.model_dump(exclude=_BY_OPTIONS) != shipped.model_dump(exclude=_BY_OPTIONS)
+        or each.faults != shipped.faults
+        or not (drawn or each.random == shipped.random)
+        or not shipped.cluster.features.keys() <= each.cluster.features.keys()
+    ):
+        return None
+    said = f" --kafka {each.cluster.version}"
+    for key in ("client", "group_protocol"):
+        value = getattr(each.workload, key)
+        if {value} != {getattr(shipped.workload, key), getattr(WorkloadSpec(), key)}:
+            said += f" --{key.replace('_', '-')} {shlex.quote(value)}"
+    said += "".join(f" --feature {name}={level}" for name, level in each.cluster.features.items())
+    return said + (" --faults random" if drawn else "")
+
+
+def _document(each: Scenario) -> dict[str, Any]:
+    """Return a scenario as a file has it, without the values that may be secrets."""
+    how: dict[str, Any] = {"mode": "json", "exclude_defaults": True, "exclude_none": True}
+    raw = each.model_dump(exclude={"faults"}, **how)
+    raw["faults"] = [{"name": fault.name, **fault.model_dump(**how)} for fault in each.faults]
+    # The default of the one changes with onceproof's release, and that of the other with an application's stages.
+    raw.setdefault("cluster", {})["version"] = each.cluster.version
+    raw.setdefault("workload", {})["workers"] = each.workload.workers
+    if each.cluster.settings:
+        raw["cluster"]["settings"] = redaction.shown(each.cluster.settings)
+    if each.client_config:
+        raw["client"] = {"config": redaction.shown(each.client_config)}
+    return raw
+
+
+def with_secrets(copy: Scenario, source: Scenario | None, *, where: str) -> Scenario:
+    """Return a scenario with the values that are hidden in it from `source`. Raises BadInput if one stays hidden."""
+    config, settings = dict(copy.client_config), dict(copy.cluster.settings)
+    if not _hidden(config) and not _hidden(settings):
+        return copy
+    if source is not None:
+        config |= {name: source.client_config.get(name, redaction.HIDDEN) for name in _hidden(config)}
+        settings |= {name: source.cluster.settings.get(name, redaction.HIDDEN) for name in _hidden(settings)}
+    if missing := [*_hidden(config), *_hidden(settings)]:
+        says = f"the values of {', '.join(missing)} are not in it"
+        raise BadInput(f"{where}: {says}; give --secrets FILE, a scenario that has them")
+    cluster = copy.cluster.model_copy(update={"settings": settings})
+    return copy.model_copy(update={"client": {"config": config} if config else copy.client, "cluster": cluster})
+
+
+def _hidden(settings: dict[str, Any]) -> list[str]:
+    return [name for name, value in settings.items() if value == redaction.HIDDEN]
