@@ -11,7 +11,7 @@ BASE ?= HEAD
 WITHOUT_CLUSTER := $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants tests/releases
 WITH_CLUSTER := $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 
-.PHONY: chaos test test-all workflows mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test test-all workflows frameworks mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: setup
 	$(VENV)/onceproof run copy-under-fire $(SEED_OPTION)
@@ -37,6 +37,10 @@ mutants: tools
 conditions: tools
 	@mkdir -p build
 	$(VENV)/python -m tests.mutants.conditions --table build/conditions.md $(if $(BASE),--changed-since $(BASE))
+
+# The examples of frameworks under faults, for over an hour. Rewrites the table in docs/frameworks.md.
+frameworks: setup
+	$(VENV)/python -m onceproof.cli.frameworks docs/frameworks.md
 
 # Needs Go.
 workflows:

@@ -29,6 +29,15 @@ jobs:
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: failure()
         with: {name: tests, path: runs}
+  frameworks:
+    runs-on: ubuntu-latest
+    timeout-minutes: 200
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - run: make frameworks
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
+        if: always()
+        with: {name: frameworks, path: "runs/frameworks\ndocs/frameworks.md"}
   mutants:
     runs-on: ubuntu-latest
     timeout-minutes: 350

@@ -25,6 +25,7 @@ SCHEMA_VERSION = 3
 TAIL_S = 1.5
 _ORDERED = ("inputs", "outputs", "app.stages")
 _LATEST_S = 300
+_APP_LATEST_S = 900  # with default time-outs an application may take minutes to recover
 _SLOW_S = 120  # on a slow machine a fault may end this much later than planned
 
 
@@ -119,7 +120,7 @@ def make(scenario: Scenario, seed: int) -> Plan:
         PlannedFault(id=f"{index}-{registry.fault(spec.name).name}", spec=spec) for index, spec in enumerate(specs)
     )
     work = scenario.workload
-    latest_s = max(_LATEST_S, _ends_s(faults) + _SLOW_S)
+    latest_s = max(_LATEST_S if scenario.app is None else _APP_LATEST_S, _ends_s(faults) + _SLOW_S)
     records_max = max(work.records, round(work.records_per_s * latest_s)) + round(work.records_per_s * TAIL_S)
     return Plan(scenario=scenario, seed=seed, faults=faults, records_max=records_max)
 

@@ -9,14 +9,11 @@ from typing import Any
 
 import pyarrow.parquet as pq
 
-from onceproof.harness.record import undecodable
+from onceproof.harness.record import apis, undecodable
 from onceproof.harness.record.events import Started
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.tables import REQUESTS
 
-PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP, CREATE_TOPICS = 0, 1, 8, 9, 11, 14, 19
-INIT_PRODUCER_ID, ADD_PARTITIONS, ADD_OFFSETS, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
-CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT = 68, 88
 Body = Mapping[str, Any]
 Process = tuple[int, int]  # a worker, and how often it had been started
 Partition = tuple[str, int]
@@ -68,7 +65,7 @@ class Request:
     @property
     def offsets(self) -> dict[Partition, int]:
         """The offsets that it commits, or that an OffsetFetch was told: -1 if none is committed."""
-        body = self.response if self.api == OFFSET_FETCH else self.body
+        body = self.response if self.api == apis.OFFSET_FETCH else self.body
         return {
             (topic.get("name", ""), each["partitionIndex"]): each["committedOffset"]
             for group in body.get("groups") or [body]

@@ -7,13 +7,13 @@ Exit status: 0 if every run was valid and no request broke a rule, 1 otherwise, 
 """
 
 import argparse
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, scenarios, values
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
-from onceproof.harness.model.scenario import Scenario
 
 
 def add(subcommands: Any) -> None:
@@ -37,7 +37,7 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Execute a battery, and print and write its page."""
-    from onceproof.suite import batch, battery, preflight
+    from onceproof.suite import batch, battery, preflight, repeat
 
     file = scenarios.find_one(options.scenario)
     wanted = options.only or battery.suited(scenario.load(file))
@@ -47,23 +47,19 @@ def command(options: argparse.Namespace) -> int:
     folder = preflight.writable(options.runs)
     preflight.machine(options.spark_master)
     first = scenarios.on_release(scenario.load(file), options.kafka)
-    plans, paths = [], {}
+    plans = []
     for plan, path in battery.write(file, folder, wanted):
         loaded = scenario.load(path)
         preflight.check(loaded, str(path), options.spark_master)
         plans.append((plan, loaded.model_copy(update={"cluster": first.cluster})))
-        paths[loaded.name] = path
     scenarios.prepare([(first.cluster.version, first.workload.client)])
-
-    def repeat(each: Scenario, seed: int) -> str:
-        return scenarios.repeat_command(each, seed, str(paths[each.name]))
 
     with Progress(quiet=options.quiet) as progress:
         how = batch.Options(
             folder=folder,
             progress=progress,
             master=options.spark_master,
-            command=repeat,
+            command=partial(repeat.command, runs=folder, source=file),
             keep=options.keep,
         )
         done = battery.battery(

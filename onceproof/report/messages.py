@@ -5,14 +5,16 @@ from dataclasses import dataclass
 
 from confluent_kafka import KafkaError
 
-from onceproof.harness.record import requests as api
+from onceproof.harness.record import apis as api
 from onceproof.harness.record import undecodable
 from onceproof.harness.record.apis import NAMES
-from onceproof.harness.record.requests import Partition, Request
+from onceproof.harness.record.requests import Partition, Process, Request
 
 TRANSACTION, GROUP, LEADER = "transaction coordinator", "group coordinator", "partition leader"
 ROLES: Mapping[int, str] = {
-    **dict.fromkeys((api.INIT_PRODUCER_ID, api.ADD_PARTITIONS, api.ADD_OFFSETS, api.END_TXN), TRANSACTION),
+    **dict.fromkeys(
+        (api.INIT_PRODUCER_ID, api.ADD_PARTITIONS_TO_TXN, api.ADD_OFFSETS_TO_TXN, api.END_TXN), TRANSACTION
+    ),
     **dict.fromkeys((api.OFFSET_COMMIT, api.OFFSET_FETCH, api.TXN_OFFSET_COMMIT, api.JOIN_GROUP), GROUP),
     **dict.fromkeys((api.SYNC_GROUP, api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT), GROUP),
     **dict.fromkeys((api.PRODUCE, api.FETCH), LEADER),
@@ -58,14 +60,14 @@ def messages(requests: Iterable[Request], names: Names) -> list[Message]:
     new are left out.
     """
     runs: list[list[Request]] = []
-    foldable: dict[api.Process, dict[object, list[Request]]] = {}
+    foldable: dict[Process, dict[object, list[Request]]] = {}
     for each in requests:
         if each.api not in ROLES or _idle(each):
             continue
         if each.api == api.FETCH:  # a consumer fetches while the producer sends, and ends no run
             runs.append([each])
             continue
-        mine, sends = foldable.setdefault(each.process, {}), each.api in (api.PRODUCE, api.ADD_PARTITIONS)
+        mine, sends = foldable.setdefault(each.process, {}), each.api in (api.PRODUCE, api.ADD_PARTITIONS_TO_TXN)
         what = _epoch(each) if sends else (each.link, _fields([each], names))
         key = (sends, each.api, each.transactional_id, what, _answer(each, names))
         if key not in mine:
@@ -76,7 +78,7 @@ def messages(requests: Iterable[Request], names: Names) -> list[Message]:
 
 
 def _of_sends(run: Sequence[Request]) -> bool:
-    return run[0].api in (api.PRODUCE, api.ADD_PARTITIONS)
+    return run[0].api in (api.PRODUCE, api.ADD_PARTITIONS_TO_TXN)
 
 
 def _idle(each: Request) -> bool:
@@ -90,7 +92,7 @@ def _idle(each: Request) -> bool:
 
 def _message(run: Sequence[Request], names: Names) -> Message:
     first = run[0]
-    name = {api.STREAMS_GROUP_HEARTBEAT: "StreamsGroupHeartbeat", **NAMES}[first.api]
+    name = NAMES[first.api]
     name += f" × {len(run):,}" if len(run) > 1 else ""
     fields, answer = _fields(run, names), _answer(first, names)
     return Message(

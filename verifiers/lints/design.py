@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from onceproof.harness.model.pipeline import PREFIX, Pipeline
-from onceproof.harness.record import requests as api
+from onceproof.harness.record import apis as api
 from onceproof.harness.record.requests import Partition, Process, Request
 
 _JOINS = (api.JOIN_GROUP, api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT)

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
-from onceproof.harness.record import requests as api
+from onceproof.harness.record import apis as api
 from onceproof.harness.record.requests import Process, Request
 from onceproof.verifiers.lints.design import Design
 

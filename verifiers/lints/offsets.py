@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 
-from onceproof.harness.record import requests as api
+from onceproof.harness.record import apis as api
 from onceproof.harness.record.requests import Partition, Process, Request
 from onceproof.verifiers.lints.design import Design
 

@@ -6,11 +6,18 @@ restored from a checkpoint commits its predecessor's transaction, which may be c
 
 from collections.abc import Iterator
 
-from onceproof.harness.record import requests as api
+from onceproof.harness.record import apis as api
 from onceproof.harness.record.requests import Process, Request
 from onceproof.verifiers.lints.design import Design
 
-APIS = (api.INIT_PRODUCER_ID, api.PRODUCE, api.ADD_PARTITIONS, api.ADD_OFFSETS, api.TXN_OFFSET_COMMIT, api.END_TXN)
+APIS = (
+    api.INIT_PRODUCER_ID,
+    api.PRODUCE,
+    api.ADD_PARTITIONS_TO_TXN,
+    api.ADD_OFFSETS_TO_TXN,
+    api.TXN_OFFSET_COMMIT,
+    api.END_TXN,
+)
 
 
 def empty_commit(design: Design) -> Iterator[Request]:
