@@ -14,6 +14,7 @@ each input, and what it claims. `workers` is the number of instances. The applic
 transactions were follows from its requests and from the log.
 """
 
+import importlib.metadata
 import os
 import re
 import sys
@@ -21,9 +22,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Annotated, Literal, Protocol
 
+from packaging.requirements import InvalidRequirement, Requirement
 from pydantic import Field, ValidationError, field_validator, model_validator
 
-from onceproof.harness.artifacts import builds, jars
+from onceproof.harness.artifacts import builds, environments, jars
 from onceproof.harness.base import encodings, files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import progress, templates
@@ -48,10 +50,11 @@ PLAIN = (
     "state",
     "transactional_id",
 )
+_PYSPARK_VERSION = "{pyspark_version}"
 _KINDS = ("file:", "table:", "topic:")
 Position = Literal["in-transaction", "transactional", "group", "none"]
 Variable = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
-Artifact = Annotated[str, Field(pattern=r"^[\w.-]+:[\w.-]+:[\w.-]+$")]
+Artifact = Annotated[str, Field(pattern=r"^[\w.-]+:[\w.-]+:([\w.-]+|\{pyspark_version\})$")]
 Word = Annotated[str, Field(min_length=1, max_length=4_000, pattern=r"^[^\x00]*$")]
 
 
@@ -93,23 +96,50 @@ class StageSpec(Strict):
     transactional_id: Id = ""
 
 
+class PythonSpec(Strict):
+    """The table `[app.python]` of a scenario: the environment of `{python}`. It is made ready before the run.
+
+    - `requirements`: packages of the package index, such as `quixstreams==3.28.1`. Their wheels and all that they
+      depend on are installed into an environment of their own, which is kept in the cache.
+    """
+
+    requirements: Annotated[tuple[Word, ...], Field(strict=False, min_length=1, max_length=100)]
+
+    @field_validator("requirements")
+    @classmethod
+    def _of_the_index(cls, requirements: tuple[str, ...]) -> tuple[str, ...]:
+        for text in requirements:
+            try:
+                by_name = Requirement(text).url is None
+            except InvalidRequirement:
+                by_name = False
+            if not by_name:
+                raise ValueError(f"{text!r:.80}: allowed: a package's name and versions, such as quixstreams==3.28.1")
+        return requirements
+
+
 class JavaSpec(Strict):
     """The table `[app.java]` of a scenario: what `{classpath}` has. It is made ready before the run.
 
-    - `jars`: artifacts of Maven Central with all that they depend on, each as `GROUP:NAME:VERSION`.
+    - `jars`: artifacts of Maven Central with all that they depend on, each as `GROUP:NAME:VERSION`. The version
+      `{pyspark_version}` is that of the PySpark of `{python}`.
     - `sources`: Java files of one program, which are compiled for Java 17.
     """
 
     jars: Annotated[tuple[Artifact, ...], Field(strict=False, max_length=20)] = ()
     sources: Annotated[tuple[Word, ...], Field(strict=False, max_length=100)] = ()
 
-    def classpath(self, folder: Path) -> str:
+    def classpath(self, folder: Path, python: PythonSpec | None = None) -> str:
         """Return the class path; what is missing is downloaded and compiled. `folder` is that of the sources.
 
         Raises BadInput when a file or an artifact does not exist, and HarnessError when the download fails or the files
         do not compile.
         """
-        libraries = jars.artifacts(self.jars) if self.jars else None
+        coordinates = [
+            each.replace(_PYSPARK_VERSION, _pyspark_version(python)) if _PYSPARK_VERSION in each else each
+            for each in self.jars
+        ]
+        libraries = jars.artifacts(coordinates) if coordinates else None
         there = sorted(libraries.glob("*.jar")) if libraries else []
         found = [f"{libraries}/*"] if libraries else []
         if self.sources:
@@ -118,6 +148,14 @@ class JavaSpec(Strict):
                 raise BadInput(f"app.java.sources: {missing}: no such file")
             found.append(str(jars.compiled("app", files, there)))
         return os.pathsep.join(found)
+
+
+def _pyspark_version(python: PythonSpec | None) -> str:
+    if python is None:
+        return importlib.metadata.version("pyspark")
+    if version := environments.version(environments.interpreter(python.requirements), "pyspark"):
+        return version
+    raise BadInput(f"app.java.jars: {_PYSPARK_VERSION}: allowed with [app.python]: if its requirements include pyspark")
 
 
 class AppSpec(Strict):
@@ -137,8 +175,8 @@ class AppSpec(Strict):
       a database, `{database}`, the JDBC URL of `workload.database`, `{instance}` (from 0), `{transactional_id}` (one
       for each instance, kept over its restarts), `{prefix}`, with which the generated names of this run begin,
       `{state}` (a folder for each instance), `{build}`, `{classpath}` (see `java`), `{file:NAME}` (see `files`),
-      `{schema_registry}`, and `{python}`, the interpreter that runs the `onceproof` command. `{{word}}` is the text
-      `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.
+      `{schema_registry}`, and `{python}`, the interpreter of `python`, or else that of the `onceproof` command.
+      `{{word}}` is the text `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.
     - `files`: configuration files, each a name and the file of its template, relative to `folder`. A template has the
       placeholders of `env`, and is filled for each instance; `{file:NAME}` is the path of the result.
     - `names`: whether the topics have `generated` names, or the `fixed` ones of their tables.
@@ -151,6 +189,7 @@ class AppSpec(Strict):
     - `stages`: the programs of an application that has several.
     - `guarantee`: what it promises. `at-least-once` allows duplicates, and `at-most-once` lost inputs.
     - `java`: the Java program and libraries in `{classpath}`.
+    - `python`: the packages that `{python}` has.
     - `state`: whether the folder `{state}` is kept when an instance starts again, or is empty then.
     - `ready`: what shows that an instance may receive inputs: `group`, the group has assigned every partition; `log:
       REGEX`, it has printed a line that matches; or `tcp: PORT`, it accepts connections on 127.0.0.1, on that port plus
@@ -182,6 +221,7 @@ class AppSpec(Strict):
     stages: dict[Name, StageSpec] = Field(default={}, max_length=_WORKERS_MAX)
     guarantee: Guarantee = "exactly-once"
     java: JavaSpec | None = None
+    python: PythonSpec | None = None
     state: Literal["kept", "wiped"] = "kept"
     ready: Annotated[str, Field(max_length=400)] = "group"
     stop_s: Annotated[float, Field(gt=0, le=120)] = 20.0
@@ -215,6 +255,8 @@ class AppSpec(Strict):
             raise ValueError(f"stages: {len(self.schedule)} instances; allowed: at most {_WORKERS_MAX} in all")
         if not self.command and self.image is None and not self.stages:
             raise ValueError("command: missing; allowed: a program and its arguments, or a key image in its place")
+        if self.python is not None and self.image is not None:
+            raise ValueError("python: not with image; allowed: packages that the image has")
         for key, known in (("group", ("prefix",)), ("transactional_id", ("prefix", "instance"))):
             if name := templates.unknown(getattr(self, key), known):
                 raise ValueError(f"{key}: {{{name}}}: allowed: {', '.join(f'{{{each}}}' for each in known)}")
@@ -290,13 +332,15 @@ class AppSpec(Strict):
             raise BadInput(f"app.folder: {self.folder:.200}: no such folder")
         if self.build:
             builds.built(self.build, self.place)
+        if self.python is not None:
+            environments.interpreter(self.python.requirements)
         if self.java is not None:
-            self.java.classpath(self.place)
+            self.java.classpath(self.place, self.python)
 
     @property
     def made(self) -> list[Path]:
         """The folders that `{build}` and `{classpath}` name."""
-        parts = self.java.classpath(self.place).split(os.pathsep) if self.java else []
+        parts = self.java.classpath(self.place, self.python).split(os.pathsep) if self.java else []
         built = [builds.folder(self.build, self.place)] if self.build else []
         return [*built, *(Path(each.removesuffix("/*")) for each in parts)]
 
@@ -321,12 +365,12 @@ class AppSpec(Strict):
         values = {
             "bootstrap": bootstrap,
             "build": str(builds.folder(self.build, self.place)) if self.build else "",
-            "classpath": self.java.classpath(self.place) if self.java else "",
+            "classpath": self.java.classpath(self.place, self.python) if self.java else "",
             "database": database,
             "group": pipeline.stage_of(instance).group,
             "instance": str(instance),
             "prefix": names.prefix,
-            "python": sys.executable,
+            "python": str(environments.interpreter(self.python.requirements)) if self.python else sys.executable,
             "schema_registry": schema_registry,
             "state": str(state),
             "transactional_id": names.transactional_id(instance),

@@ -30,7 +30,7 @@ from onceproof import pytest_plugin
 from onceproof.cli.parser import parser as command_line
 from onceproof.harness.context.fault import Drawn, SelfTimed
 from onceproof.harness.model import registry
-from onceproof.harness.model.app import AppSpec, JavaSpec, StageSpec
+from onceproof.harness.model.app import AppSpec, JavaSpec, PythonSpec, StageSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec, FixedSpec
 from onceproof.harness.model.endpoints import FormatSpec
 from onceproof.harness.model.inputs import LoadSpec
@@ -51,6 +51,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[workload]": WorkloadSpec,
     "[app]": AppSpec,
     "[app.java]": JavaSpec,
+    "[app.python]": PythonSpec,
     "[app.stages.NAME]": StageSpec,
     "[inputs.NAME] and [load]": LoadSpec,
     "[outputs.NAME]": OutputSpec,
