@@ -1,4 +1,4 @@
-"""The loads of join.toml and windows.toml."""
+"""The loads of join.toml, windows.toml and kafka-18943.toml."""
 
 import json
 import random
@@ -19,3 +19,8 @@ def click(number: int, dice: random.Random) -> tuple[str, str, list[tuple[str, b
     """Ten clicks a second of event time, which arrive out of order."""
     timestamp_ms = START_MS + number * 100 - dice.randint(0, DELAY_MS_MAX)
     return f"page-{dice.randint(1, 10)}", json.dumps({"user": dice.randint(1, 500)}), [], timestamp_ms
+
+
+def of_one_key(number: int, _dice: random.Random) -> tuple[str, str]:
+    """Of two partitions, this key is in the first one."""
+    return "customer-2", json.dumps({"number": number})
