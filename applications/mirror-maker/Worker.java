@@ -37,7 +37,7 @@ public final class Worker {
 
     private static void reconcile(String url, String name, String config) throws IOException, InterruptedException {
         var status = send(HttpRequest.newBuilder(URI.create(url + "/" + name + "/status")));
-        if (status.statusCode() == 404) {
+        if (status.body().contains("\"error_code\":404")) {  // a worker that is starting has another 404, in HTML
             post(url, "{\"name\": \"" + name + "\", \"config\": " + config + "}");
         } else if (status.body().contains("\"state\":\"FAILED\"")) {
             post(url + "/" + name + "/restart?includeTasks=true&onlyFailed=true", "");

@@ -60,6 +60,7 @@ class TransactionalSink:
 
 
 def main(sink: str) -> None:
+    os.chdir(STATE)  # Spark makes folders in the working folder
     spark = (
         SparkSession.builder.master("local[2]")
         .config("spark.driver.memory", "512m")
