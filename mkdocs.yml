@@ -70,6 +70,7 @@ nav:
   - Running: running.md
   - Your own application:
       - Overview: applications.md
+      - Frameworks: frameworks.md
       - Inputs: inputs.md
       - Outputs: outputs.md
       - Models: models.md
