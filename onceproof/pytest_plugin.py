@@ -228,7 +228,7 @@ class Chaos:
         return Run(
             loaded,
             seed=self.seed,
-            cluster=self._clusters.get(loaded.cluster),
+            cluster=self._clusters.borrow(loaded.cluster),
             runs=self._runs,
             command=command,
             faults=faults,
@@ -327,6 +327,7 @@ def chaos(request: pytest.FixtureRequest, chaos_clusters: Clusters) -> Chaos:
     runs = config.rootpath / config.getoption("--chaos-runs")
     if path is not None and (plan := getattr(request, "param", None)):
         path = _under(path, plan, runs)
+    chaos_clusters.release_idle()
     return Chaos(chaos_clusters, path, seed=config.option.chaos_seed, runs=runs, version=_release(config))
 
 

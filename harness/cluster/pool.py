@@ -8,6 +8,7 @@ any reason. A kept cluster is checked before each run; one that is not healthy i
 """
 
 import json
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
@@ -63,9 +64,29 @@ class Clusters:
     def __init__(self, *, keep: bool, say: Say = lambda _: None) -> None:
         self._keep, self._say = keep, say
         self._held: dict[str, tuple[Cluster, ExitStack]] = {}
+        self._pinned: set[str] = set()
+        self._borrowed: list[str] = []
 
     def get(self, spec: ClusterSpec) -> Cluster:
         """Return the session's cluster for a spec; an unhealthy cluster is replaced."""
+        self._pinned.add(spec.model_dump_json())
+        return self._get(spec)
+
+    def borrow(self, spec: ClusterSpec) -> Cluster:
+        """Return a cluster as `get` does, which the caller needs only until the next `release_idle`."""
+        self._borrowed.append(spec.model_dump_json())
+        return self._get(spec)
+
+    def release_idle(self) -> None:
+        """End the leases of clusters that were only borrowed, but for the last one and the one borrowed most often.
+
+        The six nodes of an idle cluster take a good part of a core from the one that is being tested.
+        """
+        kept = {*self._pinned, *self._borrowed[-1:], *(key for key, _ in Counter(self._borrowed).most_common(1))}
+        for key in set(self._held) - kept:
+            self._end_lease(key)
+
+    def _get(self, spec: ClusterSpec) -> Cluster:
         key = spec.model_dump_json()
         if key in self._held and not self._held[key][0].healthy():
             self._held[key][0].down()
