@@ -93,7 +93,7 @@ def test_an_unknown_key_is_one_line(tmp_path: Path) -> None:
 class NoClusters:
     """The clusters of a session in which none may be started."""
 
-    def get(self, _spec: object) -> NoReturn:
+    def borrow(self, _spec: object) -> NoReturn:
         raise AssertionError("a cluster was started")
 
 
