@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from onceproof.harness.model.workload import Aggregate, Claim, Output, Source, State, Wiring, Workload, one_on_each
     from onceproof.harness.record.events import FaultTarget, Noted
     from onceproof.harness.record.history import Events
-    from onceproof.harness.record.results import CheckResult, Finding, Limit, Lint, Reason, Results
+    from onceproof.harness.record.results import Cause, CheckResult, Finding, Limit, Lint, Reason, Results
     from onceproof.verifiers.audit.audit import Audit
     from onceproof.verifiers.evidence.check import Check, Judged, Need
     from onceproof.verifiers.evidence.findings import finding
@@ -34,6 +34,7 @@ __all__ = [
     "Aggregate",
     "Audit",
     "BadInput",
+    "Cause",
     "Check",
     "CheckResult",
     "Claim",
@@ -91,7 +92,7 @@ _MODULES = {
     "harness.model.workload": ("Aggregate", "Claim", "Output", "Source", "State", "Wiring", "Workload", "one_on_each"),
     "harness.record.events": ("FaultTarget", "Noted"),
     "harness.record.history": ("Events",),
-    "harness.record.results": ("CheckResult", "Finding", "Limit", "Lint", "Reason", "Results"),
+    "harness.record.results": ("Cause", "CheckResult", "Finding", "Limit", "Lint", "Reason", "Results"),
     "verifiers.audit.audit": ("Audit",),
     "verifiers.evidence.check": ("Check", "Judged", "Need"),
     "verifiers.evidence.findings": ("finding",),

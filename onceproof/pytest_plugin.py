@@ -276,7 +276,7 @@ class Chaos:
         for finding in results.findings:
             lines.append(f"  {finding.line}")
             lines += [f"    {s['topic']}/{s['partition']} offset {s['offset']}" for s in list(finding.samples)[:3]]
-        lines += [f"  {reason.kind}: {reason.says}" for reason in results.reasons]
+        lines += [f"  {reason.line}" for reason in results.reasons]
         return "\n".join([*lines, f"  report: {self.folder / 'report.html'}", f"  repeat: {results.command}"])
 
 

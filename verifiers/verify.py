@@ -48,6 +48,7 @@ from onceproof.harness.record.events import (
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import CheckResult, Mode, Reason, Results, decide
 from onceproof.verifiers import levels, lints
+from onceproof.verifiers.causes.attribution import Attribution
 from onceproof.verifiers.evidence import sql_guard
 from onceproof.verifiers.evidence.check import Check, Need
 from onceproof.verifiers.evidence.tables import Tables
@@ -98,7 +99,7 @@ def verify(
     files.replaceable(folder / "results.json")
     planned, events = plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")
     damage = [Reason(kind="harness-error", says=f"damaged: {each}") for each in manifest.damage(folder)]
-    kept, checked = None, _Checked(reasons=damage)
+    kept, checked, troubles = None, _Checked(reasons=damage), _troubles(events)
     if not damage:  # damaged tables prove nothing
         kept = Kept(folder)
         with Evidence(folder, workload=workload, parent=folder if masters.elsewhere(master) else None) as evidence:
@@ -112,6 +113,9 @@ def verify(
                 added = [_without_workload(check) for check in added]
             # What is kept is known by the folder's files, and the workload of a migrated one is in none of them.
             checked = _check(tables, added, None if evidence.migrated else kept, say)
+            causes = Attribution(tables)
+            checked.results = list(map(causes.of_check, checked.results))
+            troubles = list(map(causes.of_reason, troubles))
             checked.results += _left_out(planned.scenario.checks, checks)
             if not evidence.workload_known:
                 checked.reasons.append(_workload_needed(planned.scenario.workload.name))
@@ -121,7 +125,7 @@ def verify(
     reasons = [*checked.reasons, *(reason for check in judged for reason in check.reasons)]
     run = events.first(RunDescribed)
     versions = {**(run.versions if run else {}), **_libraries(events)}
-    reasons += vacuity.vacuous(planned, events) + _troubles(events) + _other_client(versions)
+    reasons += vacuity.vacuous(planned, events) + troubles + _other_client(versions)
     if counts.get("outputs") == 0:
         reasons.append(Reason(kind="vacuous", says="no output was written"))
     findings = [finding for check in judged for finding in check.findings]

@@ -56,6 +56,16 @@ def owner(packed: int) -> tuple[int, int, int]:
     return worker, incarnation, transaction
 
 
+def packed_place(partition: int, offset: int) -> int:
+    """Return the integer `told_0` of a header with an input's partition and offset."""
+    return int(b"%05d%013d" % (partition, offset))
+
+
+def place(packed: int) -> tuple[int, int]:
+    """Return the input's partition and offset of the integer `told_0` of a header."""
+    return divmod(packed, int(10 ** _PLACE[1].width))
+
+
 def packed_place_sql(partition: str, offset: str) -> str:
     """Return Spark SQL for the integer `told_0` of a header with an input's partition and offset."""
     return f"{partition} * {10 ** _PLACE[1].width}L + {offset}"

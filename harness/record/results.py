@@ -40,7 +40,7 @@ _CONFIG = ConfigDict(extra="forbid")  # of each model in results.json
 
 @dataclass(frozen=True, kw_only=True)
 class Cause:
-    """The mistake behind a finding, as the requests and logs of the same run show it.
+    """The mistake behind a finding or a reason, as the requests and logs of the same run show it.
 
     - `name`: the kind of mistake.
     - `says`: what happened, with instances and times.
@@ -66,6 +66,8 @@ class Finding:
     - `says`: a description.
     - `samples`: up to ten occurrences, with their coordinates in the log.
     - `cause`: why it happened; null if the run has no evidence of that.
+    - `inputs`: the number of different inputs that are `lost`, `duplicate` and so on; null if they were not counted.
+    - `surplus`: how many of the `count` outputs of a `duplicate` or `reset-reprocess` are too many; otherwise null.
     """
 
     __pydantic_config__ = _CONFIG
@@ -74,11 +76,22 @@ class Finding:
     says: str
     samples: Sequence[dict[str, Any]] = ()
     cause: Cause | None = None
+    inputs: int | None = None
+    surplus: int | None = None
+
+    @property
+    def summary(self) -> str:
+        """Its cause, if one is known, and its description, with the numbers of inputs and of surplus outputs."""
+        counted = ""
+        if self.inputs is not None and self.surplus is not None:
+            whose = "1 input has" if self.inputs == 1 else f"{self.inputs:,} inputs have"
+            counted = f" ({whose} {self.surplus:,} surplus output{'' if self.surplus == 1 else 's'})"
+        return _after(self.cause, self.says + counted)
 
     @property
     def line(self) -> str:
-        """The finding in one line: `duplicate × 1,940: outputs belong to …`."""
-        return f"{self.cls} × {self.count:,}: {self.says}"
+        """The finding in one line: `duplicate × 1,940: ` and its `summary`."""
+        return f"{self.cls} × {self.count:,}: {self.summary}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -87,11 +100,27 @@ class Reason:
 
     - `kind`: the kind of reason, as in the verdict.
     - `says`: a description.
+    - `cause`: the mistake behind a `stalled` or a `workload-error`; null if the run has no evidence of one.
     """
 
     __pydantic_config__ = _CONFIG
     kind: ReasonKind
     says: str
+    cause: Cause | None = None
+
+    @property
+    def summary(self) -> str:
+        """Its cause, if one is known, and its description."""
+        return _after(self.cause, self.says)
+
+    @property
+    def line(self) -> str:
+        """The reason in one line: `stalled: ` and its `summary`."""
+        return f"{self.kind}: {self.summary}"
+
+
+def _after(cause: Cause | None, says: str) -> str:
+    return says if cause is None else f"{cause.says} Seen: {says}"
 
 
 @dataclass(frozen=True, kw_only=True)

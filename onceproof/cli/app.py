@@ -52,6 +52,8 @@ def _print(results: Results) -> None:
     commands.table(("class", "how far it was judged"), sorted(results.classes.items()))
     if results.level in _MISSING:
         commands.say(_MISSING[results.level])
-    for said in (results.findings, results.reasons, results.limits):
+    for said in (results.findings, results.reasons):
         for each in said:
-            commands.say(each.says)
+            commands.say(each.summary)
+    for limit in results.limits:
+        commands.say(limit.says)

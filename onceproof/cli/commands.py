@@ -127,7 +127,7 @@ def print_results(results: Results) -> None:
             for name in (name for name in ("key", "model", "output", "problem") if name in sample):
                 console.print(shown(f"      {name + ':':<9}{sample[name] or 'none'}"), markup=False, soft_wrap=True)
     for reason in results.reasons:
-        console.print(shown(f"  {reason.kind}: {reason.says}"), markup=False, soft_wrap=True)
+        console.print(shown(f"  {reason.line}"), markup=False, soft_wrap=True)
     for limit in results.limits:
         unproved = f"; not proved: {', '.join(limit.classes)}" if limit.classes else ""
         console.print(shown(f"  note: {limit.says}{unproved}"), markup=False, soft_wrap=True)

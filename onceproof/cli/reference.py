@@ -69,6 +69,7 @@ _DOCUMENTS: Mapping[str, type] = {
     "Results": results.Results,
     "A finding": results.Finding,
     "A reason": results.Reason,
+    "A cause": results.Cause,
     "A limit": results.Limit,
     "A check": results.CheckResult,
     "`matrix` (a list)": Cell,

@@ -1,11 +1,11 @@
 """What a reader of a finding asks next: what was claimed, what would be right, which fault overlaps, what to try.
 
-`ANOMALIES` has the answers that depend on the class alone. The fault that overlaps a sample follows from the times of
-the transactions that the sample names.
+`ANOMALIES` has the answers that depend on the class alone, so they name no cause. Where the run shows one, what to try
+is its fix (`FIXES`). The fault that overlaps a sample follows from the times of the transactions that the sample names.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from onceproof.harness.record.results import Finding, Results
@@ -16,7 +16,7 @@ _NEAR_S = 2.0  # a fault that has ended so shortly before may still be the cause
 
 @dataclass(frozen=True, kw_only=True)
 class Anomaly:
-    """What belongs to a class: what would be right, what is known to look like it, and what to try next."""
+    """What belongs to a class: what would be right, which other class is like it, and what to try next."""
 
     right: str
     resembles: str
@@ -36,104 +36,115 @@ class Explained:
 ANOMALIES: Mapping[str, Anomaly] = {
     "lost": Anomaly(
         right="Each acknowledged input below the committed offset has its output.",
-        resembles="offsets that are committed before or without their outputs; an abort that ends the wrong "
-        "transaction (KAFKA-17754)",
+        resembles="the class input-lost, where the input itself is gone, and reset-skip, where it was deleted "
+        "before it was read",
         try_next="Follow the input: compare the transaction that committed an offset past it with the transactions "
-        "that wrote outputs. Look for automatic offset commits, and for offsets committed outside the transaction.",
+        "that wrote the outputs of its neighbours.",
     ),
     "duplicate": Anomaly(
         right="An input has as many outputs as the workload says, whatever is repeated.",
-        resembles="at-least-once delivery: outputs that are committed apart from their offsets; a transactional id "
-        "that changes with each start, so that nothing is fenced (KIP-447)",
-        try_next="Compare the transactions of the copies. If they belong to two incarnations, look at how the second "
-        "one found its position; if to one, look for a retry without an idempotent producer.",
+        resembles="the class reset-reprocess, where the consumer was reset after records had been deleted",
+        try_next="Follow the input: compare the processes, transactions and times of its outputs with the offsets "
+        "that were committed between them.",
     ),
     "phantom": Anomaly(
         right="Every output comes from an input.",
-        resembles="another application that writes to the output topic; the output of an aborted input",
+        resembles="the class corrupted, where the input of the output is known",
         try_next="Look at the producer id of its batch, and find the transactional id that has it.",
     ),
     "corrupted": Anomaly(
         right="An output has the content, key and destination that its input gives.",
-        resembles="a buffer that is used again before it was sent; two records whose contents were exchanged",
+        resembles="the class phantom, where the output belongs to no input",
         try_next="Compare the output with the outputs of its transaction, and run without faults: if it is still "
         "there, the computation is at fault and not the recovery.",
     ),
     "reset-skip": Anomaly(
         right="A consumer whose committed offset is gone does not silently go on at a later one.",
-        resembles="auto.offset.reset = latest, or earliest after DeleteRecords or retention has moved the log start",
-        try_next="Set auto.offset.reset = none and handle the exception, or lengthen the retention.",
+        resembles="the class lost, where the input was still in the log",
+        try_next="Compare the committed offset with the log start at that time, and look at auto.offset.reset.",
     ),
     "reset-reprocess": Anomaly(
         right="A consumer whose committed offset is gone does not process inputs again that it has processed.",
-        resembles="auto.offset.reset = earliest after the committed offset expired (offsets.retention.minutes)",
-        try_next="Set auto.offset.reset = none, and look at why the committed offset was not found.",
+        resembles="the class duplicate, where no consumer was reset",
+        try_next="Compare the committed offset with the offset at which the consumer went on, and look at "
+        "auto.offset.reset.",
     ),
     "aborted-read": Anomaly(
         right="A read_committed reader sees outputs of committed transactions only.",
-        resembles="a marker that arrives late and ends the next transaction (KAFKA-19446, KAFKA-17754); a consumer "
-        "that reads uncommitted",
-        try_next="Follow the output: look at which marker ended its batch, and compare the epoch of the marker with "
-        "that of the batch and with the coordinator's decision. Run with transaction.version = 2 (KIP-890).",
+        resembles="the class torn-transaction, where only a part of the transaction is visible",
+        try_next="Follow the output: look at which marker ended its batch, and compare the epoch of the marker "
+        "with that of the batch and with the coordinator's decision.",
     ),
     "torn-transaction": Anomaly(
         right="All outputs of a transaction are visible, or none is.",
-        resembles="a marker that ends another transaction than its own (KAFKA-17754, KAFKA-19446); two transactions "
-        "where one was meant",
+        resembles="the class aborted-read, where outputs are visible of a transaction that was not to be committed",
         try_next="Compare the markers of the transaction's partitions with the decision in __transaction_state.",
     ),
     "reordered": Anomaly(
         right="Outputs of one input partition keep its order within an output partition.",
-        resembles="a retry with several requests in flight and without an idempotent producer; a consumer that does "
-        "not seek back after an abort",
-        try_next="Set enable.idempotence = true, and look for a retry between the two batches.",
+        resembles="the class duplicate, where the later output repeats an earlier one",
+        try_next="Compare the producer ids, epochs and sequence numbers of the two batches.",
     ),
     "offset-divergence": Anomaly(
         right="Committed offsets and visible outputs tell of the same inputs.",
-        resembles="offsets that are committed in another transaction than their outputs; a member of an older "
-        "generation that commits (KIP-447)",
+        resembles="the classes lost and duplicate, to which it leads if a process ends at that moment",
         try_next="Follow an input next to the offset: compare the transactions of its output and of the commit.",
     ),
     "zombie-write": Anomaly(
         right="Nothing is committed by a producer epoch or group member after its successor.",
-        resembles="a transactional id that is not shared by the successor; offsets sent without the group's metadata "
-        "(KIP-447)",
-        try_next="Give the successor the same transactional id, or pass the consumer's group metadata to "
-        "sendOffsetsToTransaction.",
+        resembles="the class duplicate, where no successor had taken over",
+        try_next="Compare the time, epoch and generation of the write with those of the successor's first one.",
     ),
     "input-lost": Anomaly(
         right="An acknowledged input stays at its offset.",
-        resembles="an unclean leader election; acks below all; a log directory that was lost",
-        try_next="Look at the in-sync replicas at that time, and at min.insync.replicas and acks.",
+        resembles="the class lost, where the input is in the log and its output is not",
+        try_next="Look at the in-sync replicas and the moves of leaders at that time, and at min.insync.replicas "
+        "and acks.",
     ),
     "inconsistent-read": Anomaly(
         right="Two readers see the same record at an offset.",
-        resembles="a log that was truncated after a reader had read beyond the high watermark; an unclean election",
+        resembles="the class replica-divergence, where replicas differ at the same time",
         try_next="Look at the moves of leaders before the later read.",
     ),
     "hung-transaction": Anomaly(
         right="Each open transaction is known to its coordinator, and ends.",
-        resembles="a Produce that arrives after its transaction was aborted (KAFKA-14561, KIP-890)",
-        try_next="Run with transaction.version = 2, which verifies the partition before the first write. "
-        "kafka-transactions.sh --abort ends such a transaction.",
+        resembles="the verdict unknown: stalled, where the coordinator knows the open transaction",
+        try_next="Compare the first batch of the transaction with the last marker of its producer. kafka-"
+        "transactions.sh abort ends such a transaction.",
     ),
     "replica-divergence": Anomaly(
         right="All replicas in sync hold the same batches below the high watermark.",
-        resembles="a log that was changed on disk; a truncation that one replica missed",
+        resembles="the class inconsistent-read, where one offset had different records at different times",
         try_next="Compare the segments of the replicas with `onceproof audit`, and look at the leader epochs.",
     ),
     "unprotected": Anomaly(
         right="Outputs and committed offsets are in one transaction, as the workload claims.",
-        resembles="offsets that the consumer commits itself; a producer without a transactional id; a request that "
-        "reaches the coordinator after the next transaction has begun (KAFKA-20785)",
-        try_next="Call sendOffsetsToTransaction, set enable.auto.commit = false, or declare another claim.",
+        resembles="the class offset-divergence, where offsets and outputs are in transactions but do not cover the "
+        "same inputs",
+        try_next="Look at the request that wrote the record or the offset, and at the transaction that was open then.",
     ),
     "wrong-aggregate": Anomaly(
         right="Each total is the one before it of its key, plus its own input's amount.",
-        resembles="a state store that is not restored to what was committed (KAFKA-20685); a read of the state "
-        "before the previous transaction was committed",
-        try_next="Follow the input where the total first goes wrong: state and changelog were restored before it.",
+        resembles="the class corrupted, where an output depends on its own input only",
+        try_next="Follow the input where the total first goes wrong, and look at what happened to its instance "
+        "before it.",
     ),
+}
+# What to change, by the name of a cause.
+FIXES: Mapping[str, str] = {
+    "offset-too-low": "Commit the offset of the last processed record plus one.",
+    "offset-too-high": "Add one to the offset of the last processed record once only; a consumer's position has it.",
+    "transaction-spans-revocation": "End the open transaction when partitions are revoked or lost, drop their buffered "
+    "records, and send offsets with the consumer's group metadata (KIP-447).",
+    "no-rewind-after-abort": "After an abort, seek every assigned partition to its committed offset.",
+    "buffer-kept-after-abort": "After an abort, drop the buffered records: the consumer reads them again.",
+    "commit-redone": "Repeat a commit that timed out. After a new producer, go on from the committed offsets.",
+    "commit-after-failed-send": "Wait for the result of every send before committing, and do not commit if one failed.",
+    "shared-transactional-id": "Give each instance a transactional id of its own.",
+    "offsets-outside-transaction": "Send the offsets to the transaction of their outputs, and set enable.auto.commit = "
+    "false.",
+    "transaction-expired": "Set transaction.timeout.ms above the checkpoint interval plus the longest restart.",
+    "outputs-without-transaction": "Write in transactions, make the sink idempotent, or declare at-least-once.",
 }
 
 
@@ -145,11 +156,17 @@ def of(results: Results, told: Sequence[Transaction], faults: Sequence[FaultSpan
         Explained(
             finding=finding,
             claim=claims.get(finding.cls + finding.says, ""),
-            anomaly=ANOMALIES.get(finding.cls),
+            anomaly=_anomaly(finding),
             faults=[_overlapping(sample, transactions, faults, start) for sample in finding.samples],
         )
         for finding in results.findings
     ]
+
+
+def _anomaly(finding: Finding) -> Anomaly | None:
+    anomaly = ANOMALIES.get(finding.cls)
+    fix = FIXES.get(finding.cause.name) if finding.cause else None
+    return replace(anomaly, try_next=fix) if anomaly and fix else anomaly
 
 
 def _overlapping(

@@ -238,7 +238,7 @@ def line_of(one: Run, results: Results, phases: dict[str, float]) -> Line:
         verdict=results.verdict,
         as_expected=results.as_expected,
         expectation=results.expectation,
-        reasons=[reason.says for reason in results.reasons] + [finding.says for finding in results.findings],
+        reasons=[each.summary for each in results.reasons] + [each.summary for each in results.findings],
         faults=fired,
         inputs=counts.get("inputs", 0),
         outputs=counts.get("outputs", 0),

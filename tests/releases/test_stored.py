@@ -11,7 +11,7 @@ import onceproof
 from onceproof.cli import main
 from onceproof.harness.model import plan
 from onceproof.harness.record import history, manifest, payload
-from onceproof.harness.record.results import NOT_RECORDED
+from onceproof.harness.record.results import NOT_RECORDED, stored_version
 from onceproof.report import trace
 from onceproof.report.folder import Folder
 from tests.releases import RELEASES
@@ -74,10 +74,12 @@ def test_the_plan_of_every_scenario_is_read(unpack, tmp_path, release):
 def test_old_results_are_shown_and_found_again(spark, unpack):
     folder = unpack("1034e51-judged") / "run"
     [then] = onceproof.read_results(folder).findings
+    assert (then.cause, then.inputs, then.surplus) == (None, None, None)
     assert main.main(["report", str(folder), "--spark-master", "local[1]"]) == 0
     assert "invalid: lost" in (folder / "report.html").read_text()
     [now] = onceproof.verify(folder).findings
     assert (now.cls, now.count, now.samples[0]["offset"]) == ("lost", then.count, then.samples[0]["offset"])
+    assert (now.inputs, stored_version(folder / "results.json")) == (then.count, 4)
 
 
 @pytest.mark.parametrize(

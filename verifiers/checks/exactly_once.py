@@ -36,6 +36,7 @@ from a further copy of an input, or from a record of another producer, so it is 
 """
 
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial, reduce
 from typing import Any
 
@@ -78,6 +79,9 @@ _PAYLOAD = [*KEY, "digest"]
 _NAMED = [*_PAYLOAD, "source_partition", "source_offset"]
 _NAMES_IT = "exists(inputs, i -> source_partition <=> i.partition AND (i.offset IS NULL OR source_offset <=> i.offset))"
 _BY_ABSENCE = ("lost", "reset-skip")
+_BY_SURPLUS = ("duplicate", "reset-reprocess")
+_COPIES = "(CASE WHEN unread THEN of_place ELSE intact_count - intact_unread END)"
+_TOTALS = ("count(*) AS n", "count(DISTINCT number) AS inputs", "sum(surplus) AS surplus")
 
 
 def _judge(tables: Tables) -> Judged:
@@ -96,7 +100,8 @@ def _judge(tables: Tables) -> Judged:
     missing = tables.gathered(_missing(due, there))
     absent, present = _absent(tables, missing, there), _present(tables, missing, there)
     found = tables.gathered(absent.unionByName(present, allowMissingColumns=True))
-    counts = {row["cls"]: row["n"] for row in rows(found.groupBy("cls").agg(F.count("*").alias("n")))}
+    totals = {row["cls"]: row for row in rows(found.groupBy("cls").agg(*map(F.expr, _TOTALS)))}
+    counts = {cls: row["n"] for cls, row in totals.items()}
     reasons += [
         Reason(kind=reason, says=f"{counts[cls]} inputs {_worded(tables, says)}")
         for cls, reason, says in _UNSURE
@@ -107,7 +112,7 @@ def _judge(tables: Tables) -> Judged:
     findings: list[Finding] = []
     for cls, says in _SAYS.items():
         sample = partial(_input if cls in _BY_ABSENCE else _output, tables)
-        findings += finding(
+        of_class = finding(
             tables,
             cls,
             _worded(tables, says),
@@ -116,7 +121,14 @@ def _judge(tables: Tables) -> Judged:
             order=("input.partition", "input.offset", "topic", "partition", "offset"),
             count=counts.get(cls, 0),
         )
+        findings += [_with_totals(each, totals[cls]) for each in of_class]
     return Judged(compared=compared, findings=findings + on_both, reasons=reasons, limits=limits)
+
+
+def _with_totals(found: Finding, totals: Any) -> Finding:
+    """Return a finding with the number of its inputs, and with that of its surplus outputs if it is about those."""
+    inputs = None if found.cls == "phantom" else totals["inputs"]
+    return replace(found, inputs=inputs, surplus=round(totals["surplus"]) if found.cls in _BY_SURPLUS else None)
 
 
 def _on_both(tables: Tables) -> list[Finding]:
@@ -297,7 +309,10 @@ def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
 
 
 def _present(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
-    """Return the findings by presence: cls, the output's row, and the input that it belongs to."""
+    """Return the findings by presence: cls, the output's row, and the input that it belongs to.
+
+    `surplus` is each copy's share of the copies that are too many.
+    """
     of_missing = missing.select(
         "topic",
         F.col("input.partition").alias("source_partition"),
@@ -314,7 +329,7 @@ def _present(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
         )
         .when(F.expr("NOT intact AND unread AND input.offset IS NOT NULL"), "unread")
         .when(F.expr("NOT intact"), "corrupted")
-        .when(F.expr("(CASE WHEN unread THEN of_place ELSE intact_count - intact_unread END) > due"), too_many)
+        .when(F.expr(f"{_COPIES} > due"), too_many)
         .when(F.expr("unread AND intact_count > due"), "unread")
         .when(F.expr(f"unread AND NOT ({_NAMES_IT})"), "unread")
         .when(
@@ -325,7 +340,7 @@ def _present(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
         )
     )
     columns = [*KEY, "partition", "offset", "source_partition", "source_offset", "worker", "incarnation", "transaction"]
-    judged = looked.select(cls.alias("cls"), *columns, "input")
+    judged = looked.select(cls.alias("cls"), *columns, "input", F.expr(f"1 - try_divide(due, {_COPIES}) AS surplus"))
     return judged.where("cls IS NOT NULL")  # speed: if inputs have two outputs on one topic, every output is a suspect
 
 

@@ -1,0 +1,78 @@
+"""A scenario for each mistake of mistaken_copier.py, with the fault that exposes it."""
+
+import sys
+from pathlib import Path
+
+from onceproof.harness.model import scenario
+
+APP = Path(__file__).with_name("mistaken_copier.py")
+
+
+def killed(phase, lasts_s=0.5):
+    when = {"worker": 0, "phase": phase, "count": 4}
+    return {"name": "kill-worker", "target": "worker-0", "when": when, "lasts_s": lasts_s}
+
+
+REFUSED = {"name": "refuse-writes", "topic": "output", "at_s": 2.0, "lasts_s": 1.5}
+ANSWERS_DROPPED = {
+    "name": "drop-response",
+    "target": "worker-0",
+    "api": "EndTxn",
+    "requests": 0,
+    "lasts_s": 2.5,
+    "when": {"worker": 0, "phase": "before-commit", "count": 4},
+}
+CHECKPOINTS = {"ready": "log: ^copying", "position": "none", "assignment": "fixed"}
+# mistake: instances, fault, keys of [app], and the findings or reasons that must have it as their cause
+MISTAKES = {
+    "offset-too-low": (1, killed("after-commit"), {}, {"duplicate", "offset-divergence", "stalled"}),
+    "offset-too-high": (1, killed("after-commit"), {}, {"lost", "offset-divergence"}),
+    "transaction-spans-revocation": (2, {"name": "rebalances", "at_s": 2.0, "lasts_s": 3.0}, {}, {"duplicate"}),
+    "no-rewind-after-abort": (1, REFUSED, {}, {"lost"}),
+    "buffer-kept-after-abort": (1, REFUSED, {}, {"duplicate"}),
+    "commit-redone": (1, ANSWERS_DROPPED, {}, {"duplicate"}),
+    "commit-after-failed-send": (1, REFUSED, {"transactional": False}, {"lost"}),
+    "shared-transactional-id": (2, None, {}, {"workload-error"}),
+    "offsets-outside-transaction": (1, killed("after-commit"), {}, {"duplicate", "unprotected"}),
+    "transaction-expired": (1, killed("before-commit", lasts_s=5.0), CHECKPOINTS, {"lost"}),
+    "outputs-without-transaction": (
+        1,
+        {"name": "kill-worker", "target": "worker-0", "at_s": 2.5, "lasts_s": 0.5},
+        CHECKPOINTS | {"transactional": False},
+        {"duplicate"},
+    ),
+}
+
+
+def with_mistake(name):
+    instances, fault, app, _ = MISTAKES[name]
+    env = {
+        "MISTAKE": name,
+        "INSTANCES": str(instances),
+        "BOOTSTRAP": "{bootstrap}",
+        "GROUP": "{group}",
+        "TRANSACTIONAL_ID": "{prefix}copier" if name == "shared-transactional-id" else "{transactional_id}",
+        "STATE": "{state}",
+        "SOURCE": "{topic:input}",
+        "TARGET": "{topic:output}",
+    }
+    records = 1_500 if fault is None else 400
+    raw = {
+        "name": name,
+        "about": "a copy with one mistake",
+        "app": {"command": [sys.executable, str(APP)], "env": env, **app},
+        "workload": {"workers": instances, "partitions": 2, "records": records, "records_per_s": 100},
+        "outputs": {"output": {"input": "json: $.number", "partition": "input"}},
+        "faults": [fault] if fault else [],
+        **({"done": {"by": "sentinel"}} if "position" in app else {}),
+    }
+    return scenario.parse(raw, where="test")
+
+
+def named(results):
+    """The names of the causes, each with the classes of the findings and the kinds of the reasons that have it."""
+    found = {}
+    for what, each in [*((f.cls, f) for f in results.findings), *((r.kind, r) for r in results.reasons)]:
+        if each.cause:
+            found.setdefault(each.cause.name, set()).add(what)
+    return found

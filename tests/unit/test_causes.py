@@ -1,0 +1,300 @@
+"""Causes in constructed runs: variants of each mistake, runs that only look like one, and the limits."""
+
+from dataclasses import replace
+
+import pytest
+
+from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
+from onceproof.verifiers.causes import attribution
+from tests.unit.recorded_requests import STALLED, START, RecordedRequests, finding
+
+CHECKPOINTS = {"position": "none", "ready": "log: x"}
+TOO_LARGE, INVALID_TXN_STATE, FENCED = 10, 48, 90
+
+
+@pytest.fixture(autouse=True)
+def no_error_is_logged(caplog):
+    """An error leaves a finding without a cause, so it would pass for one without evidence."""
+    yield
+    assert not [each.message for each in caplog.get_records("call") if "not determined" in each.message]
+
+
+def begun(**keys):
+    run = RecordedRequests(**keys)
+    run.transaction(range(10), offset=10)
+    return run
+
+
+def name(cause):
+    return cause and cause.name
+
+
+def test_a_revocation_is_told_with_the_times_of_the_timeline(tmp_path):
+    run = begun()
+    run.produce(range(10, 40))
+    run.assign(1, [0])
+    run.transaction(range(10, 40), offset=40, worker=1)
+    run.end_transaction()
+    assert run.cause(tmp_path, "duplicate", range(10, 40)) == Cause(
+        name="transaction-spans-revocation",
+        says="worker-0 lost partition 0 at 1.0 s with a transaction open, and committed it at 1.4 s; worker-1 "
+        "processed the same 30 inputs at 1.1 s.",
+        workers=[0, 1],
+        first_at=pytest.approx(START + 0.9),
+        last_at=pytest.approx(START + 1.4),
+    )
+
+
+def test_a_revocation_after_the_commit_is_no_cause(tmp_path):
+    run = begun()
+    run.transaction(range(10, 20), offset=20)
+    run.assign(1, [0])
+    run.transaction(range(10, 20), offset=20, worker=1)
+    assert run.cause(tmp_path, "duplicate", range(10, 20)) is None
+
+
+def test_records_that_are_sent_after_their_revocation(tmp_path):
+    run = begun()
+    run.assign(0, [])
+    run.assign(1, [0])
+    run.transaction(range(10, 20), offset=20, worker=1)
+    run.transaction(range(10, 20))
+    assert "and committed a transaction with outputs of that" in run.cause(tmp_path, "duplicate", range(10, 20)).says
+
+
+def test_a_partition_that_comes_back_is_read_into_the_open_transaction(tmp_path):
+    run = begun()
+    run.produce(range(10, 20))
+    run.assign(0, [0])
+    run.fetch_offset(0)
+    run.transaction(range(10, 30), offset=30)
+    assert name(run.cause(tmp_path, "duplicate", range(10, 20))) == "transaction-spans-revocation"
+
+
+@pytest.mark.parametrize("offset", [None, 20])
+def test_no_rewind(tmp_path, offset):
+    run = begun()
+    run.transaction(range(10, 20), offset=offset, end="abort")
+    run.transaction(range(20, 30), offset=30)
+    assert name(run.cause(tmp_path, "lost", range(10, 20))) == "no-rewind-after-abort"
+
+
+@pytest.mark.parametrize("offset", [None, 20])
+@pytest.mark.parametrize("dropped", [10, 15, 35])
+def test_an_abort_with_a_rewind_is_not_the_cause_of_a_dropped_input(tmp_path, offset, dropped):
+    run = begun()
+    run.transaction(range(10, 20), offset=offset, end="abort")
+    for first in (10, 20, 30):
+        run.transaction([each for each in range(first, first + 10) if each != dropped], offset=first + 10)
+    assert run.cause(tmp_path, "lost", [dropped]) is None
+
+
+def test_a_buffer_that_is_sent_in_a_transaction_of_its_own(tmp_path):
+    run = begun()
+    run.transaction(range(10, 20), offset=20, end="abort")
+    run.transaction(range(10, 20), offset=20)
+    run.transaction(range(10, 30), offset=30)
+    assert name(run.cause(tmp_path, "duplicate", range(10, 20))) == "buffer-kept-after-abort"
+
+
+@pytest.mark.parametrize("repeated", [15, 20])
+def test_an_abort_is_not_the_cause_of_another_repetition(tmp_path, repeated):
+    run = begun()
+    run.transaction(range(10, 20), offset=20, end="abort")
+    for first in (10, 20):
+        run.transaction(sorted([*range(first, first + 10), *[repeated] * (repeated // 10 == first // 10)]), first + 10)
+    assert run.cause(tmp_path, "duplicate", [repeated]) is None
+
+
+@pytest.mark.parametrize(("error", "anew", "cause"), [(None, False, True), (0, True, True), (0, False, False)])
+def test_a_commit_is_redone_only_after_a_doubt(tmp_path, error, anew, cause):
+    run = begun()
+    run.transaction(range(10, 20), offset=20, error=error)
+    if anew:
+        run.init(0)
+    run.transaction(range(10, 20), offset=20)
+    assert name(run.cause(tmp_path, "duplicate", range(10, 20))) == ("commit-redone" if cause else None)
+
+
+def test_a_transaction_is_committed_after_a_failed_send(tmp_path):
+    run = begun()
+    run.produce(range(10, 15), error=TOO_LARGE)
+    run.transaction(range(15, 20), offset=20)
+    cause = run.cause(tmp_path, "lost", range(10, 15))
+    assert cause.name == "commit-after-failed-send" and "5 records" in cause.says and "MESSAGE_TOO_LARGE" in cause.says
+
+
+def test_a_failed_send_that_was_repeated_is_no_cause(tmp_path):
+    run = begun()
+    run.produce(range(11, 20), error=TOO_LARGE)
+    run.transaction(range(11, 20), offset=20)
+    assert run.cause(tmp_path, "lost", [10]) is None
+
+
+def test_dropping_the_last_input_of_each_transaction_is_no_offset_too_high(tmp_path):
+    run = RecordedRequests()
+    for first in (0, 10, 20):
+        run.transaction(range(first, first + 9), offset=first + 10)
+    assert run.cause(tmp_path, "lost", [9, 19, 29]) is None
+
+
+@pytest.mark.parametrize(("inputs", "cause"), [(20, "offset-too-low"), (100, None)])
+def test_offsets_one_too_low_explain_a_stall_only_at_the_end_of_the_input(tmp_path, inputs, cause):
+    run = RecordedRequests(inputs=inputs)
+    for first in (0, 10):
+        run.transaction(range(first, first + 10), offset=first + 9)
+    run.stall()
+    causes = run.attribution(tmp_path)
+    assert name(causes.of_reason(Reason(kind="stalled", says=STALLED)).cause) == cause
+    assert causes.of_reason(Reason(kind="stalled", says="replicas are not in sync")).cause is None
+
+
+def test_offsets_that_are_a_transaction_late_are_not_one_too_low(tmp_path):
+    run = RecordedRequests()
+    for inputs in (range(10), [10], [11]):
+        run.transaction(inputs, offset=inputs[0])
+    run.end(0)
+    run.start(0)
+    run.transaction([11], offset=11)
+    assert run.cause(tmp_path, "duplicate", [11]) is None
+
+
+@pytest.mark.parametrize("transactional", [False, True])
+def test_offsets_that_are_committed_before_their_outputs(tmp_path, transactional):
+    run = RecordedRequests()
+    for first in (0, 10, 20):
+        run.commit_offset(first + 10, transactional=transactional)
+        if transactional:
+            run.end_transaction()
+        if first != 10:
+            run.transaction(range(first, first + 10))
+            continue
+        run.produce(range(10, 20))
+        run.end(0)
+        run.start(0)
+    assert name(run.cause(tmp_path, "lost", range(10, 20))) == "offsets-outside-transaction"
+
+
+@pytest.mark.parametrize(("away_s", "cause"), [(11, "transaction-expired"), (2, None)])
+def test_a_refused_commit_has_expired_only_after_the_time_out(tmp_path, away_s, cause):
+    run = RecordedRequests(**CHECKPOINTS)
+    run.transaction(range(10))
+    run.produce(range(10, 20))
+    run.end(0)
+    run.wait(away_s)
+    run.start(0, init=False)
+    run.end_transaction(error=INVALID_TXN_STATE)
+    run.init(0)
+    run.transaction(range(20, 30))
+    assert name(run.cause(tmp_path, "lost", range(10, 20))) == cause
+
+
+@pytest.mark.parametrize(("committed", "cause"), [(False, "outputs-without-transaction"), (True, None)])
+def test_outputs_without_a_transaction_before_and_after_their_offset(tmp_path, committed, cause):
+    run = RecordedRequests(transactional=False)
+    run.produce(range(10), transactional=False, answered=committed)
+    if committed:
+        run.commit_offset(10, transactional=False)
+    run.end(0)
+    run.start(0, init=False)
+    run.produce(range(20), transactional=False)
+    assert name(run.cause(tmp_path, "duplicate", range(10))) == cause
+
+
+def test_a_retry_of_a_living_process_is_not_a_kill(tmp_path):
+    run = RecordedRequests(transactional=False)
+    run.produce(range(10), transactional=False, answered=False)
+    run.produce(range(10), transactional=False)
+    run.end(0)
+    assert run.cause(tmp_path, "duplicate", range(10)) is None
+
+
+@pytest.mark.parametrize(("moved", "cause"), [(False, "shared-transactional-id"), (True, None)])
+@pytest.mark.parametrize("kind", ["workload-error", "stalled"])
+def test_an_id_that_moves_with_its_partition_is_not_shared(tmp_path, kind, moved, cause):
+    run = begun()
+    run.start(1, "id-0", init=False)
+    if moved:
+        run.assign(1, [0])
+    run.init(1)
+    run.produce(range(10, 20), error=FENCED)
+    run.end(0, code=1)
+    run.stall()
+    assert name(run.attribution(tmp_path).of_reason(Reason(kind=kind, says=STALLED)).cause) == cause
+
+
+def test_an_earlier_fencing_is_not_the_cause_of_a_later_crash(tmp_path):
+    run = begun()
+    run.start(1, "id-0")
+    run.produce(range(10, 20), error=FENCED)
+    run.end(0, code=1)
+    run.start(0)
+    run.transaction(range(10, 20), offset=20)
+    run.end(0, code=1)
+    assert run.attribution(tmp_path).of_reason(Reason(kind="workload-error", says="ended")).cause is None
+
+
+def not_rewound(**keys):
+    """Inputs 0..14 are dropped for no visible reason, and 20..39 and 50..59 after aborts."""
+    run = RecordedRequests(**keys)
+    run.transaction(range(15, 20), offset=20)
+    for aborted, committed in ((range(20, 40), range(40, 50)), (range(50, 60), range(60, 70))):
+        run.transaction(aborted, end="abort")
+        run.transaction(committed, offset=committed.stop)
+    return run
+
+
+LOST = [*range(15), *range(20, 40), *range(50, 60)]
+
+
+def test_inputs_beyond_the_samples_are_examined_and_the_share_is_said(tmp_path):
+    says = not_rewound().cause(tmp_path, "lost", LOST).says
+    assert says.endswith("past 20 inputs without an output. This mistake explains 30 of the 45 inputs.")
+
+
+def test_with_a_filter_only_the_samples_are_examined(tmp_path):
+    run = not_rewound()
+    assert run.cause(tmp_path, "lost", range(0, 15, 2)) is None, "the aborts are about other inputs"
+    assert run.cause(tmp_path, "lost", LOST[::3]).says.endswith("This mistake explains 5 of the 10 samples.")
+
+
+def test_of_very_many_symptoms_only_the_samples_are_examined(tmp_path, monkeypatch):
+    monkeypatch.setattr(attribution, "SYMPTOMS_MAX", 2)
+    assert not_rewound().cause(tmp_path, "lost", LOST) is None
+
+
+def test_a_run_that_is_too_large_has_no_causes(tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(attribution, "RECORDS_MAX", 99)
+    assert not_rewound().cause(tmp_path, "lost", LOST) is None
+    assert "causes are not sought in more than 99 records" in caplog.text
+
+
+def test_an_error_leaves_the_finding_as_it_is_and_is_logged(tmp_path, caplog):
+    run, found = not_rewound(), finding("lost", LOST)
+    run.requests[-1]["request"] = "{"
+    assert run.attribution(tmp_path).of_finding(found) == found
+    assert "the cause of lost was not determined: json.decoder.JSONDecodeError" in caplog.text
+    caplog.clear()
+
+
+def test_nothing_is_read_without_a_finding(tmp_path, caplog):
+    causes, check = not_rewound().attribution(tmp_path), CheckResult(name="order", claim="")
+    (tmp_path / "tables/requests.parquet").write_text("damaged")
+    reason = Reason(kind="vacuous", says="no fault")
+    assert (causes.of_check(check), causes.of_reason(reason), caplog.text) == (check, reason, "")
+
+
+def test_a_run_without_requests_has_no_causes(tmp_path, caplog):
+    causes = not_rewound().attribution(tmp_path)
+    (tmp_path / "tables/requests.parquet").unlink()
+    assert (causes.of_finding(finding("lost", LOST)).cause, caplog.text) == (None, "")
+
+
+def test_a_line_begins_with_the_cause_and_counts_inputs_and_surplus_apart():
+    cause = Cause(name="commit-redone", says="It was redone.")
+    found = Finding(cls="duplicate", count=2490, says="too many", inputs=830, surplus=1660)
+    assert found.line == "duplicate × 2,490: too many (830 inputs have 1,660 surplus outputs)"
+    assert replace(found, cause=cause, inputs=1, surplus=1).line == (
+        "duplicate × 2,490: It was redone. Seen: too many (1 input has 1 surplus output)"
+    )
+    assert Reason(kind="stalled", says="lag 1", cause=cause).line == "stalled: It was redone. Seen: lag 1"

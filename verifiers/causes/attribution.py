@@ -1,0 +1,171 @@
+"""Attach a cause to each finding, stall and crash loop that the evidence of its run explains.
+
+Each symptom of a finding goes to the first mistake that explains it, and the mistake with the most inputs is the cause.
+Its sentence tells one episode, and then how much of the finding the mistake explains: of all its inputs where the
+tables give exactly as many as the check has counted, and otherwise of its samples.
+"""
+
+import logging
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from functools import cached_property
+from math import isfinite
+from typing import NamedTuple
+
+from onceproof.harness.base.errors import in_a_line
+from onceproof.harness.record.events import Stalled
+from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
+from onceproof.verifiers.causes import symptoms
+from onceproof.verifiers.causes.mistake import Episode, Mistake
+from onceproof.verifiers.causes.mistakes import (
+    commit_redone,
+    failed_send,
+    kept_buffer,
+    no_rewind,
+    no_transaction,
+    offset_too_high,
+    offset_too_low,
+    offsets_outside,
+    shared_transactional_id,
+    spans_revocation,
+    transaction_expired,
+)
+from onceproof.verifiers.causes.run import Run, share
+from onceproof.verifiers.causes.symptoms import Gap, Misplaced, Surplus
+from onceproof.verifiers.evidence.facts import Facts
+
+# Where two fit, the one with the more specific evidence comes first.
+MISTAKES = (
+    offset_too_low.MISTAKE,
+    offset_too_high.MISTAKE,
+    transaction_expired.MISTAKE,
+    commit_redone.MISTAKE,
+    spans_revocation.MISTAKE,
+    failed_send.MISTAKE,
+    no_rewind.MISTAKE,
+    kept_buffer.MISTAKE,
+    offsets_outside.MISTAKE,
+    no_transaction.MISTAKE,
+    shared_transactional_id.MISTAKE,
+)
+RECORDS_MAX = 2_000_000  # inputs, and outputs
+REQUESTS_MAX = 500_000
+SYMPTOMS_MAX = 1_000  # of a finding with more, only the samples are examined
+Symptom = Surplus | Gap | Misplaced
+_log = logging.getLogger(__name__)
+
+
+class _Explained(NamedTuple):
+    episode: Episode
+    weight: int
+
+
+class Attribution:
+    """The causes in one run. Nothing is read before there is something to explain.
+
+    No method raises an exception: an error is logged, and what was to be explained is returned as it is.
+    """
+
+    def __init__(self, facts: Facts) -> None:
+        self._facts = facts
+
+    def of_check(self, check: CheckResult) -> CheckResult:
+        """Return the result of a check with the causes of its findings."""
+        return replace(check, findings=list(map(self.of_finding, check.findings))) if check.findings else check
+
+    def of_finding(self, finding: Finding) -> Finding:
+        """Return a finding with its cause."""
+        if finding.cls not in ("duplicate", "lost", *symptoms.BY_SAMPLE):
+            return finding
+        return replace(finding, cause=self._guarded(finding.cls, lambda run: _of_finding(run, finding)))
+
+    def of_reason(self, reason: Reason) -> Reason:
+        """Return a reason with its cause, if it is a `workload-error` or the first wait that ended as `stalled`."""
+        stall = self._facts.events.first(Stalled)
+        if reason.kind == "workload-error":
+            return replace(reason, cause=self._guarded(reason.kind, lambda run: _first(lambda m: m.crash(run))))
+        if reason.kind == "stalled" and stall is not None and stall.reason == reason.says:
+            return replace(reason, cause=self._guarded(reason.kind, lambda run: _first(lambda m: m.stall(run))))
+        return reason
+
+    def _guarded(self, what: str, explain: Callable[[Run], Cause | None]) -> Cause | None:
+        try:
+            return None if self._run is None else explain(self._run)
+        except Exception as error:  # no verdict depends on a cause
+            _log.warning("the cause of %s was not determined: %s", what, in_a_line(error))
+            return None
+
+    @cached_property
+    def _run(self) -> Run | None:
+        facts, sizes = self._facts, self._facts.facts["rows"]
+        recorded = (facts.folder / "tables" / f"{name}.parquet" for name in ("requests", "batches", "commits"))
+        if facts.undecodable or not all(each.exists() for each in recorded):
+            return None
+        if max(facts.sizes("inputs", "outputs").values()) > RECORDS_MAX or sizes.get("requests", 0) > REQUESTS_MAX:
+            _log.warning("causes are not sought in more than %d records or %d requests", RECORDS_MAX, REQUESTS_MAX)
+            return None
+        return Run(facts)
+
+
+def _first(explain: Callable[[Mistake], Episode | None]) -> Cause | None:
+    return next((_cause(each, episode) for each in MISTAKES if (episode := explain(each))), None)
+
+
+def _cause(mistake: Mistake, episode: Episode, extent: str = "") -> Cause:
+    times = list(filter(isfinite, episode.times))
+    return Cause(
+        name=mistake.name,
+        says=f"{episode.says} {extent}".strip(),
+        workers=sorted({each.worker for each in episode.processes}),
+        first_at=min(times),
+        last_at=max(times),
+    )
+
+
+def _of_finding(run: Run, finding: Finding) -> Cause | None:
+    weighted, whole = _symptoms(run, finding)
+    explained: dict[Mistake, list[_Explained]] = {}
+    for symptom, weight in weighted:
+        if first := next(_episodes(run, symptom), None):
+            explained.setdefault(first[0], []).append(_Explained(first[1], weight))
+    if not explained:
+        return None
+    mistake, found = max(explained.items(), key=lambda each: sum(one.weight for one in each[1]))
+    count = sum(each.weight for each in found)
+    if whole:
+        alone = len(found) == 1 and count == finding.inputs
+        extent = "" if alone else f"This mistake explains {share(count, finding.inputs or 0)} inputs."
+    else:
+        alone = count == finding.count == 1
+        extent = "" if alone else f"This mistake explains {share(count, len(finding.samples))} samples."
+    return _cause(mistake, found[0].episode, extent)
+
+
+def _symptoms(run: Run, finding: Finding) -> tuple[Sequence[tuple[Symptom, int]], bool]:
+    """Return the symptoms of a finding, those of its samples first, and whether these are all of the finding.
+
+    Each has its number of inputs if they are, and otherwise its number of samples.
+    """
+    if finding.cls in symptoms.BY_SAMPLE:
+        found = (symptoms.misplaced(run.facts, run.log, each) for each in finding.samples)
+        return [(each, 1) for each in found if each], False
+    candidates: Sequence[Surplus | Gap] = run.surpluses if finding.cls == "duplicate" else run.gaps
+    sampled: dict[Surplus | Gap, int] = {}
+    for place in filter(None, (symptoms.input_of(run.facts, each) for each in finding.samples)):
+        if (symptom := next((each for each in candidates if each.has(*place)), None)) is not None:
+            sampled[symptom] = sampled.get(symptom, 0) + 1
+    same = sum(sampled.values()) == len(finding.samples) and sum(each.inputs for each in candidates) == finding.inputs
+    if not same or len(candidates) > SYMPTOMS_MAX:
+        return list(sampled.items()), False
+    return [(each, each.inputs) for each in dict.fromkeys([*sampled, *candidates])], True
+
+
+def _episodes(run: Run, symptom: Symptom) -> Iterator[tuple[Mistake, Episode]]:
+    """Yield each mistake that explains a symptom, with its episode."""
+    for mistake in MISTAKES:
+        if isinstance(symptom, Surplus):
+            episode = mistake.surplus(run, symptom) if symptom.copies else None
+        else:
+            episode = mistake.gap(run, symptom) if isinstance(symptom, Gap) else mistake.misplaced(run, symptom)
+        if episode:
+            yield mistake, episode

@@ -1,0 +1,146 @@
+"""What became of the clients' requests: which batch wrote each output, and which offsets took effect."""
+
+from array import array
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import pyarrow as pa
+import pyarrow.compute as pc
+import pyarrow.dataset as ds
+
+from onceproof.harness.record import provenance
+from onceproof.verifiers.causes.clients import Batch, Clients, Commit, Transaction
+from onceproof.verifiers.evidence.facts import Facts
+
+UNKNOWN = -1  # in the place of a batch's number
+
+
+class Span(NamedTuple):
+    """The lowest and the highest offset of some inputs of one partition."""
+
+    first: int
+    last: int
+
+
+class Log:
+    """The logs of a run, beside its requests. It sets `appended` of their batches and `committed` of transactions.
+
+    `commits` has the offsets that took effect in each input partition, in the order in which they were sent.
+    """
+
+    def __init__(self, facts: Facts, clients: Clients) -> None:
+        self._facts, self._batches = facts, clients.batches
+        self._ranges: dict[tuple[str, int], list[tuple[int, int, int]]] = {}  # first, last, number of the batch
+        self._find_batches()
+        self.commits = self._effective(clients.commits)
+        self._advancing = {partition: list(_advancing(each)) for partition, each in self.commits.items()}
+
+    def batch_at(self, topic: str, partition: int, offset: int) -> Batch | None:
+        """Return the batch that wrote a record; None if no recorded request did."""
+        return self.batch(self._number_at(topic, partition, offset))
+
+    def batch(self, number: int | None) -> Batch | None:
+        """Return a batch by its number in `outputs`."""
+        return None if number is None or number == UNKNOWN else self._batches[number]
+
+    def covering(self, partition: int, offset: int) -> tuple[Commit | None, Commit | None]:
+        """Return the last commit below which an input was not, and the first one that went beyond the input."""
+        commits = self._advancing.get(partition, [])
+        index = bisect_right(commits, offset, key=lambda each: each.offset)
+        return commits[index - 1] if index else None, commits[index] if index < len(commits) else None
+
+    @cached_property
+    def outputs(self) -> pa.Table:
+        """The visible outputs whose input is known: topic (the sink's name), input (`told_0`), batch (its number)."""
+        schema = pa.schema([("topic", pa.string()), ("input", pa.int64()), ("batch", pa.int64())])
+        parts = [schema.empty_table()]
+        for name in self._facts.pipeline.judged:
+            topic = self._facts.topic(name)
+            for part in _parts(self._table("outputs") / f"topic={name}", ["partition", "offset", "told_0"]):
+                known = part.drop_null()
+                places = zip(known["partition"].to_pylist(), known["offset"].to_pylist(), strict=True)
+                numbers = array("q", (self._number_at(topic, *place) for place in places))
+                parts.append(pa.table([pa.repeat(name, len(numbers)), known["told_0"], numbers], schema=schema))
+        return pa.concat_tables(parts)
+
+    @cached_property
+    def written(self) -> dict[tuple[Transaction, int], Span]:
+        """The inputs of each partition of which a transaction wrote visible outputs."""
+        partition = pc.divide(self.outputs["input"], provenance.packed_place(1, 0))
+        grouped = self.outputs.append_column("partition", partition).group_by(["batch", "partition"])
+        spans: dict[tuple[Transaction, int], Span] = {}
+        for row in rows(grouped.aggregate([("input", "min"), ("input", "max")])):
+            if (batch := self.batch(row["batch"])) and batch.transaction:
+                first, last = (provenance.place(row[name])[1] for name in ("input_min", "input_max"))
+                known = spans.get(key := (batch.transaction, row["partition"]), Span(first, last))
+                spans[key] = Span(min(known.first, first), max(known.last, last))
+        return spans
+
+    def _number_at(self, topic: str, partition: int, offset: int) -> int:
+        ranges = self._ranges.get((topic, partition), [])
+        index = bisect_right(ranges, (offset + 1,)) - 1
+        return ranges[index][2] if index >= 0 and offset <= ranges[index][1] else UNKNOWN
+
+    def _find_batches(self) -> None:
+        """Find the batches in the leaders' logs: at the acknowledged offset, or without one by their CRC."""
+        acknowledged = {(each.topic, each.partition, each.offset): n for n, each in enumerate(self._batches)}
+        by_crc = {(each.topic, each.partition, each.crc): n for n, each in enumerate(self._batches)}
+        leaders = {(each["topic"], each["partition"], each["leader"]) for each in self._facts.pinned}
+        appended = set()
+        columns = ["topic", "partition", "broker", "first", "last", "crc", "control", "fate"]
+        for row in (row for part in _parts(self._table("batches"), columns) for row in part.to_pylist()):
+            place = row["topic"], row["partition"]
+            if row["control"] or (*place, row["broker"]) not in leaders:
+                continue
+            number = by_crc.get((*place, row["crc"]), acknowledged.get((*place, row["first"])))
+            if number is not None:
+                self._ranges.setdefault(place, []).append((row["first"], row["last"], number))
+                batch = self._batches[number]
+                appended.add((*place, batch.crc))
+                if batch.transaction:
+                    batch.transaction.committed = row["fate"] == "visible"
+        for ranges in self._ranges.values():
+            ranges.sort()
+        for batch in self._batches:
+            batch.appended = (batch.topic, batch.partition, batch.crc) in appended
+
+    def _effective(self, sent: Sequence[Commit]) -> dict[int, list[Commit]]:
+        visible = {
+            (self._facts.input_index(row["topic"], row["partition"]), row["position"], row["transactional"])
+            for part in _parts(self._table("commits"), ["topic", "partition", "position", "transactional", "fate"])
+            for row in part.to_pylist()
+            if row["fate"] == "visible"
+        }
+        found: dict[int, list[Commit]] = {}
+        for each in sent:
+            within = each.transaction
+            if (each.partition, each.offset, bool(within)) in visible and (within is None or within.committed):
+                found.setdefault(each.partition, []).append(each)
+        return found
+
+    def _table(self, name: str) -> Path:
+        return self._facts.folder / "tables" / f"{name}.parquet"
+
+
+def rows(table: pa.Table) -> Iterator[dict[str, Any]]:
+    """Yield the rows of a table, of which only some are Python objects at a time."""
+    for part in table.to_batches(max_chunksize=8192):
+        yield from part.to_pylist()
+
+
+def _parts(path: Path, columns: list[str]) -> Iterator[pa.RecordBatch]:
+    """Yield some columns of a Parquet file, or of a folder of them, in parts; nothing if there is none."""
+    if path.exists():
+        yield from ds.dataset(path).to_batches(columns=columns, batch_size=8192, use_threads=False)
+
+
+def _advancing(commits: Sequence[Commit]) -> Iterator[Commit]:
+    """Yield the commits that went beyond all earlier ones."""
+    highest = 0
+    for each in commits:
+        if each.offset > highest:
+            highest = each.offset
+            yield each

@@ -1,0 +1,36 @@
+"""Define a mistake: its name, and a function for each kind of symptom that it can explain."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from onceproof.verifiers.causes.clients import Process
+from onceproof.verifiers.causes.run import Run
+from onceproof.verifiers.causes.symptoms import Gap, Misplaced, Surplus
+
+
+@dataclass(frozen=True)
+class Episode:
+    """One occurrence of a mistake: a sentence, the processes that took part, and the times of their requests (s)."""
+
+    says: str
+    processes: Iterable[Process]
+    times: Iterable[float]
+
+
+def _nothing(*_: object) -> None:
+    return None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Mistake:
+    """A mistake of an application. Each function returns the episode that explains its symptom; None without evidence.
+
+    `stall` explains why the application did not finish its inputs, and `crash` why it ended again and again.
+    """
+
+    name: str
+    surplus: Callable[[Run, Surplus], Episode | None] = _nothing
+    gap: Callable[[Run, Gap], Episode | None] = _nothing
+    misplaced: Callable[[Run, Misplaced], Episode | None] = _nothing
+    stall: Callable[[Run], Episode | None] = _nothing
+    crash: Callable[[Run], Episode | None] = _nothing

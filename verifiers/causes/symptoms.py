@@ -1,0 +1,185 @@
+"""What a finding is about, in the terms in which a mistake can explain it.
+
+    Surplus     inputs with too many outputs, written by the same transactions      duplicate
+    Gap         consecutive inputs without an output, passed by the same commit     lost
+    Misplaced   one sample: an output or a committed offset                         the classes in `BY_SAMPLE`
+
+A finding keeps ten samples, so its other inputs are looked for in the tables again, by the number of outputs that their
+sink allows. These may be more than the finding's, as with a filter; `attribution` compares the two.
+"""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.compute as pc
+import pyarrow.parquet as pq
+
+from onceproof.harness.model.pipeline import Sink
+from onceproof.harness.record import provenance
+from onceproof.verifiers.causes.clients import Batch, Commit
+from onceproof.verifiers.causes.log import Log, rows
+from onceproof.verifiers.evidence.facts import Facts
+
+BY_SAMPLE = ("offset-divergence", "unprotected", "zombie-write")
+
+
+@dataclass(eq=False, kw_only=True, slots=True)
+class Surplus:
+    """Inputs of one partition with surplus outputs. `copies` wrote the outputs of the first one, in order of time.
+
+    It has no `copies` if a request that wrote one was not recorded.
+    """
+
+    partition: int
+    copies: Sequence[Batch]
+    offsets: list[int] = field(default_factory=list)
+
+    @property
+    def inputs(self) -> int:
+        """The number of its inputs."""
+        return len(self.offsets)
+
+    def has(self, partition: int, offset: int) -> bool:
+        """Return whether an input is one of them."""
+        return partition == self.partition and offset in self.offsets
+
+
+@dataclass(eq=False, kw_only=True, slots=True)
+class Gap:
+    """Consecutive inputs of one partition without an output on a sink.
+
+    `commit` first went beyond them, and `previous` is the commit before it. `below` and `above` are the offsets of the
+    neighbouring inputs, and `before` and `after` the batches with their outputs, if they have some.
+    """
+
+    sink: Sink
+    partition: int
+    first: int
+    last: int
+    inputs: int = 0
+    previous: Commit | None
+    commit: Commit | None
+    below: int = -1
+    above: float = math.inf
+    before: Batch | None = None
+    after: Batch | None = None
+
+    def has(self, partition: int, offset: int) -> bool:
+        """Return whether an input is one of them."""
+        return partition == self.partition and self.first <= offset <= self.last
+
+    def between_commits(self, at: float) -> bool:
+        """Return whether a time is after the previous commit, and not after the one that passed the inputs."""
+        return self.commit is not None and (self.previous.at if self.previous else -math.inf) < at <= self.commit.at
+
+    def between_outputs(self, at: float) -> bool:
+        """Return whether a time is between the outputs of the neighbouring inputs."""
+        return (self.before.at if self.before else -math.inf) < at < (self.after.at if self.after else math.inf)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Misplaced:
+    """A sample: the output of the input at `offset`, which `batch` wrote; or, without a batch, a committed offset.
+
+    `commit` is that of the offset, or the one that first went beyond the input.
+    """
+
+    partition: int
+    offset: int
+    batch: Batch | None
+    commit: Commit | None
+
+
+def surpluses(facts: Facts, log: Log) -> list[Surplus]:
+    """Return the inputs that have more outputs on a sink than it allows; each once, even if several sinks show it."""
+    found: dict[tuple[Any, ...], Surplus] = {}
+    seen: set[int] = set()
+    for name in facts.pipeline.judged:
+        outputs = log.outputs.filter(pc.field("topic") == name)
+        grouped = outputs.group_by("input").aggregate([("batch", "count"), ("batch", "list")])
+        for row in rows(grouped.filter(pc.field("batch_count") > facts.pipeline.sink(name).most).sort_by("input")):
+            if row["input"] in seen:
+                continue
+            seen.add(row["input"])
+            partition, offset = provenance.place(row["input"])
+            known = sorted(filter(None, map(log.batch, row["batch_list"])), key=lambda each: each.at)
+            copies = known if len(known) == row["batch_count"] else []
+            key = partition, *(each.transaction or each.process for each in copies)
+            found.setdefault(key, Surplus(partition=partition, copies=copies)).offsets.append(offset)
+    return list(found.values())
+
+
+def ledger(facts: Facts) -> pa.Table:
+    """Return the inputs whose place is known: partition, offset."""
+    parts = (pq.read_table(path, columns=["partition", "offset"]) for path in facts.ledger_files)
+    return pa.concat_tables(parts).drop_null()
+
+
+def gaps(facts: Facts, log: Log) -> list[Gap]:
+    """Return the inputs without an output on a sink, below the committed offset or else before one with an output."""
+    placed = ledger(facts).sort_by([("partition", "ascending"), ("offset", "ascending")])
+    inputs = pc.add(pc.multiply(placed["partition"].cast(pa.int64()), provenance.packed_place(1, 0)), placed["offset"])
+    pipeline, seen = facts.pipeline, set[int]()
+    return [
+        gap
+        for sink in map(pipeline.sink, pipeline.judged)
+        if not sink.instead_of
+        for gap in _gaps_of(facts, log, sink, inputs.combine_chunks(), seen)
+        if (gap.commit if pipeline.source_at(gap.partition)[0].tracked else gap.above < math.inf)
+    ]
+
+
+def _gaps_of(facts: Facts, log: Log, sink: Sink, inputs: pa.Array, seen: set[int]) -> Iterator[Gap]:
+    """Yield the gaps of one sink. `inputs` are all in order; those in `seen` are in gaps of other sinks."""
+    outputs = log.outputs.filter(pc.field("topic").isin(facts.pipeline.alternatives(sink.name)))
+    batches = outputs["batch"].take(pc.index_in(inputs, outputs["input"].combine_chunks()))
+    run: list[Gap] = []  # the gaps since the last input with an output
+    current, below, before = -1, -1, None
+    for row in rows(pa.table({"input": inputs, "batch": batches})):
+        partition, offset = provenance.place(row["input"])
+        if partition != current:
+            yield from run
+            run, current, below, before = [], partition, -1, None
+        if row["batch"] is not None:
+            below, before = offset, log.batch(row["batch"])
+            for gap in run:
+                gap.above, gap.after = offset, before
+                yield gap
+            run = []
+            continue
+        source = facts.pipeline.source_at(partition)[0]
+        if row["input"] in seen or (sink.sources and source.name not in sink.sources):
+            continue
+        seen.add(row["input"])
+        previous, commit = log.covering(partition, offset) if source.tracked else (None, None)
+        if not run or run[-1].commit is not commit:
+            run.append(Gap(sink=sink, partition=partition, first=offset, last=offset, previous=previous, commit=commit))
+            run[-1].below, run[-1].before = below, before
+        run[-1].last, run[-1].inputs = offset, run[-1].inputs + 1
+    yield from run
+
+
+def input_of(facts: Facts, sample: Mapping[str, Any]) -> tuple[int, int] | None:
+    """Return the partition index and the offset of a sample's input; None if it names none."""
+    place = sample.get("input") or sample
+    index = facts.input_index(place.get("topic", facts.input_topic), place["partition"] or 0)
+    return None if index is None or place["offset"] is None else (index, place["offset"])
+
+
+def misplaced(facts: Facts, log: Log, sample: Mapping[str, Any]) -> Misplaced | None:
+    """Return a sample of one of the classes in `BY_SAMPLE` with its requests; None if they were not recorded."""
+    place = input_of(facts, sample)
+    if place is None:
+        return None
+    partition, offset = place
+    if sample.get("input"):
+        batch = log.batch_at(sample["topic"], sample["partition"], sample["offset"])
+        commit = log.covering(partition, offset)[1]
+        return Misplaced(partition=partition, offset=offset, batch=batch, commit=commit) if batch else None
+    offset = sample.get("position", offset)
+    mine = (each for each in log.commits.get(partition, ()) if sample.get("worker") in (None, each.process.worker))
+    commit = next((each for each in mine if each.offset == offset), None)
+    return Misplaced(partition=partition, offset=offset, batch=None, commit=commit) if commit else None
