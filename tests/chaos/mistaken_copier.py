@@ -25,7 +25,7 @@ def new_consumer():
         "group.id": os.environ["GROUP"],
         "enable.auto.commit": False,
         "auto.offset.reset": "earliest",
-        "session.timeout.ms": 6000,
+        "session.timeout.ms": 4000,
         "heartbeat.interval.ms": 200,
         "fetch.wait.max.ms": 50,
     }
@@ -186,10 +186,8 @@ def main():
         "transaction-expired": copy_in_two_phases,
     }.get(MISTAKE, copy_in_transactions)
     consumer = new_consumer()
-    try:
-        copy(consumer)
-    finally:
-        consumer.close()
+    copy(consumer)
+    consumer.close()
 
 
 if __name__ == "__main__":

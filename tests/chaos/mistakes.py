@@ -56,7 +56,7 @@ def with_mistake(name):
         "SOURCE": "{topic:input}",
         "TARGET": "{topic:output}",
     }
-    records = 1_500 if fault is None else 400
+    records = 1_000 if fault is None else 400
     raw = {
         "name": name,
         "about": "a copy with one mistake",

@@ -14,7 +14,7 @@ import pyarrow.parquet as pq
 
 from onceproof.harness.record.apis import NAMES
 from onceproof.harness.record.events import RequestDropped, Started
-from onceproof.harness.record.refusals import refusals
+from onceproof.harness.record.refusals import NOT_APPENDED, refusals
 from onceproof.verifiers.evidence.facts import Facts
 
 _FENCED = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH")
@@ -188,7 +188,7 @@ class Clients:
                 transaction.batches.append(batch)
 
     def _offsets(self, call: Call, transaction: Transaction | None, request: Body, response: Body) -> None:
-        refused = {partition for partition, each in self._of_inputs(response) if each["errorCode"]}
+        refused = {partition for partition, each in self._of_inputs(response) if each["errorCode"] in NOT_APPENDED}
         for partition, each in self._of_inputs(request):
             offset = each["committedOffset"]
             if transaction:
