@@ -30,10 +30,11 @@ from onceproof import pytest_plugin
 from onceproof.cli.parser import parser as command_line
 from onceproof.harness.context.fault import Drawn, SelfTimed
 from onceproof.harness.model import registry
-from onceproof.harness.model.app import AppSpec, JavaSpec, StageSpec
+from onceproof.harness.model.app import AppSpec, JavaSpec, PythonSpec, StageSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec, FixedSpec
 from onceproof.harness.model.endpoints import FormatSpec
 from onceproof.harness.model.inputs import LoadSpec
+from onceproof.harness.model.lints import LintsSpec
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
@@ -51,6 +52,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[workload]": WorkloadSpec,
     "[app]": AppSpec,
     "[app.java]": JavaSpec,
+    "[app.python]": PythonSpec,
     "[app.stages.NAME]": StageSpec,
     "[inputs.NAME] and [load]": LoadSpec,
     "[outputs.NAME]": OutputSpec,
@@ -59,6 +61,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[done]": DoneSpec,
     "[random]": RandomSpec,
     "[collect]": CollectSpec,
+    "[lints]": LintsSpec,
     "[expect]": Expect,
     "expect.client_error": ClientErrorSpec,
     "[bug]": BugSpec,
