@@ -85,6 +85,8 @@ def copy_in_transactions(consumer):
     producer, kept = new_producer(), []
     consumer.subscribe([SOURCE])
     while not stopping:
+        if MISTAKE == "shared-transactional-id" and os.environ["INSTANCE"] == "1":
+            producer = new_producer()  # so that instance 0 always loses, and not both in turn
         if not (polled := poll(consumer)):
             continue
         records, kept = kept + polled, []

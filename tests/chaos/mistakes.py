@@ -48,10 +48,11 @@ def with_mistake(name):
     instances, fault, app, _ = MISTAKES[name]
     env = {
         "MISTAKE": name,
+        "INSTANCE": "{instance}",
         "INSTANCES": str(instances),
         "BOOTSTRAP": "{bootstrap}",
         "GROUP": "{group}",
-        "TRANSACTIONAL_ID": "{prefix}copier" if name == "shared-transactional-id" else "{transactional_id}",
+        "TRANSACTIONAL_ID": "{prefix}-copier" if name == "shared-transactional-id" else "{transactional_id}",
         "STATE": "{state}",
         "SOURCE": "{topic:input}",
         "TARGET": "{topic:output}",

@@ -10,6 +10,7 @@ owner of the id had not been assigned a partition of the old one, and the old on
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from onceproof.harness.record.events import WorkloadFailed
 from onceproof.verifiers.causes.clients import Call, Process
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run
@@ -55,16 +56,17 @@ def _episode(run: Run, fencings: list[_Fencing], one: _Fencing, result: str) -> 
     says = (
         f"{first} and {second} share the transactional id {name}: the InitProducerId of {initialised.process} at "
         f"{run.time(initialised.at)} fenced {refused.process}, which was refused at {run.time(refused.at)} {result}"
-        + (f"; instances fenced each other {count:,} times." if count > 1 else ".")
+        + (f"; that happened to {count:,} processes." if count > 1 else ".")
     )
     return Episode(says, [first, second], [initialised.at, refused.at])
 
 
 def _crash(run: Run) -> Episode | None:
-    """The last process of a worker that failed by itself was fenced, and committed nothing afterwards."""
-    failed = {process.worker: process for process, end in run.exits.items() if end.code > 0}
+    """The last process that failed before the run was given up had been fenced, and committed nothing afterwards."""
+    given_up = run.facts.events.first(WorkloadFailed)
+    failed = [each for each, end in run.exits.items() if end.code > 0 and (given_up is None or end.at <= given_up.at)]
     fencings = _fencings(run)
-    last = [each for each in fencings if each.refused.process in set(failed.values()) - _committing_after(run, each)]
+    last = [each for each in fencings if each.refused.process in set(failed[-1:]) - _committing_after(run, each)]
     return _episode(run, fencings, last[-1], "and ended") if last else None
 
 
