@@ -10,6 +10,7 @@ There is one input partition, and the number of an input is its offset.
 """
 
 import json
+from unittest.mock import patch
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -20,7 +21,7 @@ from onceproof.harness.record import tables
 from onceproof.harness.record.events import Assigned, Exited, HistoryBegins, Stalled, Started
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import SAMPLES_MAX, Finding
-from onceproof.verifiers.causes.attribution import Attribution
+from onceproof.verifiers.causes import attribution
 from onceproof.verifiers.evidence.facts import Facts
 
 START = 1000.0
@@ -158,11 +159,16 @@ class RecordedRequests:
         }
         (folder / "tables/collect.json").write_text(json.dumps(facts))
         pipeline_file.write(self.pipeline, folder)
-        return Attribution(Facts(folder, self.plan, Events(self.events)))
+        return attribution.Attribution(Facts(folder, self.plan, Events(self.events)))
 
     def cause(self, folder, cls, inputs):
-        """The cause of a `lost` or a `duplicate` of these inputs."""
-        return self.attribution(folder).of_finding(finding(cls, inputs)).cause
+        """The cause of a `lost` or a `duplicate` of these inputs. No other mistake may fit as well."""
+        causes, found = self.attribution(folder), finding(cls, inputs)
+        cause = causes.of_finding(found).cause
+        others = [each for each in attribution.MISTAKES if cause is None or each.name != cause.name]
+        with patch.object(attribution, "MISTAKES", others):
+            assert causes.of_finding(found).cause is None
+        return cause
 
 
 def finding(cls, inputs):

@@ -175,6 +175,19 @@ def test_offsets_that_are_committed_before_their_outputs(tmp_path, transactional
     assert name(run.cause(tmp_path, "lost", range(10, 20))) == "offsets-outside-transaction"
 
 
+def test_outputs_that_are_committed_before_their_offsets(tmp_path):
+    run = RecordedRequests()
+    run.transaction(range(10))
+    run.commit_offset(10, transactional=False)
+    run.transaction(range(10, 20))
+    run.end(0)
+    run.start(0)
+    run.assign(0, [0])
+    run.transaction(range(10, 30))
+    run.commit_offset(30, transactional=False)
+    assert name(run.cause(tmp_path, "duplicate", range(10, 20))) == "offsets-outside-transaction"
+
+
 @pytest.mark.parametrize(("away_s", "cause"), [(11, "transaction-expired"), (2, None)])
 def test_a_refused_commit_has_expired_only_after_the_time_out(tmp_path, away_s, cause):
     run = RecordedRequests(**CHECKPOINTS)

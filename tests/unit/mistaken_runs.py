@@ -1,0 +1,68 @@
+"""What the causes read of recorded runs of mistakes, in mistaken_runs.tar.xz. To record them again:
+
+pytest tests/chaos/test_causes.py --chaos-runs RUNS && python -m tests.unit.mistaken_runs RUNS
+"""
+
+import io
+import json
+import sys
+import tarfile
+from dataclasses import replace
+from pathlib import Path
+
+import pyarrow.parquet as pq
+
+from onceproof.harness.model import plan
+from onceproof.harness.record import history, results
+from onceproof.verifiers.causes.attribution import Attribution
+from onceproof.verifiers.evidence.facts import Facts
+from tests.chaos.mistakes import APP, MISTAKES, named
+
+ARCHIVE = Path(__file__).with_suffix(".tar.xz")
+DOCUMENTS = ("plan.json", "pipeline.json", "history.jsonl", "results.json", "tables/collect.json")
+TABLES = ("tables/**/*.parquet", "ledger/sent-*.parquet")
+
+
+def with_causes(folder):
+    """The stored results of a run, with the causes that are found now."""
+    causes = Attribution(Facts(folder, plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")))
+    stored = results.read(folder / "results.json")
+    findings = [causes.of_finding(replace(each, cause=None)) for each in stored.findings]
+    reasons = [causes.of_reason(replace(each, cause=None)) for each in stored.reasons]
+    return replace(stored, findings=findings, reasons=reasons)
+
+
+def recorded():
+    """The mistakes of which the archive has a run."""
+    with tarfile.open(ARCHIVE) as archive:
+        return sorted({name.partition("/")[0] for name in archive.getnames()})
+
+
+def content(path, runs):
+    """A file without the paths of this machine; a table uncompressed, which makes the archive smaller."""
+    if path.suffix == ".parquet":
+        pq.write_table(pq.ParquetFile(path).read(), written := io.BytesIO(), compression="none")
+        return written.getvalue()
+    text = path.read_text().replace(sys.executable, "python").replace(str(APP.parents[2]), ".")
+    text = text.replace(str(runs.absolute()), "runs")
+    if path.name == "results.json":
+        text = json.dumps({**json.loads(text), "checks": []})
+    return text.encode()
+
+
+def freeze(runs):
+    with tarfile.open(ARCHIVE, "w:xz") as archive:
+        for mistake in MISTAKES:
+            judged = sorted(each.parent for each in runs.glob(f"{mistake}-*/results.json"))
+            folder = next((each for each in reversed(judged) if named(results.read(each / "results.json"))), None)
+            if folder is None:
+                sys.stderr.write(f"{runs} has no run in which {mistake} was found\n")
+                continue
+            for path in sorted(each for name in DOCUMENTS + TABLES for each in folder.glob(name) if each.is_file()):
+                data, entry = content(path, runs), tarfile.TarInfo(f"{mistake}/{path.relative_to(folder)}")
+                entry.size = len(data)
+                archive.addfile(entry, io.BytesIO(data))
+
+
+if __name__ == "__main__":
+    freeze(Path(sys.argv[1]))
