@@ -70,6 +70,19 @@ def with_mistake(name):
     return scenario.parse(raw, where="test")
 
 
+def check(results, mistake):
+    """The mistake is the only cause, and the counts of inputs and surplus outputs add up to those of the run."""
+    assert set(named(results)) == {mistake}
+    assert named(results)[mistake] >= MISTAKES[mistake][-1]
+    by_class = {each.cls: each for each in results.findings}
+    lost, duplicate = by_class.get("lost"), by_class.get("duplicate")
+    assert lost is None or (lost.inputs, lost.surplus) == (lost.count, None)
+    assert duplicate is None or duplicate.inputs + duplicate.surplus == duplicate.count
+    if lost or duplicate:
+        difference = (duplicate.surplus if duplicate else 0) - (lost.inputs if lost else 0)
+        assert results.counts["outputs"] - results.counts["inputs"] == difference
+
+
 def named(results):
     """The names of the causes, each with the classes of the findings and the kinds of the reasons that have it."""
     found = {}

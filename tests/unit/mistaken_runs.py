@@ -16,7 +16,7 @@ from onceproof.harness.model import plan
 from onceproof.harness.record import history, results
 from onceproof.verifiers.causes.attribution import Attribution
 from onceproof.verifiers.evidence.facts import Facts
-from tests.chaos.mistakes import APP, MISTAKES, named
+from tests.chaos.mistakes import APP, MISTAKES
 
 ARCHIVE = Path(__file__).with_suffix(".tar.xz")
 DOCUMENTS = ("plan.json", "pipeline.json", "history.jsonl", "results.json", "tables/collect.json")
@@ -30,12 +30,6 @@ def with_causes(folder):
     findings = [causes.of_finding(replace(each, cause=None)) for each in stored.findings]
     reasons = [causes.of_reason(replace(each, cause=None)) for each in stored.reasons]
     return replace(stored, findings=findings, reasons=reasons)
-
-
-def recorded():
-    """The mistakes of which the archive has a run."""
-    with tarfile.open(ARCHIVE) as archive:
-        return sorted({name.partition("/")[0] for name in archive.getnames()})
 
 
 def content(path, runs):
@@ -53,11 +47,7 @@ def content(path, runs):
 def freeze(runs):
     with tarfile.open(ARCHIVE, "w:xz") as archive:
         for mistake in MISTAKES:
-            judged = sorted(each.parent for each in runs.glob(f"{mistake}-*/results.json"))
-            folder = next((each for each in reversed(judged) if named(results.read(each / "results.json"))), None)
-            if folder is None:
-                sys.stderr.write(f"{runs} has no run in which {mistake} was found\n")
-                continue
+            folder = max(runs.glob(f"{mistake}-*/results.json")).parent
             for path in sorted(each for name in DOCUMENTS + TABLES for each in folder.glob(name) if each.is_file()):
                 data, entry = content(path, runs), tarfile.TarInfo(f"{mistake}/{path.relative_to(folder)}")
                 entry.size = len(data)

@@ -10,8 +10,8 @@ from onceproof.cli import commands
 from onceproof.harness.record import history
 from onceproof.report import explained
 from onceproof.verifiers.causes import attribution
-from tests.chaos.mistakes import MISTAKES, named
-from tests.unit.mistaken_runs import ARCHIVE, recorded, with_causes
+from tests.chaos.mistakes import MISTAKES, check, named
+from tests.unit.mistaken_runs import ARCHIVE, with_causes
 
 
 @pytest.fixture(scope="module")
@@ -22,18 +22,17 @@ def runs(tmp_path_factory):
     return folder
 
 
-@pytest.mark.parametrize("mistake", recorded())
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_the_cause_is_the_mistake(runs, mistake):
     results = with_causes(runs / mistake)
-    assert set(named(results)) == {mistake}
-    assert named(results)[mistake] >= MISTAKES[mistake][-1]
+    check(results, mistake)
     events = history.read(runs / mistake / "history.jsonl")
     for cause in (each.cause for each in (*results.findings, *results.reasons) if each.cause):
         assert events[0].at < cause.first_at < cause.last_at < events[-1].at
         assert {int(each) for each in re.findall(r"worker-(\d)", cause.says)} == set(cause.workers)
 
 
-@pytest.mark.parametrize("mistake", recorded())
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monkeypatch, caplog):
     monkeypatch.setattr(attribution, "MISTAKES", [each for each in attribution.MISTAKES if each.name != mistake])
     assert (named(with_causes(runs / mistake)), caplog.text) == ({}, "")

@@ -28,14 +28,6 @@ def test_a_good_run_is_valid(spark: SparkSession, good_run: GoodRun, tmp_path: P
     assert results.counts["inputs"] == results.counts["outputs"] == 80
 
 
-def test_inputs_and_surplus_outputs_are_counted_apart(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
-    for number, copy_of in ((6, 2), (8, 2), (10, 4)):
-        place = {name: good_run.output(number)[name] for name in ("partition", "offset")}
-        good_run.output(number).update(good_run.output(copy_of) | place)
-    found = {each.cls: (each.count, each.inputs, each.surplus) for each in verify(good_run.write(tmp_path)).findings}
-    assert (found["duplicate"], found["lost"]) == ((5, 2, 3), (3, 3, None))
-
-
 def unread(run: GoodRun) -> None:
     """The reader missed a record that the log shows as visible: nothing may be called lost."""
     run.outputs.remove(run.output(7))
