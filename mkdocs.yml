@@ -84,6 +84,7 @@ nav:
   - Concepts:
       - The verdict: concepts/verdict.md
       - Anomalies: concepts/anomalies.md
+      - Causes: concepts/causes.md
       - How a run works: concepts/how-a-run-works.md
       - Glossary: concepts/glossary.md
   - Writing a scenario: writing-a-scenario.md

@@ -24,7 +24,7 @@ from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import TOPIC, FaultSpec
-from onceproof.harness.record.events import FaultHealed, FaultInjected, FaultTarget, Outcome
+from onceproof.harness.record.events import FaultHealed, FaultInjected, FaultTarget, Noted, Outcome
 from onceproof.harness.record.history import Events
 
 _KEY = "max.message.bytes"
@@ -32,6 +32,7 @@ _KEY = "max.message.bytes"
 # that is too large, down to its records.
 _REFUSED = "78"
 _ALLOWED = "1048588"  # bytes: Kafka's default
+_MESSAGE_TOO_LARGE = 10
 _LEADER = "controller-leader"
 _REPORTED_S = 10.0  # after which a worker has ended a transaction with a record that was refused
 
@@ -60,7 +61,14 @@ class RefuseWrites:
         admin, topic = context.cluster.admin, context.names.topic(fault.spec.topic)
         context.note(FaultTarget(fault=fault.id, role=fault.spec.topic, node=topic))
         admin.set_topic_config(topic, _KEY, _REFUSED)
-        return lambda: admin.set_topic_config(topic, _KEY, _ALLOWED)
+
+        def undo() -> None:
+            admin.set_topic_config(topic, _KEY, _ALLOWED)
+            tracker = context.workers.tracker
+            if tracker is not None and _MESSAGE_TOO_LARGE in tracker.last_requests.error_codes:
+                context.note(Noted(fault=fault.id, what="a Produce was refused"))
+
+        return undo
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that refuse the records for an output topic for 1.5 to 2.9 seconds.
@@ -74,7 +82,12 @@ class RefuseWrites:
         return {"topic": chance.dice.choice(chance.topics), "lasts_s": chance.seconds(1.5, 2.9)}
 
     def missing(self, fault: PlannedFault[RefuseWritesSpec], events: Events) -> str | None:
-        """Return a message unless a transaction was aborted while the writes were refused, or shortly afterwards."""
+        """Return a message unless a transaction was aborted while the writes were refused, or shortly afterwards.
+
+        Of an application it is enough that a request was refused: it may have no transactions, or ignore the error.
+        """
+        if events.first(Noted, fault=fault.id):
+            return None
         injected, healed = events.the(FaultInjected, fault=fault.id).at, events.first(FaultHealed, fault=fault.id)
         end = math.inf if healed is None else healed.at + _REPORTED_S
         if any(injected < each.t < end for each in events.of(Outcome, type="fail")):

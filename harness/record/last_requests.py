@@ -19,10 +19,11 @@ class _Request:
 
 
 class LastRequests:
-    """The last request of each worker that is no Fetch and no heartbeat."""
+    """The last request of each worker that is no Fetch and no heartbeat. `error_codes` has all that a Produce got."""
 
     def __init__(self) -> None:
         self._last: dict[int, _Request] = {}
+        self.error_codes: set[int] = set()
         self._joining: dict[tuple[str, int], float] = {}
 
     def on_request(self, row: Mapping[str, Any], body: Mapping[str, Any]) -> None:
@@ -36,6 +37,8 @@ class LastRequests:
     def on_response(self, row: Mapping[str, Any], response: Mapping[str, Any]) -> None:
         """Take the response to such a request."""
         self.on_close((row["link"], row["connection"]))
+        for topic in response.get("responses", ()) if row["api"] == apis.PRODUCE else ():
+            self.error_codes.update(each["errorCode"] for each in topic["partitionResponses"])
         last = self._last.get(row["worker"])
         if last is not None and last.at == row["at"]:
             errors = ", ".join(error_names(response))

@@ -179,5 +179,5 @@ def _case(results: Results) -> Case:
     if results.as_expected:
         return Case(name=results.name)
     lines = [finding.line for finding in results.findings]
-    lines += [f"{reason.kind}: {reason.says}" for reason in results.reasons]
+    lines += [reason.line for reason in results.reasons]
     return Case(name=results.name, failure=results.expectation, text="\n".join(lines))

@@ -95,7 +95,7 @@ def _around(
     finding: Finding | Reason, told: Sequence[Transaction], start: float
 ) -> tuple[float, float, set[int]] | None:
     """Return the first and the last time of a finding's cause, or of its first sample, and the workers concerned."""
-    cause, samples = getattr(finding, "cause", None), finding.samples if isinstance(finding, Finding) else ()
+    cause, samples = finding.cause, finding.samples if isinstance(finding, Finding) else ()
     if cause is not None and (times := [at for at in (cause.first_at, cause.last_at) if at is not None]):
         return min(times), max(times), set(cause.workers)
     known = timeline.by_name(told)

@@ -577,6 +577,11 @@ def test_the_last_request_and_its_answer(client):
     assert not client.tracker.last_requests.rebalancing
 
 
+def test_the_errors_of_a_produce_are_remembered(client):
+    client.produce(-1, error=10)
+    assert client.tracker.last_requests.error_codes == {10}
+
+
 def test_progress_without_answers_or_writes(client):
     for produces, api, bodies in (
         (True, PRODUCE, [{"acks": 0}]),

@@ -236,3 +236,15 @@ def test_a_run_with_another_client_than_asked_for_says_nothing(
     results = verify(good_run.write(tmp_path / "run"))
     assert results.versions["workers' client"] == library
     assert [reason.kind for reason in results.reasons] == ["harness-error"] * reasons
+
+
+def test_inputs_and_surplus_outputs_are_counted_apart(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
+    for number, copy_of in ((6, 2), (8, 2), (10, 4)):
+        place = {name: good_run.output(number)[name] for name in ("partition", "offset")}
+        good_run.output(number).update(good_run.output(copy_of) | place)
+    # A live reader that had seen the other records would make this an inconsistent read.
+    good_run.observed = [
+        row | {"topic": seen["topic"], "at": 5.0} for row, seen in zip(good_run.outputs, good_run.observed, strict=True)
+    ]
+    found = {each.cls: (each.count, each.inputs, each.surplus) for each in verify(good_run.write(tmp_path)).findings}
+    assert (found["duplicate"], found["lost"]) == ((5, 2, 3), (3, 3, None))
