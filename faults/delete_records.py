@@ -59,8 +59,8 @@ class DeleteRecords:
     def inject(self, context: FaultContext, fault: PlannedFault[DeleteRecordsSpec]) -> Undo:
         """Delete the records, and record the low watermarks that the brokers returned.
 
-        Raises DeadlineError when the group has no committed offset for 30 s, and HarnessError when no group reads the
-        topic.
+        Raises DeadlineError when the group has no committed offset 30 s after the workers' own time-outs, and
+        HarnessError when no group reads the topic.
         """
         admin, topic = context.cluster.patient_admin, context.names.topic(fault.spec.topic)
         group = next((group for group, read in context.names.read if read == topic), None)
@@ -69,7 +69,7 @@ class DeleteRecords:
         stable = until(
             f"committed offsets of the group {group}",
             lambda: {tp: offset for tp, (offset, _) in admin.group_offsets(group).items() if tp[0] == topic},
-            deadline_s=_OFFSETS_DEADLINE_S,
+            deadline_s=context.patient(_OFFSETS_DEADLINE_S),
         )
         partitions = context.names.pipeline.partitions(fault.spec.topic)
         starts = admin.offsets(partitions, "earliest", "read_uncommitted")

@@ -133,19 +133,19 @@ class Nemesis:
                 raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")
 
     def _wait_for_first_commit(self, spec: FaultSpec) -> None:
-        """Wait until an application has committed: the instance that a fault is aimed at, or else any.
+        """Wait until the instance of an application that a fault is aimed at has committed a transaction.
 
         A fault that comes earlier makes the run vacuous, and how long an instance needs depends on the machine and on
         its own time-outs. Twenty seconds after these the fault is injected anyway, and the vacuity check reports it.
         """
         context, target = self._context, str(getattr(spec, "target", ""))
-        if context.plan.scenario.app is None:
+        if context.plan.scenario.app is None or not target.startswith("worker-"):
             return
         with suppress(DeadlineError):
             context.wait(
-                "the first commit",
+                f"the first commit of {target}",
                 Outcome,
-                lambda event: event.type == "ok" and (event.source == target or not target.startswith("worker-")),
+                lambda event: event.source == target and event.type == "ok",
                 deadline_s=context.patient(_COMMIT_DEADLINE_S),
             )
 
