@@ -13,6 +13,7 @@ from onceproof.harness.context.fault import SelfTimed, Witness, fault
 from onceproof.harness.model.plan import Plan, PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import (
+    Began,
     Exited,
     FaultBegins,
     FaultHealed,
@@ -119,13 +120,15 @@ def _not_running(planned: PlannedFault[FaultSpec], events: Events) -> list[str]:
 def _idle(planned: PlannedFault[FaultSpec], injected: float, events: Events) -> list[str]:
     """Return a message if the fault hit an instance of an application that had not committed anything before.
 
-    It may still have been joining its group, or restoring its state, also after it was started again.
+    It may still have been joining its group, or restoring its state, also after it was started again. A later
+    incarnation is past that when it has begun a transaction.
     """
     worker = _worker_hit(planned, events)
     if not worker:
         return []
     before = [each for each in events.of(Outcome, source=worker, type="ok") if each.at < injected]
-    if before and _newest(worker, injected, events) in (None, max(each.incarnation for each in before)):
+    working = {each.incarnation for each in (*before, *events.of(Began, source=worker)) if each.at < injected}
+    if before and _newest(worker, injected, events) in (None, *working):
         return []
     return [f"{worker} had not committed any transaction before it"]
 

@@ -8,6 +8,7 @@ from onceproof.harness.judge.vacuity import vacuous
 from onceproof.harness.model.plan import make
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.record.events import (
+    Began,
     Event,
     Exited,
     FaultBegins,
@@ -39,7 +40,7 @@ def _committed(at: float, worker: int) -> Event:
     return _at(at, Outcome, f"worker-{worker}", **told)
 
 
-def _says(*more: Event) -> list[str]:
+def _says(*more: Event, **tables: Any) -> list[str]:
     """The reasons of a run in which a worker's links were cut, with these events besides."""
     whole = [
         _at(0, Started, "worker-0", incarnation=1, pid=1),
@@ -52,7 +53,7 @@ def _says(*more: Event) -> list[str]:
         _committed(8, 1),
         *more,
     ]
-    planned = make(parse(_SCENARIO, where="test"), 1)
+    planned = make(parse(_SCENARIO | tables, where="test"), 1)
     return [each.says for each in vacuous(planned, Events(sorted(whole, key=lambda each: each.at)))]
 
 
@@ -75,3 +76,17 @@ def test_a_fault_that_met_nobody_or_was_cut_short(event: Event, says: str) -> No
 def test_a_worker_that_was_started_again_runs() -> None:
     again = _at(4.5, Started, "worker-0", incarnation=2, pid=2)
     assert _says(_at(4, Exited, "worker-0", incarnation=1, code=-9), again) == []
+
+
+def test_an_instance_that_was_started_again_works_once_it_has_begun_a_transaction() -> None:
+    restart = _at(3, Exited, "worker-0", incarnation=1, code=0), _at(4, Started, "worker-0", incarnation=2, pid=2)
+    began = _at(4.5, Began, "worker-0", incarnation=2, transaction=2, n=1, t=4.5)
+    app = {"command": ["copy"]}
+    assert _says(*restart, app=app) == [f"fault {_FAULT}: worker-0 had not committed any transaction before it"]
+    assert _says(*restart, began, app=app) == []
+
+
+def test_an_application_need_not_commit_while_a_fault_lasts() -> None:
+    faults = [_SCENARIO["faults"][0] | {"lasts_s": 5}]
+    assert _says(faults=faults) == [f"fault {_FAULT}: no transaction was committed while it lasted"]
+    assert _says(faults=faults, app={"command": ["copy"]}) == []
