@@ -17,6 +17,7 @@ from onceproof.harness.model import plan
 from onceproof.harness.model.names import Names, names
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.record.events import Event
+from onceproof.harness.record.history import Events
 
 _WORKLOAD = {"partitions": 2, "transaction_timeout_ms": 1_000, "message_timeout_ms": 1_000}
 OFFSETS, COORDINATORS = "__consumer_offsets", "__transaction_state"
@@ -123,7 +124,14 @@ class StillContext:
         self.context = cast(
             FaultContext,
             SimpleNamespace(
-                plan=made, names=self.names, cluster=cluster, workers=workers, note=self._note, created=Created()
+                plan=made,
+                names=self.names,
+                cluster=cluster,
+                workers=workers,
+                note=self._note,
+                created=Created(),
+                history=SimpleNamespace(events=lambda: Events(self.noted)),
+                patient=lambda seconds: seconds,
             ),
         )
 

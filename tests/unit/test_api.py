@@ -9,7 +9,7 @@ import onceproof
 from tests import fresh
 
 NAMES = """
-    Aggregate Audit BadInput Check CheckResult Claim ClusterSpec CompletedRun DeadlineError Drawn Events Fault
+    Aggregate Audit BadInput Cause Check CheckResult Claim ClusterSpec CompletedRun DeadlineError Drawn Events Fault
     FaultContext FaultSpec FaultTarget Finding HarnessError Judged Limit Lint Need Noted Output PlannedFault Prepared
     Reason
     Results Scenario SelfTimed Source State System Tables Unavailable Undo Wired Wiring Witness Workload WorkloadError

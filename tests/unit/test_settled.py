@@ -100,11 +100,12 @@ def test_what_shows_that_an_application_is_done(
 
     def looks(*about: object) -> SimpleNamespace:
         looked.append(about)
-        return SimpleNamespace(reached=lambda: True)
+        return SimpleNamespace(reached=lambda: True, remaining=lambda: "")
 
     monkeypatch.setattr(done, "Quiet" if by.startswith("quiet") else "Sentinel", looks)
     waited: list[str] = []
-    monkeypatch.setattr(done, "until", lambda says, _, **__: waited.append(says))
+    for wait in ("until", "until_none"):
+        monkeypatch.setattr(done, wait, lambda says, _, **__: waited.append(says))
     still = described(by)
     done.wait(still.context, tmp_path, "local[1]")
     assert waited[0].startswith(what) and len(looked) == 1

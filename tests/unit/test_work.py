@@ -55,7 +55,7 @@ class Standing(Run):
 
 @pytest.fixture(autouse=True)
 def _nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module, names in ((ready, ("describe", "make_topics", "await_workers")), (wire, ("start",))):
+    for module, names in ((ready, ("describe", "make_topics", "await_workers", "learn_groups")), (wire, ("start",))):
         for name in names:
             monkeypatch.setattr(module, name, lambda *_, **_options: None)
     monkeypatch.setattr(Run, "_versions", lambda _: {})
