@@ -61,7 +61,7 @@ def _fill(page: Path, names: Sequence[str], folder: Path, *, resume: bool) -> in
                 done.add(cell.key)
                 status = status if cell.as_expected(tried) else commands.NOT_AS_EXPECTED
         files.write(stored, json.dumps(entries, indent=1) + "\n")
-        files.write(page, _TABLE.sub(lambda _: frameworks.table(entries), page.read_text()))
+        files.write(page, _TABLE.sub(lambda _: f"\n{frameworks.table(entries)}\n", page.read_text()))
     commands.say(frameworks.table(entries))
     return status
 
