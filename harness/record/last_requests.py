@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from onceproof.harness.record import apis
-from onceproof.harness.record.refusals import error_names
+from onceproof.harness.record.refusals import error_codes, error_name
 
 # A client sends these in the background, whatever its application does.
 _BACKGROUND = (apis.FETCH, apis.CONSUMER_GROUP_HEARTBEAT, apis.STREAMS_GROUP_HEARTBEAT)
@@ -37,11 +37,12 @@ class LastRequests:
     def on_response(self, row: Mapping[str, Any], response: Mapping[str, Any]) -> None:
         """Take the response to such a request."""
         self.on_close((row["link"], row["connection"]))
-        for topic in response.get("responses", ()) if row["api"] == apis.PRODUCE else ():
-            self.error_codes.update(each["errorCode"] for each in topic["partitionResponses"])
+        codes = error_codes(response)
+        if row["api"] == apis.PRODUCE:
+            self.error_codes.update(codes)
         last = self._last.get(row["worker"])
         if last is not None and last.at == row["at"]:
-            errors = ", ".join(error_names(response))
+            errors = ", ".join(map(error_name, codes))
             answer = f"was answered with {errors}" if errors else "was answered without an error"
             self._last[row["worker"]] = _Request(last.api, last.at, answer)
 

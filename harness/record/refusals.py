@@ -16,7 +16,8 @@ from onceproof.harness.record.apis import KEYS, Api
 # FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, TRANSACTION_ABORTABLE
 _ABORTABLE = frozenset({22, 25, 27, 82, 110, 113, 120})
 # INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED
-_FATAL = frozenset({47, 48, 49, 90})
+FATAL = frozenset({47, 48, 49, 90})
+FENCED = frozenset({47, 90})  # those of them that say that the epoch was raised
 # COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, CONCURRENT_TRANSACTIONS
 RETRIABLE = frozenset({14, 15, 16, 51})
 # Errors with which a coordinator refuses offsets before it appends them: OFFSET_METADATA_TOO_LARGE,
@@ -26,9 +27,17 @@ RETRIABLE = frozenset({14, 15, 16, 51})
 # FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, TRANSACTION_ABORTABLE. NOT_COORDINATOR is none of them: a coordinator that
 # resigns gives it for writes that wait for their replication.
 NOT_APPENDED = frozenset({12, 14, 22, 25, 27, 29, 30, 47, 48, 51, 53, 82, 90, 110, 113, 120})
-# Not every supported version of librdkafka has these names.
-_NEWER = {110: "FENCED_MEMBER_EPOCH", 113: "STALE_MEMBER_EPOCH", 120: "TRANSACTION_ABORTABLE"}
-_REPORTED = _ABORTABLE | _FATAL
+# Kafka's names, where librdkafka has another one, or none in a supported version.
+_NAMES = {
+    -1: "UNKNOWN_SERVER_ERROR",
+    3: "UNKNOWN_TOPIC_OR_PARTITION",
+    6: "NOT_LEADER_OR_FOLLOWER",
+    10: "MESSAGE_TOO_LARGE",
+    110: "FENCED_MEMBER_EPOCH",
+    113: "STALE_MEMBER_EPOCH",
+    120: "TRANSACTION_ABORTABLE",
+}
+_REPORTED = _ABORTABLE | FATAL
 _OF_TRANSACTIONS: tuple[Api, ...] = (
     "Produce",
     "InitProducerId",
@@ -44,26 +53,27 @@ def refusals(api: int, response: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Return the keys of an event `error` for each of the errors in a response to a request of a transaction."""
     if api not in _CALLS:
         return []
-    found = dict.fromkeys(code for code in _codes(response) if code in _REPORTED)
     return [
         {
             "call": _CALLS[api],
-            "code": _name(code),
+            "code": error_name(code),
             "text": KafkaError(code).str(),
             "abortable": code in _ABORTABLE,
-            "fatal": code in _FATAL,
+            "fatal": code in FATAL,
         }
-        for code in found
+        for code in error_codes(response)
+        if code in _REPORTED
     ]
 
 
-def error_names(response: Mapping[str, Any]) -> list[str]:
-    """Return the names of the errors in any response, each once."""
-    return [_name(code) for code in dict.fromkeys(_codes(response)) if code]
+def error_codes(response: Mapping[str, Any]) -> list[int]:
+    """Return the error codes in any response, each once and without 0."""
+    return [code for code in dict.fromkeys(_codes(response)) if code]
 
 
-def _name(code: int) -> str:
-    return _NEWER.get(code) or str(KafkaError(code).name())
+def error_name(code: int) -> str:
+    """Return the name of an error code of Kafka's protocol."""
+    return _NAMES.get(code) or str(KafkaError(code).name())
 
 
 def _codes(body: Any) -> Iterator[int]:

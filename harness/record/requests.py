@@ -2,7 +2,7 @@
 
 import json
 from bisect import bisect_right
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -12,7 +12,9 @@ import pyarrow.parquet as pq
 from onceproof.harness.record import apis, undecodable
 from onceproof.harness.record.events import Started
 from onceproof.harness.record.history import Events
+from onceproof.harness.record.refusals import error_codes
 from onceproof.harness.record.tables import REQUESTS
+from onceproof.harness.record.transaction_state import transactional_id_of
 
 Body = Mapping[str, Any]
 Process = tuple[int, int]  # a worker, and how often it had been started
@@ -44,7 +46,7 @@ class Request:
     @property
     def transactional_id(self) -> str:
         """The transactional id that it names; empty if there is none."""
-        return self.body.get("transactionalId") or self.body.get("v3AndBelowTransactionalId") or ""
+        return transactional_id_of(self.body)
 
     @property
     def group(self) -> str:
@@ -77,7 +79,7 @@ class Request:
     @property
     def errors(self) -> list[int]:
         """The error codes in the response, each once and without 0."""
-        return list(dict.fromkeys(code for code in _codes(self.response) if code))
+        return error_codes(self.response)
 
 
 def read(folder: Path, events: Events | None, *, window: tuple[float, float] | None = None) -> list[Request] | None:
@@ -105,10 +107,3 @@ def read(folder: Path, events: Events | None, *, window: tuple[float, float] | N
         )
         for row in pq.read_table(path, filters=filters).sort_by("at").to_pylist()
     ]
-
-
-def _codes(body: Any) -> Iterator[int]:
-    for each in body.values() if isinstance(body, dict) else body if isinstance(body, list) else ():
-        yield from _codes(each)
-    if isinstance(body, dict):
-        yield from (body[key] for key in ("errorCode", "partitionErrorCode") if key in body)

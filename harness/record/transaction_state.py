@@ -83,6 +83,11 @@ def batch_key(batch: Mapping[str, Any]) -> tuple[Any, ...]:
     return tuple(batch.get(name) for name in _BATCH)
 
 
+def transactional_id_of(body: Mapping[str, Any]) -> str:
+    """Return the transactional id that a request names; empty if it has none."""
+    return body.get("transactionalId") or body.get("v3AndBelowTransactionalId") or ""
+
+
 def producer_of(body: Mapping[str, Any]) -> Producer | None:
     """Return the producer id and epoch of a request of a transaction; None if it has none."""
     if "v3AndBelowProducerId" in body:

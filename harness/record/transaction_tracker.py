@@ -30,7 +30,14 @@ from onceproof.harness.record import apis, memberships, undecodable
 from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.last_requests import LastRequests
 from onceproof.harness.record.refusals import NOT_APPENDED, RETRIABLE, refusals
-from onceproof.harness.record.transaction_state import Owner, Process, Transaction, batch_key, producer_of
+from onceproof.harness.record.transaction_state import (
+    Owner,
+    Process,
+    Transaction,
+    batch_key,
+    producer_of,
+    transactional_id_of,
+)
 
 Emit = Callable[[int, dict[str, Any]], None]
 Read = Callable[[int], str | Mapping[str, int]]
@@ -145,7 +152,7 @@ class TransactionTracker:
             self._on_fetch(process, body, at)
         elif api == self._progress == apis.PRODUCE and body.get("acks") == 0:
             self._at_once(process, {}, at)
-        name = body.get("transactionalId") or body.get("v3AndBelowTransactionalId")
+        name = transactional_id_of(body)
         if not name:
             return None
         self.all_transactional_ids.add(name)
@@ -174,7 +181,7 @@ class TransactionTracker:
                 self._on_assignment(process, at)
         elif api == apis.INIT_PRODUCER_ID and not response.get("errorCode") and not body.get("keepPreparedTxn"):
             for gone in (each for each in self._all.values() if each.ended):
-                if left := gone.open.pop(body.get("transactionalId") or "", None):
+                if left := gone.open.pop(transactional_id_of(body), None):
                     self._abandon(left, at)
         elif api == self._progress == apis.OFFSET_COMMIT:
             self._on_offset_commit(process, body, response, at)

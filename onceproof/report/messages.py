@@ -3,11 +3,10 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from confluent_kafka import KafkaError
-
 from onceproof.harness.record import apis as api
 from onceproof.harness.record import undecodable
 from onceproof.harness.record.apis import NAMES
+from onceproof.harness.record.refusals import error_name
 from onceproof.harness.record.requests import Partition, Process, Request
 
 TRANSACTION, GROUP, LEADER = "transaction coordinator", "group coordinator", "partition leader"
@@ -20,16 +19,6 @@ ROLES: Mapping[int, str] = {
     **dict.fromkeys((api.PRODUCE, api.FETCH), LEADER),
 }
 _HEARTBEATS = (api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT)
-# Kafka's names, where librdkafka has another one, or none in a supported version.
-_ERRORS = {
-    -1: "UNKNOWN_SERVER_ERROR",
-    3: "UNKNOWN_TOPIC_OR_PARTITION",
-    6: "NOT_LEADER_OR_FOLLOWER",
-    10: "MESSAGE_TOO_LARGE",
-    110: "FENCED_MEMBER_EPOCH",
-    113: "STALE_MEMBER_EPOCH",
-    120: "TRANSACTION_ABORTABLE",
-}
 _ROUTINE = {51, 79}  # CONCURRENT_TRANSACTIONS and MEMBER_ID_REQUIRED occur in every run
 _LISTED_MAX = 3
 Names = Callable[[str], str]  # the scenario's name of a topic
@@ -162,7 +151,7 @@ def _answer(each: Request, names: Names) -> str:
     if undecodable.KEY in each.response:
         return "answer not decoded"
     if each.errors:
-        return ", ".join(_ERRORS.get(code) or KafkaError(code).name() for code in each.errors)
+        return ", ".join(map(error_name, each.errors))
     if each.api == api.OFFSET_FETCH:
         return _offsets(each.offsets, names) or "ok"
     told = {"producerEpoch": "epoch", "generationId": "generation", "memberEpoch": "member epoch"}

@@ -14,10 +14,10 @@ import pyarrow.parquet as pq
 
 from onceproof.harness.record.apis import NAMES
 from onceproof.harness.record.events import RequestDropped, Started
-from onceproof.harness.record.refusals import NOT_APPENDED, refusals
+from onceproof.harness.record.refusals import FENCED, NOT_APPENDED, error_codes
+from onceproof.harness.record.transaction_state import Producer, producer_of, transactional_id_of
 from onceproof.verifiers.evidence.facts import Facts
 
-_FENCED = ("PRODUCER_FENCED", "INVALID_PRODUCER_EPOCH")
 _OF_TRANSACTION = ("Produce", "AddPartitionsToTxn", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
 _READ = (*_OF_TRANSACTION, "InitProducerId", "OffsetCommit", "OffsetFetch")
 Body = Mapping[str, Any]
@@ -113,16 +113,16 @@ class Clients:
         self.initialised: dict[str, list[Call]] = {}
         self.fenced: dict[str, list[Call]] = {}
         self.fetched: dict[tuple[Process, int], list[float]] = {}
-        self._latest: dict[str, dict[tuple[int, int], Transaction]] = {}
+        self._latest: dict[str, dict[Producer | None, Transaction]] = {}
         self._timeouts_s: dict[str, float] = {}
         for call, api, request, response in _requests(facts):
             self._take(call, api, request, response)
 
     def _take(self, call: Call, api: int, request: Body, response: Body) -> None:
         kind = NAMES[api]
-        name = request.get("transactionalId") or request.get("v3AndBelowTransactionalId")
+        name = transactional_id_of(request)
         transaction = self._transaction(call, kind, name, request) if name and kind in _OF_TRANSACTION else None
-        if transaction and any(each["code"] in _FENCED for each in refusals(api, response)):
+        if transaction and not FENCED.isdisjoint(error_codes(response)):
             self.fenced.setdefault(transaction.transactional_id, []).append(call)
         if kind == "Produce":
             self._produce(call, transaction, request, response)
@@ -140,11 +140,7 @@ class Clients:
 
     def _transaction(self, call: Call, kind: str, name: str, request: Body) -> Transaction | None:
         """Return the transaction of a request; None for an EndTxn that follows no other request of its producer."""
-        of = next(iter(request.get("batches", ())), request)
-        producer = (
-            of.get("producerId", of.get("v3AndBelowProducerId")),
-            of.get("producerEpoch", of.get("v3AndBelowProducerEpoch")),
-        )
+        producer = producer_of(request)
         latest = self._latest.setdefault(name, {})
         current = latest.get(producer)
         if kind == "EndTxn" or (current and not current.commits and not current.aborts):

@@ -4,16 +4,12 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 
-from confluent_kafka import KafkaError
-
 from onceproof.harness.record.events import Assigned, Exited
 from onceproof.verifiers.causes import symptoms
 from onceproof.verifiers.causes.clients import Batch, Clients, Commit, Process, Transaction
 from onceproof.verifiers.causes.log import Log
 from onceproof.verifiers.causes.symptoms import Gap, Surplus
 from onceproof.verifiers.evidence.facts import Facts
-
-_ERRORS = {10: "MESSAGE_TOO_LARGE", 120: "TRANSACTION_ABORTABLE"}  # librdkafka has another name, or none
 
 
 class Run:
@@ -115,8 +111,3 @@ def inputs(count: int) -> str:
 def share(count: int, total: int) -> str:
     """Return `all 12` or `7 of the 12`."""
     return f"all {total:,}" if count == total else f"{count:,} of the {total:,}"
-
-
-def error_name(code: int) -> str:
-    """Return the name of an error code of Kafka's protocol."""
-    return _ERRORS.get(code) or str(KafkaError(code).name())

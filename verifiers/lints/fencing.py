@@ -4,10 +4,10 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from onceproof.harness.record import apis as api
+from onceproof.harness.record.refusals import FENCED
 from onceproof.harness.record.requests import Process, Request
 from onceproof.verifiers.lints.design import Design
 
-_FENCED = {47, 90}  # INVALID_PRODUCER_EPOCH, PRODUCER_FENCED
 _CONCURRENT_TRANSACTIONS = 51  # the coordinator has fenced the previous producer, and aborts its transaction
 
 
@@ -69,5 +69,5 @@ def _fenced(design: Design) -> Iterator[tuple[Request, Process]]:
                 if name in holder and holder[name][0] != each.worker:
                     taken_from[holder[name], name] = each
                 holder[name] = each.process
-        elif (each.process, name) in taken_from and not _FENCED.isdisjoint(each.errors):
+        elif (each.process, name) in taken_from and not FENCED.isdisjoint(each.errors):
             yield taken_from.pop((each.process, name)), each.process

@@ -6,8 +6,9 @@ The refused batches are in no log, and in no transaction but that of the commit.
 as the gap lacks, and none of them more than all gaps of that time lack, since it was sent again otherwise.
 """
 
+from onceproof.harness.record.refusals import error_name
 from onceproof.verifiers.causes.mistake import Episode, Mistake
-from onceproof.verifiers.causes.run import Run, error_name, inputs
+from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Gap
 
 

@@ -7,19 +7,17 @@ The transaction must lie between the outputs of the inputs around the gap, and h
 process that commits offsets loses nothing when its own transaction expires, unless it fails to seek back.
 """
 
+from onceproof.harness.record.refusals import FATAL, error_name
 from onceproof.verifiers.causes.clients import Call, Transaction
 from onceproof.verifiers.causes.mistake import Episode, Mistake
-from onceproof.verifiers.causes.run import Run, error_name, inputs
+from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Gap
-
-# INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED
-_TOO_LATE = (47, 48, 49, 90)
 
 
 def _refused(transaction: Transaction) -> Call | None:
     """Return the commit that was refused after the time-out, if no request had ended the transaction before."""
     expired_at = transaction.began_at + transaction.timeout_s
-    refused = next((each for each in transaction.commits if each.error in _TOO_LATE), None)
+    refused = next((each for each in transaction.commits if each.error in FATAL), None)
     if refused is None or min(refused.at, transaction.initialised_at, *(e.at for e in transaction.aborts)) < expired_at:
         return None
     return refused
