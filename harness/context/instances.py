@@ -123,7 +123,7 @@ class Instances(Workers):
     def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
         """Return the partitions or Connect tasks of each instance of a stage that has been given an assignment."""
         held = self.tracker.memberships.by_worker()
-        return {worker: each for worker, each in held.items() if self._pipeline.stage_of(worker).name == stage.name}
+        return {worker: held[worker] for worker in self.of_stage(stage) if worker in held}
 
     def whereabouts(self) -> str:
         """Return the last request of each instance with its answer, and its last error or line."""

@@ -106,13 +106,17 @@ class Workers(Processes):
         """How long the workers' own time-outs may keep the partitions of one that has died unread."""
         return self.transaction_timeout_s
 
+    def of_stage(self, stage: Stage) -> list[int]:
+        """Return the workers of a stage. It is known by its name, since a run may learn another group for it."""
+        everyone = range(self._plan.scenario.workload.workers)
+        return [worker for worker in everyone if self._pipeline.stage_of(worker).name == stage.name]
+
     def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
         """Return what the group of a stage has assigned to each of its workers."""
         members = self._cluster.admin.members(stage.group)
         return {
             worker: {each for member in members if self.is_member(worker, member) for each in member.partitions}
-            for worker in range(self._plan.scenario.workload.workers)
-            if self._pipeline.stage_of(worker) == stage
+            for worker in self.of_stage(stage)
         }
 
     def whereabouts(self) -> str:

@@ -193,8 +193,8 @@ class Nemesis:
 
     def _await_recovery(self, planned: PlannedFault[FaultSpec], *, since: int) -> None:
         """Keep the load going until an application commits again, for as long as its own time-outs may delay that."""
-        context = self._context
-        if context.history.events().first(Finished, source="generator") or context.history.events().first(Stalled):
+        context, events = self._context, self._context.history.events()
+        if events.first(Finished, source="generator") or events.first(Stalled):
             return
         try:
             context.wait(

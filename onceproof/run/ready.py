@@ -126,18 +126,13 @@ def await_workers(context: FaultContext) -> None:
         raise _not_ready(context, error) from None
 
 
-def _workers(context: FaultContext, stage: Stage) -> list[int]:
-    everyone = range(context.plan.scenario.workload.workers)
-    return [worker for worker in everyone if context.names.pipeline.stage_of(worker) == stage]
-
-
 def _unassigned(context: FaultContext, stage: Stage) -> str:
     """Return what the group of a stage has not assigned yet, in words; empty if each worker has its share.
 
     An instance may have several members, and may read further topics, which it writes itself.
     """
     pipeline, held = context.names.pipeline, context.workers.assignments(stage)
-    wanted, workers = set(pipeline.partitions(*stage.reads)), _workers(context, stage)
+    wanted, workers = set(pipeline.partitions(*stage.reads)), context.workers.of_stage(stage)
     if missing := wanted.difference(*held.values()):
         return f"{len(missing)} of the {len(wanted)} partitions of {', '.join(stage.reads)} are assigned to no worker"
     working = sum(map(bool, held.values()))
@@ -152,7 +147,7 @@ def learn_groups(context: FaultContext, folder: Path) -> None:
         return
     stages = []
     for stage in names.pipeline.stages:
-        used = {group for worker in _workers(context, stage) for group in tracker.profile.groups.get(worker, ())}
+        used = {group for worker in context.workers.of_stage(stage) for group in tracker.profile.groups.get(worker, ())}
         stages.append(replace(stage, group=used.pop()) if len(used) == 1 else stage)
     if tuple(stages) != names.pipeline.stages and len({each.group for each in stages}) == len(stages):
         names.pipeline = replace(names.pipeline, stages=tuple(stages))
@@ -165,7 +160,7 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
     Raises WorkloadError when they do not.
     """
     kind, what = progress.ready(app.ready)
-    for worker in () if kind == "group" else _workers(context, stage):
+    for worker in () if kind == "group" else context.workers.of_stage(stage):
         if kind == "log":
             awaited, shown = f"to print a line that matches {what!r}", partial(_printed, context, worker, what)
         else:
