@@ -406,3 +406,19 @@ def test_a_table_that_is_whole_is_kept_and_one_that_is_not_is_written_anew(spark
     assert write(spark.range(3), part) == 3
     (part / "_SUCCESS").unlink()
     assert write(spark.range(5), part) == 5
+
+
+@pytest.mark.parametrize(("open_at", "ends"), [(None, (11, 11)), (7, (7, 11))])
+def test_a_record_that_is_appended_while_the_ends_are_read(monkeypatch, open_at, ends):
+    admin, place = StillContext().admin, ("__consumer_offsets", 0)
+    offsets = admin.offsets
+    admin.stable |= {place: open_at} if open_at else {}
+
+    def appending(partitions, which, isolation):
+        if isolation == "read_committed":
+            admin.high[place] = 11
+        return offsets(partitions, which, isolation)
+
+    monkeypatch.setattr(admin, "offsets", appending)
+    [pinned] = pin(admin, [place])
+    assert (pinned["end"], pinned["high_watermark"]) == ends

@@ -212,3 +212,15 @@ def test_commits_and_markers_of_other_groups_are_not_parsed(tmp_path: Path) -> N
     written = commit(0, "group", 7) + commit(1, "another", 8) + marker(2, True, 8) + marker(3, True, 7)
     (tmp_path / "00000000000000000000.log").write_bytes(written)
     assert [each["offset"] for each in internal.records(tmp_path, "offsets", ["group"])] == [0, 3]
+
+
+def test_a_segment_that_grows_while_it_is_read(tmp_path):
+    segment = tmp_path / f"{0:020}.log"
+    record = group_partition("orders", "input", 0), committed_offset(5)
+    segment.write_bytes(plain_batch(0, [record]))
+    read = internal.records(tmp_path, "offsets")
+    assert next(read)["offset"] == 0
+    with segment.open("ab") as file:
+        file.write(plain_batch(1, [record]))
+    assert list(read) == []
+    assert [each["offset"] for each in internal.records(tmp_path, "offsets")] == [0, 1]

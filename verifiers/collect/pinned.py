@@ -6,6 +6,8 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import Partition
 
+_READS_MAX = 3
+
 
 def pin(admin: Admin, partitions: list[Partition]) -> list[dict[str, Any]]:
     """Return start, end (the LSO), high watermark, leader, replicas and ISR of each partition, as they are now.
@@ -13,8 +15,7 @@ def pin(admin: Admin, partitions: list[Partition]) -> list[dict[str, Any]]:
     Raises AdminError when the cluster does not answer.
     """
     starts = admin.offsets(partitions, "earliest", "read_uncommitted")
-    high = admin.offsets(partitions, "latest", "read_uncommitted")
-    stable = admin.offsets(partitions, "latest", "read_committed")
+    stable, high = _ends(admin, partitions)
     of_topic = {topic: admin.partitions(topic) for topic in {topic for topic, _ in partitions}}
     return [
         {
@@ -29,6 +30,19 @@ def pin(admin: Admin, partitions: list[Partition]) -> list[dict[str, Any]]:
         }
         for topic, partition in partitions
     ]
+
+
+def _ends(admin: Admin, partitions: list[Partition]) -> tuple[dict[Partition, int], dict[Partition, int]]:
+    """Return the LSOs and the high watermarks of one moment; of logs that keep growing, the last that were read.
+
+    They take a request each, and a coordinator appends by itself, as when the session of a dead member ends.
+    """
+    after = admin.offsets(partitions, "latest", "read_uncommitted")
+    for _ in range(_READS_MAX):
+        high, stable = after, admin.offsets(partitions, "latest", "read_committed")
+        if (after := admin.offsets(partitions, "latest", "read_uncommitted")) == high:
+            break
+    return stable, high
 
 
 def _leader(node: int | None) -> str | None:

@@ -110,13 +110,21 @@ public final class InternalLog {
     /** The offset behind the last batch of a segment, 0 if there is none, and the number of its records. */
     public static long[] held(String path) throws IOException {
         long end = 0, records = 0;
-        try (FileRecords held = FileRecords.open(new File(path), false)) {
+        FileRecords held = FileRecords.open(new File(path), false);
+        try {
             for (FileChannelRecordBatch batch : held.batches()) {
                 end = batch.nextOffset();
                 records += batch.countOrNull();
             }
+        } finally {
+            release(held);
         }
         return new long[] {end, records};
+    }
+
+    /** FileRecords.close() would try to cut off what a broker has appended since the segment was opened, and throw. */
+    private static void release(FileRecords segment) throws IOException {
+        segment.closeHandlers();
     }
 
     private static Predicate<String> among(String[] names) {
@@ -231,7 +239,7 @@ public final class InternalLog {
 
         @Override
         public void close() throws IOException {
-            records.close();
+            release(records);
         }
     }
 }
