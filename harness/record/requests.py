@@ -10,7 +10,7 @@ from typing import Any
 import pyarrow.parquet as pq
 
 from onceproof.harness.record import apis, undecodable
-from onceproof.harness.record.events import Started
+from onceproof.harness.record.events import RequestDropped, Started
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.refusals import error_codes
 from onceproof.harness.record.tables import REQUESTS
@@ -23,7 +23,10 @@ Partition = tuple[str, int]
 
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Request:
-    """A row of the table. `answered` is None and `response` empty if no response came."""
+    """A row of the table. `answered` is None and `response` empty if no response came.
+
+    `dropped` is whether a fault kept the broker's response from the client.
+    """
 
     at: float
     answered: float | None
@@ -32,6 +35,7 @@ class Request:
     api: int
     body: Body
     response: Body
+    dropped: bool = False
 
     @property
     def worker(self) -> int:
@@ -82,6 +86,11 @@ class Request:
         return error_codes(self.response)
 
 
+def dropped_responses(events: Events) -> set[tuple[str, int, int]]:
+    """Return the link, the connection and the correlation id of each request whose response a fault has dropped."""
+    return {(each.link, each.connection, each.correlation) for each in events.of(RequestDropped)}
+
+
 def read(folder: Path, events: Events | None, *, window: tuple[float, float] | None = None) -> list[Request] | None:
     """Return the requests of a run folder in order, or those within `window`; None if they were not recorded.
 
@@ -94,6 +103,7 @@ def read(folder: Path, events: Events | None, *, window: tuple[float, float] | N
     starts: dict[str, list[float]] = {}
     for each in () if events is None else events.of(Started):
         starts.setdefault(each.source, []).append(each.at)
+    dropped = set() if events is None else dropped_responses(events)
     filters = None if window is None else [("at", ">=", window[0]), ("at", "<=", window[1])]
     return [
         Request(
@@ -104,6 +114,7 @@ def read(folder: Path, events: Events | None, *, window: tuple[float, float] | N
             api=row["api"],
             body=json.loads(row["request"]),
             response=json.loads(row["response"] or "{}"),
+            dropped=(row["link"], row["connection"], row["correlation"]) in dropped,
         )
         for row in pq.read_table(path, filters=filters).sort_by("at").to_pylist()
     ]

@@ -91,7 +91,7 @@ def _message(run: Sequence[Request], names: Names) -> Message:
         brokers=tuple(sorted({each.link.partition("->")[2] for each in run})),
         says=f"{name}: {fields}" if fields else name,
         answer=answer,
-        failed=not _ROUTINE.issuperset(first.errors) or answer == "no answer",
+        failed=not _ROUTINE.issuperset(first.errors) or answer == "no answer" or first.dropped,
         takes_over=first.api in (api.INIT_PRODUCER_ID, api.SYNC_GROUP, api.OFFSET_FETCH),
     )
 
@@ -148,6 +148,10 @@ def _answer(each: Request, names: Names) -> str:
         return ""
     if each.answered is None:
         return "no answer"
+    return f"answer dropped ({_said(each, names)})" if each.dropped else _said(each, names)
+
+
+def _said(each: Request, names: Names) -> str:
     if undecodable.KEY in each.response:
         return "answer not decoded"
     if each.errors:

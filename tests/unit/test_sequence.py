@@ -8,7 +8,7 @@ import pytest
 from selenium.webdriver.common.by import By
 
 from onceproof.harness.record import history, manifest, results
-from onceproof.harness.record.events import Exited
+from onceproof.harness.record.events import Exited, RequestDropped
 from onceproof.harness.record.results import Cause, Finding
 from onceproof.report import report, sequence, timeline
 from tests.unit.test_report_page import browser, in_a_browser  # noqa: F401
@@ -64,6 +64,16 @@ def test_requests_with_their_answers_and_marks(tmp_path):
         "group coordinator",
         "transaction coordinator",
     ]
+
+
+def test_an_answer_that_a_fault_dropped_is_not_shown_as_received(tmp_path):
+    wire = Wire()
+    wire.start(0).end("app").end("app")
+    for correlation, row in enumerate(wire.rows):
+        row |= {"connection": 4, "correlation": correlation}
+    wire.events.append(RequestDropped(at=wire.at, fault="0-drop", link="lane1->broker2", connection=4, correlation=0))
+    rows = drawn(wire, tmp_path).rows[1:]
+    assert [(row.answer, row.failed) for row in rows] == [("answer dropped (ok)", True), ("ok", False)]
 
 
 def test_a_fetch_does_not_split_a_run_of_produce(tmp_path):

@@ -13,8 +13,9 @@ from typing import Any, NamedTuple
 import pyarrow.parquet as pq
 
 from onceproof.harness.record.apis import NAMES
-from onceproof.harness.record.events import RequestDropped, Started
+from onceproof.harness.record.events import Started
 from onceproof.harness.record.refusals import FENCED, NOT_APPENDED, error_codes
+from onceproof.harness.record.requests import dropped_responses
 from onceproof.harness.record.transaction_state import Producer, producer_of, transactional_id_of
 from onceproof.verifiers.evidence.facts import Facts
 
@@ -210,7 +211,7 @@ class Clients:
 
 def _requests(facts: Facts) -> Iterator[tuple[Call, int, Body, Body]]:
     """Yield each request that bears on a cause, with its API key, its body, and the broker's response or nothing."""
-    dropped = {(each.link, each.connection, each.correlation) for each in facts.events.of(RequestDropped)}
+    dropped = dropped_responses(facts.events)
     starts = [each for each in facts.events.of(Started) if each.source.startswith("worker-")]
     processes: dict[tuple[str, int], Process] = {}
     for part in pq.ParquetFile(facts.folder / "tables" / "requests.parquet").iter_batches(batch_size=4096):
