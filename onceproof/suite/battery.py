@@ -187,19 +187,7 @@ def battery(
 
     def after(run: Run, results: Results, line: batch.Line) -> None:
         plan = plan_of[line.scenario]
-        done.tried.append(
-            Tried(
-                plan=plan,
-                headline=line.headline,
-                verdict=line.verdict,
-                says=line.reasons,
-                recovery_s=recovery_s(run.history.events(), run.plan.scenario.workload.workers),
-                seconds=line.seconds,
-                lints=None if results.lints is None else list(results.lints),
-                repeat=options.command(run.plan.scenario, line.seed),
-                report=Path(run.folder.name) / "report.html",
-            )
-        )
+        done.tried.append(tried_of(plan, run, results, line, options))
         if adapt and plan == "no-faults" and (tracker := run.workers.tracker) and results.counts.get("committed"):
             done.skipped = {each: reason for each, _ in plans if (reason := unfit(each, tracker))}
         files.write(options.folder / "battery.md", done.page())
@@ -207,6 +195,21 @@ def battery(
 
     batch.run(runs, options, after, skip=lambda each: plan_of[each.name] in done.skipped)
     return done
+
+
+def tried_of(plan: str, run: Run, results: Results, line: batch.Line, options: batch.Options) -> Tried:
+    """Return the result of a plan whose run has ended."""
+    return Tried(
+        plan=plan,
+        headline=line.headline,
+        verdict=line.verdict,
+        says=line.reasons,
+        recovery_s=recovery_s(run.history.events(), run.plan.scenario.workload.workers),
+        seconds=line.seconds,
+        lints=None if results.lints is None else list(results.lints),
+        repeat=options.command(run.plan.scenario, line.seed),
+        report=Path(run.folder.name) / "report.html",
+    )
 
 
 def recovery_s(events: Events, workers: int) -> float | None:
