@@ -13,6 +13,7 @@ _ERRORS = (
 )
 _OWN_WORDS = re.compile(r"^[^\s\[%{\d]")  # no stack frame, and no line of a logger
 _LOGGER = re.compile(r"^(TRACE|DEBUG|INFO|WARN|Traceback|Node\.js)")
+_NOTICE = re.compile(r"^%[4-7]\|")  # librdkafka's, below the level of errors; it writes some while the process ends
 
 
 def last_error(log: Path) -> str:
@@ -22,7 +23,7 @@ def last_error(log: Path) -> str:
         lines = [line for line in file.read().decode(errors="replace").splitlines() if line.strip()]
     if not lines:
         return "(it printed nothing)"
-    last = lines[-1]
+    last = next((line for line in reversed(lines) if not _NOTICE.match(line)), lines[-1])
     if not (_OWN_WORDS.match(last) and not _LOGGER.match(last)):  # otherwise it is what the program said at its exit
         last = next((line for pattern in _ERRORS for line in reversed(lines) if pattern.search(line)), last)
     return last.strip()[:_LINE_MAX]

@@ -28,6 +28,7 @@ KeyError: 'price'
         ("panic: no broker\n\ngoroutine 1 [running]:\n\t/app/main.go:12 +0x1d\n", "panic: no broker"),
         ("2026-01-01 ERROR disk is full\n2026-01-01 INFO stopping\n", "2026-01-01 ERROR disk is full"),
         ("ValueError: skipped 3\ncannot handle input 4000\n", "cannot handle input 4000"),
+        (f"cannot handle input 4000\n{PYTHON.splitlines()[-1]}\n", "cannot handle input 4000"),
         ("[main] INFO started\n", "[main] INFO started"),
         ("\n", "(it printed nothing)"),
     ],
