@@ -69,10 +69,14 @@ class Wire:
             delay_ms=delay_ms,
         )
 
+    def follow(self, lane: str) -> None:
+        """Follow the transactions on the connections of a lane that are opened from now on, for a later `stop`."""
+        self._do(do="follow", lane=lane)
+
     def stop(self, name: str, *, lane: str, phase: str, transaction: int) -> None:
         """Let the clients of a lane wait at a phase of the first transaction from this number on that reaches it.
 
-        `lane` is what the names of its links begin with, and transactions are counted from 1 over all of its clients.
+        `lane` is what the names of its links begin with. Its clients' transactions from now on are counted from 1.
         What waits is reported as `stopped`, and as `went-on` after `go` of each of its stops, unless its client has
         gone by then: then it is not delivered.
         """

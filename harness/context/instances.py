@@ -160,12 +160,20 @@ class Instances(Workers):
 
     def start(self) -> None:
         """Prepare the stops at phases of transactions, and start the processes as those of workers."""
-        for stop, when in self._stops_at():
-            lane = f"lane{topology.lane_of_worker(when.worker)}"
-            self._wire().stop(stop, lane=lane, phase=when.phase, transaction=when.count)
+        for _, when in self._stops_at():
+            self._wire().follow(_lane(when))
         if self._app.port:
             self._port = FixedPort(self._app.port, self._cluster.bootstrap(topology.lane_of_worker(0)))
         super().start()
+
+    def send_load(self) -> None:
+        """Let the generator send inputs. Only transactions from now on count, and may be stopped.
+
+        A framework may commit some of its own while it starts, as Connect does on its config topic.
+        """
+        for stop, when in self._stops_at():
+            self._wire().stop(stop, lane=_lane(when), phase=when.phase, transaction=when.count)
+        super().send_load()
 
     def go(self, worker: int, stop: str, *, abort: bool = False) -> None:
         """Deliver the request that waits at a stop, or do so when the instance is resumed if it is paused.
@@ -301,3 +309,7 @@ class Instances(Workers):
         if any(each.image for each in self._app.programs):
             app_container.remove_all(self._names.prefix)
         self._tracking.close()
+
+
+def _lane(when: When) -> str:
+    return f"lane{topology.lane_of_worker(when.worker)}"

@@ -128,7 +128,8 @@ class When(Strict):
     - `worker`: the number of the worker, from 0.
     - `phase`: the phase of the transaction.
     - `count`: the number of the transaction, counted from 1 over all incarnations of the worker. If that transaction
-      does not reach the phase, the next one that does is taken.
+      does not reach the phase, the next one that does is taken. What an application commits before the load begins is
+      not counted.
     """
 
     worker: Annotated[int, Field(ge=0, le=3)]

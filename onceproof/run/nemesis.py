@@ -54,6 +54,7 @@ class Nemesis:
         ]
         self._started = 0.0
         self._transactions: dict[int, int] = {}  # the latest one of each worker
+        self._before_load: dict[int, int] = {}
         context.history.listen(self._count)
 
     def _count(self, event: Event) -> None:
@@ -62,7 +63,7 @@ class Nemesis:
 
     def start(self) -> None:
         """Start the faults. The plan's times (`at_s`) count from this call."""
-        self._started = time.monotonic()
+        self._started, self._before_load = time.monotonic(), dict(self._transactions)
         for thread in self._threads:
             thread.start()
 
@@ -109,7 +110,8 @@ class Nemesis:
         """Wait for the worker's phase, the end of another fault, or the time. Raises DeadlineError if none comes."""
         spec, context = planned.spec, self._context
         if spec.when is not None:
-            worker, count = spec.when.worker, spec.when.count
+            worker = spec.when.worker
+            count = spec.when.count + (self._before_load.get(worker, 0) if context.plan.scenario.app else 0)
             context.wait(
                 f"worker-{spec.when.worker} to reach {spec.when.phase} of its transaction {spec.when.count}",
                 AtPhase,

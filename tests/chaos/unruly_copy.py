@@ -2,6 +2,7 @@
 
 poison    it drops each hundredth input, and ends at input 1000 each time
 hangs     it waits for ever after its restart, when it has initialised its producer
+sets-up   it commits three transactions on a topic of its own before it reads
 """
 
 import json
@@ -11,6 +12,7 @@ import sys
 from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
 
 how, bootstrap, source, target, name, state = sys.argv[1:]
 producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": name, "transaction.timeout.ms": 5000})
@@ -19,6 +21,13 @@ started = Path(state, "started")
 if how == "hangs" and started.exists():
     sys.stderr.write("waiting for a lock\n")
     signal.pause()
+if how == "sets-up" and not started.exists():
+    admin = AdminClient({"bootstrap.servers": bootstrap})
+    admin.create_topics([NewTopic(f"{name}-configs", 1, 3)])[f"{name}-configs"].result(30)
+    for _ in range(3):
+        producer.begin_transaction()
+        producer.produce(f"{name}-configs", b"setting")
+        producer.commit_transaction(30)
 started.touch()
 consumer = Consumer(
     {

@@ -16,7 +16,6 @@ import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.function.Supplier;
 
@@ -32,6 +31,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
  * {"do": "rule", "rule": "r1", "links": ["lane1->broker2"], "api": 26, "action": "hold", "requests": 1}
  * {"do": "release", "rule": "r1"}
  * {"do": "report", "links": ["lane1->broker2"]}
+ * {"do": "follow", "lane": "lane1"}
  * {"do": "stop", "rule": "r2", "lane": "lane1", "phase": "before-commit", "transaction": 8}
  * {"do": "go", "rule": "r2"}
  * </pre>
@@ -70,6 +70,10 @@ final class Control {
             }
         }
         return null;
+    }
+
+    private Lane followed(JsonNode command) {
+        return lanes.computeIfAbsent(command.get("lane").asText(), none -> new Lane());
     }
 
     /** Return the lane of a link if its transactions are to be stopped somewhere; otherwise null. */
@@ -132,13 +136,13 @@ final class Control {
                 inOrder.remove(rules.put(rule.name, rule));
                 inOrder.add(rule);
             }
-            case "stop" -> lanes.computeIfAbsent(command.get("lane").asText(), none -> new Lane()).add(
-                new Lane.Stop(command.get("rule").asText(), command.get("phase").asText(),
-                    command.get("transaction").asInt(), new CountDownLatch(1)));
+            case "follow" -> followed(command);
+            case "stop" -> followed(command).add(
+                command.get("rule").asText(), command.get("phase").asText(), command.get("transaction").asInt());
             case "go" -> lanes.values().forEach(lane -> lane.release(command.get("rule").asText()));
             case "release" -> rules.get(command.get("rule").asText()).released.countDown();
             case "report" -> command.get("links").forEach(link -> reported.add(link.asText()));
-            default -> throw new IllegalArgumentException("do: allowed: hello, rule, release, stop, go, report");
+            default -> throw new IllegalArgumentException("do: allowed: hello, rule, release, follow, stop, go, report");
         }
     }
 

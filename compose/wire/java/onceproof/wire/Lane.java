@@ -33,8 +33,8 @@ final class Lane {
     private static final Set<Integer> APIS =
         Set.of(PRODUCE, INIT, (int) ApiKeys.ADD_PARTITIONS_TO_TXN.id, (int) ApiKeys.ADD_OFFSETS_TO_TXN.id, END, TXN_OFFSETS);
 
-    /** Where to stop: at a phase of the first transaction from {@code transaction} on that reaches it. */
-    record Stop(String name, String phase, int transaction, CountDownLatch released) {
+    /** Where to stop: at a phase of the first transaction from {@code transaction} on, not counting {@code earlier} ones. */
+    record Stop(String name, String phase, int transaction, int earlier, CountDownLatch released) {
     }
 
     private static final class Transaction {
@@ -55,8 +55,9 @@ final class Lane {
     private final Map<String, Transaction> latest = new HashMap<>();
     private int count;
 
-    /** Add a stop. */
-    synchronized void add(Stop stop) {
+    /** Add a stop, whose transactions are counted from now on. */
+    synchronized void add(String name, String phase, int transaction) {
+        Stop stop = new Stop(name, phase, transaction, count, new CountDownLatch(1));
         stops.put(stop.name(), stop);
         waiting.add(stop);
     }
@@ -139,7 +140,8 @@ final class Lane {
     }
 
     private void reached(String phase, Transaction current, List<Stop> found) {
-        waiting.removeIf(stop -> stop.phase().equals(phase) && stop.transaction() <= current.number && found.add(stop));
+        waiting.removeIf(stop ->
+            stop.phase().equals(phase) && stop.earlier() + stop.transaction() <= current.number && found.add(stop));
     }
 
     private static String id(JsonNode body) {
