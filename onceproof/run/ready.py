@@ -162,14 +162,13 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
     kind, what = progress.ready(app.ready)
     for worker in () if kind == "group" else context.workers.of_stage(stage):
         if kind == "log":
-            awaited, shown = f"to print a line that matches {what!r}", partial(_printed, context, worker, what)
+            awaited, missing = f"to print a line that matches {what!r}", partial(_not_printed, context, worker, what)
         else:
             port = int(what) + worker
-            awaited, shown = f"to accept connections on port {port}", partial(_accepts, port)
+            awaited, missing = f"to accept connections on port {port}", partial(_refusal, port)
         try:
-            awaited = f"worker-{worker} {awaited}"
-            deadline_s = partial(_start_deadline_s, context)
-            until(awaited, shown, deadline_s=deadline_s, abort=context.workers.failures.check_started)
+            awaited, deadline_s = f"worker-{worker} {awaited}", partial(_start_deadline_s, context)
+            until_none(awaited, missing, deadline_s=deadline_s, abort=context.workers.failures.check_started)
         except DeadlineError as error:
             raise _not_ready(context, error) from None
     return kind == "group"
@@ -180,16 +179,17 @@ def _start_deadline_s(context: FaultContext) -> float:
     return DEADLINE_S * context.plan.scenario.workload.workers + context.workers.takeover_s
 
 
-def _printed(context: FaultContext, worker: int, pattern: str) -> bool:
-    return re.search(pattern, context.workers.log(worker).read_text(errors="replace"), re.MULTILINE) is not None
+def _not_printed(context: FaultContext, worker: int, pattern: str) -> str:
+    found = re.search(pattern, context.workers.log(worker).read_text(errors="replace"), re.MULTILINE)
+    return "" if found else "no such line"
 
 
-def _accepts(port: int) -> bool:
+def _refusal(port: int) -> str:
     try:
         socket.create_connection(("127.0.0.1", port), timeout=1).close()
-    except OSError:
-        return False
-    return True
+    except OSError as error:
+        return str(error)
+    return ""
 
 
 def _not_ready(context: FaultContext, error: DeadlineError) -> WorkloadError:
