@@ -13,26 +13,34 @@ its next incarnation aborts (`begun` to `before-commit`), or a committed transac
 background work of the client such as auto-commit continues. An application may take long to start. So a fault on its
 instance has healed when the next incarnation has committed a transaction, or its group has no work for it, and the load
 goes on until then.
+
+An application without transactions has no phases. It is killed when a broker has answered its next Produce, and that
+answer is dropped: the output is in the log, and the application cannot have stored that. Without a Produce within five
+seconds, or with `after_s`, it is killed wherever it is.
 """
 
 import signal
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Annotated, Any, ClassVar
 
 from pydantic import Field as Key
 
+from onceproof.faults._requests import wire
 from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, Outcome
+from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, Outcome, RequestDropped
 from onceproof.harness.record.history import Events
 
 _AGAIN_DEADLINE_S = 60.0
 _IDLE_S = 10.0
+_PRODUCE_S = 5.0
 
 
 class KillWorkerSpec(FaultSpec):
@@ -65,7 +73,11 @@ class KillWorker:
         killed = context.workers.incarnation(worker)
         context.note(FaultTarget(fault=fault.id, role=fault.spec.target, incarnation=killed))
         context.aborted.wait(fault.spec.after_s)
-        context.workers.kill(worker)
+        pipeline = context.names.pipeline
+        if context.plan.scenario.app and pipeline.topics and not (pipeline.claim.transactional or fault.spec.after_s):
+            _kill_after_produce(context, fault.id, worker)
+        else:
+            context.workers.kill(worker)
         if fault.spec.for_good:
             return lambda: None
 
@@ -87,6 +99,18 @@ class KillWorker:
         exits = events.of(Exited, process=(target.role, target.incarnation))
         ends = [each.code for each in exits if each.at > target.at]
         return None if ends == [-signal.SIGKILL] else f"{target.role} was not ended by SIGKILL; exit codes: {ends}"
+
+
+def _kill_after_produce(context: FaultContext, fault: str, worker: int) -> None:
+    links = topology.lane_links(topology.lane_of_worker(worker))
+    wire(context).rule(fault, links=links, action="drop-response", api="Produce", requests=0)
+    try:
+        with suppress(DeadlineError):
+            awaited = f"the answer to a Produce of worker-{worker}"
+            context.wait(awaited, RequestDropped, lambda event: event.fault == fault, deadline_s=_PRODUCE_S)
+        context.workers.kill(worker)
+    finally:
+        wire(context).release(fault)
 
 
 def _await_return(context: FaultContext, fault: str, worker: int, killed: int) -> None:

@@ -87,14 +87,7 @@ def main(sink: str) -> None:
     if sink == "transactions":
         writer = writer.foreachBatch(TransactionalSink(os.environ["BATCHES"]).write)
     else:
-        # With a checkpoint after every batch, only a kill during a batch gives duplicates. This way any kill does.
-        writer = (
-            writer.format("kafka")
-            .option("kafka.bootstrap.servers", BOOTSTRAP)
-            .option("topic", TARGET)
-            .option("asyncProgressTrackingEnabled", "true")
-            .option("asyncProgressTrackingCheckpointIntervalMs", "60000")
-        )
+        writer = writer.format("kafka").option("kafka.bootstrap.servers", BOOTSTRAP).option("topic", TARGET)
     query = writer.start()
     while query.lastProgress is None and not query.awaitTermination(1):
         pass
