@@ -15,8 +15,8 @@ instance has healed when the next incarnation has committed a transaction, or it
 goes on until then.
 
 An application without transactions has no phases. It is killed when a broker has answered its next Produce, and that
-answer is dropped: the output is in the log, and the application cannot have stored that. Without a Produce within five
-seconds, or with `after_s`, it is killed wherever it is.
+answer is dropped: the output is in the log, and the application cannot have stored that. With `after_s`, or without a
+Produce within five seconds more than its own time-outs, it is killed wherever it is.
 """
 
 import signal
@@ -41,6 +41,7 @@ from onceproof.harness.record.history import Events
 _AGAIN_DEADLINE_S = 60.0
 _IDLE_S = 10.0
 _PRODUCE_S = 5.0
+_FLUSH_S = 0.3  # for the other batches of the same flush, such as those of a changelog
 
 
 class KillWorkerSpec(FaultSpec):
@@ -106,8 +107,9 @@ def _kill_after_produce(context: FaultContext, fault: str, worker: int) -> None:
     wire(context).rule(fault, links=links, action="drop-response", api="Produce", requests=0)
     try:
         with suppress(DeadlineError):
-            awaited = f"the answer to a Produce of worker-{worker}"
-            context.wait(awaited, RequestDropped, lambda event: event.fault == fault, deadline_s=_PRODUCE_S)
+            awaited, deadline_s = f"the answer to a Produce of worker-{worker}", context.patient(_PRODUCE_S)
+            context.wait(awaited, RequestDropped, lambda event: event.fault == fault, deadline_s=deadline_s)
+            context.aborted.wait(_FLUSH_S)
         context.workers.kill(worker)
     finally:
         wire(context).release(fault)
