@@ -33,6 +33,8 @@ def remaining(
             **Connection.of(bootstrap).librdkafka(),
             "group.id": "onceproof-remaining",  # never joined: the partitions are assigned
             "enable.auto.commit": False,
+            "auto.offset.reset": "earliest",  # Kafka Streams deletes what it has read of a repartition topic
+            "log_level": 3,  # without the warning about that reset
             "enable.partition.eof": True,
             "isolation.level": "read_committed",
             "fetch.wait.max.ms": 50,

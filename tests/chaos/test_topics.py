@@ -150,6 +150,19 @@ def test_markers_and_aborted_records_do_not_remain(written: Written, first: int,
     assert remaining(written.bootstrap, {place: (first, end)}) == ({place} if remain else set())
 
 
+def test_records_remain_behind_those_that_were_deleted(chaos_cluster: Cluster, capfd) -> None:
+    name, bootstrap = f"topics-purged-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
+    chaos_cluster.admin.create_topics([name], partitions=1, replicas=3, config={})
+    producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": True})
+    for _ in range(5):
+        producer.produce(name, b"x")
+    assert producer.flush(_CALL_S) == 0
+    chaos_cluster.admin.delete_records({(name, 0): 3})
+    assert remaining(bootstrap, {(name, 0): (1, 5)}) == {(name, 0)}
+    assert "offset reset" not in capfd.readouterr().err
+    chaos_cluster.admin.delete_topics([name])
+
+
 @pytest.mark.parametrize("codec", ["none", "gzip", "snappy", "lz4", "zstd"])
 def test_each_codec_and_more_records_than_a_poll_gives(chaos_cluster: Cluster, codec: str) -> None:
     name, bootstrap = f"topics-{codec}-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
