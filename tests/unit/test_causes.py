@@ -116,6 +116,14 @@ def test_a_commit_is_redone_only_after_a_doubt(tmp_path, error, anew, cause):
     assert name(run.cause(tmp_path, "duplicate", range(10, 20))) == ("commit-redone" if cause else None)
 
 
+def test_a_restart_after_a_commit_without_offsets_is_no_redone_commit(tmp_path):
+    run = RecordedRequests(position="none")
+    run.transaction(range(20), offset=None)
+    run.init(0)
+    run.transaction(range(10, 30), offset=None)
+    assert run.cause(tmp_path, "duplicate", range(10, 20)) is None
+
+
 def test_a_transaction_is_committed_after_a_failed_send(tmp_path):
     run = begun()
     run.produce(range(10, 15), error=TOO_LARGE)

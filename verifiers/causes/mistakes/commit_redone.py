@@ -3,7 +3,8 @@
     EndTxn for inputs 40..49 takes effect, and its response is lost; the same process writes 40..49 again
 
 The process must have had a reason to doubt: no EndTxn of the transaction was answered with success before it wrote
-again, or it initialised its producer anew or asked for an abort, as after a time-out of its own.
+again, or it initialised its producer anew or asked for an abort, as after a time-out of its own. The latter two count
+only if the transaction had offsets: a position that is stored elsewhere may have been left out of the commit.
 """
 
 from onceproof.verifiers.causes.mistake import Episode, Mistake
@@ -24,7 +25,7 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
     between = any(done.ended_at < each.began_at < again.at for each in others)  # then the abort was for that one
     if not answered:
         doubt = "no response told it so"
-    elif not between and (done.aborts or done.initialised_at < again.at):
+    elif done.offsets and not between and (done.aborts or done.initialised_at < again.at):
         doubt = "it then asked for an abort" if done.aborts else "it then initialised its producer anew"
     else:
         return None
