@@ -12,8 +12,8 @@ def main() -> None:
         auto_offset_reset="earliest",
         processing_guarantee=os.environ["PROCESSING_GUARANTEE"],
         state_dir=os.environ["STATE"],
-        # A closed connection wakes a producer that waits for a group coordinator which is gone (librdkafka #5511).
-        producer_extra_config={"connections.max.idle.ms": 20_000},
+        # So that the producer forgets a group coordinator that is gone, and does not wait for it (librdkafka #5511).
+        producer_extra_config={"metadata.max.age.ms": 2000, "topic.metadata.refresh.interval.ms": 1000},
     )
     source, target = app.topic(os.environ["SOURCE"]), app.topic(os.environ["TARGET"])
     app.dataframe(source).to_topic(target)
