@@ -21,6 +21,7 @@ from onceproof.harness.record import history
 from onceproof.harness.record.events import AtPhase, Outcome, Spawned, WentOn
 from onceproof.harness.record.results import Results
 from onceproof.pytest_plugin import Chaos
+from tests.unit.test_frameworks import BUGS
 
 pytestmark = pytest.mark.chaos
 APP = paths.applications_dir() / "confluent-kafka" / "copier.py"
@@ -329,6 +330,15 @@ def test_a_place_that_is_not_found_again_loses_inputs(chaos: Chaos, monkeypatch:
 @pytest.mark.parametrize(("name", "result"), [("kafka-20685", "proved"), ("kafka-20685-fixed", "refuted")])
 def test_a_bug_of_kafka_streams(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, name: str, result: str) -> None:
     assert chaos.run(described("kafka-streams", f"{name}.toml", monkeypatch)).result == result
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("twin", "result"), [("", "proved"), ("-fixed", "refuted")])
+@pytest.mark.parametrize("bug", BUGS)
+def test_a_bug_of_a_framework(chaos, monkeypatch, bug, twin, result):
+    folder, name = bug.split("/")
+    results = chaos.run(described(folder, f"{name}{twin}.toml", monkeypatch))
+    assert (results.result, results.as_expected) == (result, True)
 
 
 @pytest.mark.long

@@ -15,7 +15,6 @@ BUGS = (
     "connect-source/kafka-14339",
     "flink/expired-transaction",
     "flink/flink-35749",
-    "kafka-streams/kafka-17635",
     "kafka-streams/kafka-18943",
 )
 
