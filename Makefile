@@ -38,7 +38,7 @@ conditions: tools
 	@mkdir -p build
 	$(VENV)/python -m tests.mutants.conditions --table build/conditions.md $(if $(BASE),--changed-since $(BASE))
 
-# The examples of frameworks under faults, for over an hour. Rewrites the table in docs/frameworks.md.
+# The examples of frameworks under faults, for about an hour. Rewrites the table in docs/frameworks.md.
 frameworks: setup
 	$(VENV)/python -m onceproof.cli.frameworks docs/frameworks.md
 
