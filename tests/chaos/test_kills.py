@@ -15,7 +15,7 @@ KILL = {"name": "kill-worker", "target": "worker-0", "lasts_s": 1.0}
 
 def test_transactions_before_the_load_are_neither_counted_nor_stopped(chaos):
     run = chaos.start(unruly("sets-up", {**KILL, "when": {"worker": 0, "phase": "before-commit", "count": 2}}))
-    assert run.all().headline == "valid"
+    assert run.all().verdict == "valid"
     assert run.history.events().the(AtPhase).transaction == 3 + 2
 
 
