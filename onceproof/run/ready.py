@@ -19,7 +19,7 @@ from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import progress
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.pipeline import Stage
-from onceproof.harness.record.events import Event, Ready, RunDescribed
+from onceproof.harness.record.events import Assigned, Event, Exited, Ready, RunDescribed
 
 _TOPIC_CONFIG = {
     "cleanup.policy": "delete",
@@ -129,15 +129,24 @@ def await_workers(context: FaultContext) -> None:
 def _unassigned(context: FaultContext, stage: Stage) -> str:
     """Return what the group of a stage has not assigned yet, in words; empty if each worker has its share.
 
-    An instance may have several members, and may read further topics, which it writes itself.
+    An instance may have several members, and may read further topics, which it writes itself. Instances that end
+    when they find no input may never be in the group together; it is enough that each has had partitions.
     """
     pipeline, held = context.names.pipeline, context.workers.assignments(stage)
     wanted, workers = set(pipeline.partitions(*stage.reads)), context.workers.of_stage(stage)
+    if context.plan.scenario.app is not None and all(_ended_after_assignment(context, each) for each in workers):
+        return ""
     if missing := wanted.difference(*held.values()):
         return f"{len(missing)} of the {len(wanted)} partitions of {', '.join(stage.reads)} are assigned to no worker"
     working = sum(map(bool, held.values()))
     enough = min(len(workers), max((pipeline.endpoints[name].partitions for name in stage.reads), default=0))
     return "" if working >= enough else f"{working} of {len(workers)} workers have partitions"
+
+
+def _ended_after_assignment(context: FaultContext, worker: int) -> bool:
+    events, source = context.history.events(), f"worker-{worker}"
+    ended = {each.incarnation for each in events.of(Exited, source=source)}
+    return any(each.partitions and each.incarnation in ended for each in events.of(Assigned, source=source))
 
 
 def learn_groups(context: FaultContext, folder: Path) -> None:

@@ -35,6 +35,22 @@ def test_what_was_lost_before_a_crash_loop_is_found(chaos):
 
 
 @pytest.mark.long
+def test_instances_that_end_without_input_get_their_load(chaos):
+    command = ["java", "-XX:TieredStopAtLevel=1", "-cp", "{classpath}"]
+    command += ["org.apache.kafka.tools.TransactionalMessageCopier", "--broker-list", "{bootstrap}"]
+    command += ["--input-topic", "{topic:input}", "--input-partition", "-1", "--output-topic", "{topic:output}"]
+    command += ["--consumer-group", "{group}", "--transactional-id", "{transactional_id}"]
+    command += ["--group-mode", "--use-group-metadata"]
+    raw = {
+        "name": "ends-without-input",
+        "about": "Kafka's own copier, which ends when it has reached the end of its input",
+        "app": {"command": command, "java": {"jars": ["org.apache.kafka:kafka-tools:4.3.1"]}},
+        "workload": {"name": "copy", "workers": 2, "records": 5_000, "records_per_s": 300},
+    }
+    assert chaos.run(scenario.parse(raw, where="test")).verdict == "valid"
+
+
+@pytest.mark.long
 def test_an_application_that_hangs_after_a_kill_is_hung(chaos):
     results = chaos.run(unruly("hangs", {"name": "kill-worker", "target": "worker-0", "at_s": 1.0, "lasts_s": 1.0}))
     assert results.headline == "unknown: stalled"
