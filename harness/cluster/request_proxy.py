@@ -11,7 +11,7 @@ import json
 import queue
 import socket
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, BinaryIO, Literal
 
@@ -19,7 +19,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.record.apis import KEYS, Api
 
-Action = Literal["hold", "delay", "drop-response", "close"]
+Action = Literal["hold", "delay", "drop-response", "close", "late", "answer", "watch"]
 _UP_DEADLINE_S = 90
 _CONNECTED_DEADLINE_S = 5.0
 _ANSWER_DEADLINE_S = 15.0
@@ -52,11 +52,13 @@ class Wire:
         client: str = "",
         requests: int = 1,
         delay_ms: int = 0,
+        answer: Mapping[str, object] | None = None,
     ) -> None:
         """Apply an action to the next requests of an API on these links.
 
         The rule matches requests whose client id begins with `client`. `requests` is the number of requests it applies
-        to, or 0 for all until `release`. `delay_ms` is the delay of the action `delay`.
+        to, or 0 for all until `release`. `delay_ms` is the delay of the action `delay`, and `answer` has the keys of
+        the action `answer` (Rule.java).
         """
         self._do(
             do="rule",
@@ -67,6 +69,7 @@ class Wire:
             client=client,
             requests=requests,
             delay_ms=delay_ms,
+            **(answer or {}),
         )
 
     def follow(self, lane: str) -> None:

@@ -1,9 +1,9 @@
 """The journal of requests: what the clients of the workers asked the brokers for, and what they were told.
 
-The request proxy reports each request of these APIs, with its response: Produce, OffsetCommit, OffsetFetch, JoinGroup,
-SyncGroup, CreateTopics, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, TxnOffsetCommit,
-ConsumerGroupHeartbeat and StreamsGroupHeartbeat. It reports a Fetch without its response: the first one of a connection
-for each topic, and after that one a second.
+The request proxy reports each request of these APIs, with its response: Produce, OffsetCommit, OffsetFetch,
+FindCoordinator, JoinGroup, SyncGroup, LeaveGroup, CreateTopics, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn,
+EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat and StreamsGroupHeartbeat; and the first Heartbeat of a connection. It
+reports a Fetch without its response: the first one of a connection for each topic, and after that one a second.
 
     tables/requests.parquet    one row for each request (`harness/record/tables.py`)
 """

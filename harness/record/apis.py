@@ -14,6 +14,13 @@ Api = Literal[
     "EndTxn",
     "WriteTxnMarkers",
     "TxnOffsetCommit",
+    "OffsetFetch",
+    "JoinGroup",
+    "SyncGroup",
+    "Heartbeat",
+    "LeaveGroup",
+    "ConsumerGroupHeartbeat",
+    "StreamsGroupHeartbeat",
 ]
 KEYS: Mapping[Api, int] = {
     "Produce": 0,
@@ -26,17 +33,16 @@ KEYS: Mapping[Api, int] = {
     "EndTxn": 26,
     "WriteTxnMarkers": 27,
     "TxnOffsetCommit": 28,
+    "OffsetFetch": 9,
+    "JoinGroup": 11,
+    "SyncGroup": 14,
+    "Heartbeat": 12,
+    "LeaveGroup": 13,
+    "ConsumerGroupHeartbeat": 68,
+    "StreamsGroupHeartbeat": 88,
 }
 PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP, CREATE_TOPICS = 0, 1, 8, 9, 11, 14, 19
 INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
-CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT = 68, 88
+FIND_COORDINATOR, HEARTBEAT, LEAVE_GROUP, CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT = 10, 12, 13, 68, 88
 # The name of each API that the request proxy reports or acts on, by its key.
-NAMES: Mapping[int, str] = {
-    **{key: name for name, key in KEYS.items()},
-    9: "OffsetFetch",
-    11: "JoinGroup",
-    14: "SyncGroup",
-    19: "CreateTopics",
-    68: "ConsumerGroupHeartbeat",
-    88: "StreamsGroupHeartbeat",
-}
+NAMES: Mapping[int, str] = {**{key: name for name, key in KEYS.items()}, CREATE_TOPICS: "CreateTopics"}

@@ -8,7 +8,14 @@ from onceproof.harness.record import apis
 from onceproof.harness.record.refusals import error_codes, error_name
 
 # A client sends these in the background, whatever its application does.
-_BACKGROUND = (apis.FETCH, apis.CONSUMER_GROUP_HEARTBEAT, apis.STREAMS_GROUP_HEARTBEAT)
+_BACKGROUND = (
+    apis.FETCH,
+    apis.FIND_COORDINATOR,
+    apis.HEARTBEAT,
+    apis.LEAVE_GROUP,
+    apis.CONSUMER_GROUP_HEARTBEAT,
+    apis.STREAMS_GROUP_HEARTBEAT,
+)
 
 
 @dataclass(frozen=True)
@@ -19,7 +26,7 @@ class _Request:
 
 
 class LastRequests:
-    """The last request of each worker that is no Fetch and no heartbeat. `error_codes` has all that a Produce got."""
+    """The last request of each worker that is not sent in the background. `error_codes` has all that a Produce got."""
 
     def __init__(self) -> None:
         self._last: dict[int, _Request] = {}

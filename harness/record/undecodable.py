@@ -44,7 +44,7 @@ _FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
     ("StreamsGroupHeartbeat", "request"): ("memberId", "topology"),
     ("StreamsGroupHeartbeat", "response"): ("errorCode", "activeTasks"),
 }
-_LINTS_ONLY = ("Fetch", "JoinGroup", "CreateTopics")
+_LINTS_ONLY = ("Fetch", "JoinGroup", "CreateTopics", "FindCoordinator", "Heartbeat", "LeaveGroup")
 
 
 def checked(api: int, direction: str, body: Mapping[str, Any]) -> Mapping[str, Any]:

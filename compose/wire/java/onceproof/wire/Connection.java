@@ -30,8 +30,8 @@ final class Connection {
     private static final int GONE_MS = 200; // how long to wait for the end of what the client sends
     private static final int AHEAD = 4 * 1024 * 1024; // bytes to look ahead for it
 
-    /** A request that waits for its response: the rule that took it, and whether the response is reported. */
-    private record Awaited(Rule rule, Frame request, boolean reported) {
+    /** A request that waits for its response: the rule that took it, its error, and whether the response is reported. */
+    private record Awaited(Rule rule, Injection injection, Frame request, boolean reported) {
     }
 
     private final int number;
@@ -44,6 +44,7 @@ final class Connection {
     private final Lane lane; // null: its transactions are stopped nowhere
     private final Set<String> fetchedTopics = new HashSet<>(); // those that a reported Fetch has named
     private long fetchReportedNs = System.nanoTime();
+    private boolean heartbeatReported;
 
     Connection(int number, String link, Control control, SocketChannel client, SocketChannel broker) {
         this.number = number;
@@ -87,7 +88,7 @@ final class Connection {
         OutputStream out = broker.socket().getOutputStream();
         while (true) {
             Frame request = Frame.read(in);
-            boolean report = reported && (Decoder.reports(request.api) || request.api == Decoder.FETCH && reportsFetch(request));
+            boolean report = reported && reports(request);
             if (report) {
                 report(request.withoutRecords());
             }
@@ -100,21 +101,31 @@ final class Connection {
                 return;
             }
             boolean reportsAnswer = report && request.api != Decoder.FETCH;
+            Injection injection = rule != null && rule.action.equals("answer") ? new Injection(request, rule) : null;
             if ((rule != null || reportsAnswer) && request.answered()) {
-                awaited.put(request.correlation, new Awaited(rule, request.withoutRecords(), reportsAnswer));
+                awaited.put(request.correlation, new Awaited(rule, injection, request.withoutRecords(), reportsAnswer));
             }
             try {
-                out.write(request.bytes);
+                out.write(injection == null ? request.bytes : injection.sent);
             } catch (IOException lost) {
                 if (rule != null) {
                     tell("lost", rule, request.correlation);
                 }
                 throw lost;
             }
-            if (rule != null) {
+            if (rule != null && (injection == null || rule.applied)) {
                 tell("delivered", rule, request.correlation);
             }
         }
+    }
+
+    /** Return whether a request is reported; of Heartbeats only the first one is. */
+    private boolean reports(Frame request) {
+        if (request.api == Decoder.HEARTBEAT && !heartbeatReported) {
+            heartbeatReported = true;
+            return true;
+        }
+        return Decoder.reports(request.api) || request.api == Decoder.FETCH && reportsFetch(request);
     }
 
     /** Return whether a Fetch is reported: the first one for each topic, and after that one a second that names any. */
@@ -186,7 +197,7 @@ final class Connection {
     }
 
     /** Do what a rule says before a request is delivered. Returns false if it must not be delivered. */
-    private boolean deliver(Frame request, Rule rule) throws InterruptedException {
+    private boolean deliver(Frame request, Rule rule) throws IOException, InterruptedException {
         Map<String, Object> event = about("matched", request.correlation);
         event.put("rule", rule.name);
         event.put("action", rule.action);
@@ -197,6 +208,10 @@ final class Connection {
         control.tell(event);
         switch (rule.action) {
             case "hold" -> rule.released.await();
+            case "late" -> {
+                client.close();
+                rule.released.await();
+            }
             case "delay" -> Thread.sleep(rule.delayMs);
             default -> { }
         }
@@ -217,28 +232,44 @@ final class Connection {
                     pass(in, chunk, HEAD, left);
                     continue;
                 }
-                byte[] body = in.readNBytes(left);
-                if (request.reported) {
-                    answered(request.request, body);
-                }
-                boolean drop = request.rule != null && request.rule.action.equals("drop-response");
-                if (!drop) {
-                    toClient(chunk, HEAD);
-                    toClient(body, body.length);
-                }
-                if (drop) {
-                    tell("dropped", request.rule, correlation);
+                if (!respond(request, in.readNBytes(left))) {
                     return;
-                }
-                if (request.rule != null) {
-                    Map<String, Object> told = about("answered", correlation);
-                    told.put("rule", request.rule.name);
-                    told.put("errors", request.rule.action.equals("hold") ? Decoder.errors(request.request, body) : List.of());
-                    control.tell(told);
                 }
                 awaited.remove(correlation);
             }
         }
+    }
+
+    /** Give the client the answer to an awaited request, or what a rule makes of it. Returns false if it is dropped. */
+    private boolean respond(Awaited awaiting, byte[] answer) {
+        Rule rule = awaiting.rule;
+        Frame request = awaiting.request;
+        byte[] injected = awaiting.injection == null ? null : awaiting.injection.given(answer);
+        byte[] body = injected == null ? answer : injected;
+        if (awaiting.reported) {
+            answered(request, body);
+        }
+        String action = rule == null ? "" : rule.action;
+        if (action.equals("drop-response")) {
+            tell("dropped", rule, request.correlation);
+            return false;
+        }
+        byte[] whole = ByteBuffer.allocate(HEAD + body.length).putInt(Integer.BYTES + body.length)
+            .putInt(request.correlation).put(body).array();
+        toClient(whole, whole.length);
+        if (action.equals("answer") ? injected == null : action.equals("watch") && !Injection.hasRecords(request, body)) {
+            rule.giveBack();
+        } else if (rule != null) {
+            Map<String, Object> told = about("answered", request.correlation);
+            told.put("rule", rule.name);
+            told.put("errors", switch (action) {
+                case "hold", "late" -> Decoder.errors(request, body);
+                case "answer" -> List.of(rule.error.code());
+                default -> List.of();
+            });
+            control.tell(told);
+        }
+        return true;
     }
 
     /** Tell a response, and the stops that begin with it: the client's next request may have to wait at one. */

@@ -140,7 +140,11 @@ final class Control {
             case "stop" -> followed(command).add(
                 command.get("rule").asText(), command.get("phase").asText(), command.get("transaction").asInt());
             case "go" -> lanes.values().forEach(lane -> lane.release(command.get("rule").asText()));
-            case "release" -> rules.get(command.get("rule").asText()).released.countDown();
+            case "release" -> {
+                Rule rule = rules.get(command.get("rule").asText());
+                rule.released.countDown();
+                inOrder.remove(rule);
+            }
             case "report" -> command.get("links").forEach(link -> reported.add(link.asText()));
             default -> throw new IllegalArgumentException("do: allowed: hello, rule, release, follow, stop, go, report");
         }

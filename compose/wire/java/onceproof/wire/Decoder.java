@@ -3,6 +3,7 @@ package onceproof.wire;
 import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Set;
+import java.util.stream.Stream;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
@@ -31,7 +32,8 @@ import org.apache.kafka.network.RequestConvertToJson;
 final class Decoder {
     static final int PRODUCE = ApiKeys.PRODUCE.id;
     static final int FETCH = ApiKeys.FETCH.id;
-    private static final Set<Integer> REPORTED = Set.of(0, 8, 9, 11, 14, 19, 22, 24, 25, 26, 28, 68, 88);
+    static final int HEARTBEAT = ApiKeys.HEARTBEAT.id;
+    private static final Set<Integer> REPORTED = Set.of(0, 8, 9, 10, 11, 13, 14, 19, 22, 24, 25, 26, 28, 68, 88);
 
     private Decoder() {
     }
@@ -70,8 +72,9 @@ final class Decoder {
 
     /** Return the error codes in a response, without 0, each once; nothing of a response that cannot be read. */
     static List<Integer> errors(Frame frame, byte[] body) {
-        return response(frame, body).findValues("errorCode").stream().map(JsonNode::asInt).filter(code -> code != 0)
-            .distinct().toList();
+        JsonNode response = response(frame, body);
+        return Stream.of("errorCode", "partitionErrorCode").flatMap(name -> response.findValues(name).stream())
+            .map(JsonNode::asInt).filter(code -> code != 0).distinct().toList();
     }
 
     /** Read the header of a request. Kafka's classes would read the body of a version that they lack as another one. */

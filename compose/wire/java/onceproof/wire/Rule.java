@@ -6,6 +6,9 @@ import java.util.concurrent.CountDownLatch;
 
 import com.fasterxml.jackson.databind.JsonNode;
 
+import org.apache.kafka.common.protocol.ApiKeys;
+import org.apache.kafka.common.protocol.Errors;
+
 /**
  * What to do with which requests. A rule takes so many {@code requests} of an API on its links (0: all of them until it
  * is released), after {@code skip} others.
@@ -16,17 +19,29 @@ import com.fasterxml.jackson.databind.JsonNode;
  * delay           deliver it after delay_ms
  * drop-response   deliver it; close the connection when its response arrives
  * close           do not deliver it; close the connection
+ * late            close the client's connection at once; deliver the request at the release
+ * answer          answer it with an error ({@link Injection}); with applied, after the broker has carried it out
+ * watch           deliver a Fetch; it counts, and is told as answered, only if its answer has records
  * </pre>
+ *
+ * With {@code versions} and {@code only}, a rule takes only those requests to which a broker can give its error.
  */
 final class Rule {
     final String name;
     final String action;
     final long delayMs;
+    final Errors error;
+    final boolean applied;
+    final boolean atPartitions; // whether the error stands at partitions, and not for the whole request
+    final boolean onePartition;
     final CountDownLatch released = new CountDownLatch(1);
     private final Set<String> links = new HashSet<>();
     private final int api;
     private final String client;
     private final int requests;
+    private final Set<Integer> versions = new HashSet<>(); // none: any
+    private final String only;
+    private final Set<String> ended = new HashSet<>(); // transactional ids with no request of the API since their EndTxn
     private int skip;
     private int matched;
 
@@ -40,13 +55,22 @@ final class Rule {
         requests = told.path("requests").asInt(1);
         skip = told.path("skip").asInt(0);
         delayMs = told.path("delay_ms").asLong(0);
+        error = Errors.forCode((short) told.path("error").asInt(0));
+        applied = told.path("applied").asBoolean(false);
+        atPartitions = told.path("at_partitions").asBoolean(false);
+        onePartition = told.path("one_partition").asBoolean(false);
+        told.path("versions").forEach(version -> versions.add(version.asInt()));
+        only = told.path("only").asText("");
     }
 
     /** Return whether the rule takes this request, which then counts. */
     synchronized boolean takes(String link, Frame request) {
+        if (request.api == ApiKeys.END_TXN.id && only.equals("first-write") && links.contains(link)) {
+            ended.add(request.body().path("transactionalId").asText(""));
+        }
         boolean meant = released.getCount() > 0 && request.api == api && links.contains(link)
             && request.client.startsWith(client);
-        if (!meant || requests > 0 && matched == requests) {
+        if (!meant || requests > 0 && matched == requests || !fits(request)) {
             return false;
         }
         if (skip > 0) {
@@ -55,5 +79,30 @@ final class Rule {
         }
         matched++;
         return true;
+    }
+
+    /** Do not count a request that was taken, since the action could not be applied to its answer. */
+    synchronized void giveBack() {
+        matched--;
+    }
+
+    private boolean fits(Frame request) {
+        if (!action.equals("answer") && !action.equals("watch")) {
+            return true;
+        }
+        JsonNode body = request.body();
+        if (body.has("unreadable") || !request.answered() || !versions.isEmpty() && !versions.contains(request.version)) {
+            return false;
+        }
+        boolean first = ended.remove(body.path("transactionalId").asText(""));
+        return (!onePartition || api == Decoder.FETCH || Injection.partitions(request) > 1) && switch (only) {
+            case "transactional" -> body.hasNonNull("transactionalId") || body.path("keyType").asInt(0) == 1;
+            case "first-write" -> first;
+            case "acks-all" -> body.path("acks").asInt(0) == -1;
+            case "stable" -> body.path("requireStable").asBoolean(false);
+            case "leader-epoch" -> body.findValues("currentLeaderEpoch").stream().anyMatch(epoch -> epoch.asInt() >= 0);
+            case "session" -> body.path("sessionEpoch").asInt(0) > 0;
+            default -> true;
+        };
     }
 }
