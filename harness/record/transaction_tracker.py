@@ -241,7 +241,8 @@ class TransactionTracker:
                 self._tell(own.process, at, "went-on", **stop)
             own.stops.clear()
             self._at_phase.discard(process.worker)
-            return own
+            if own.committed or own.ended or not body["committed"]:
+                return own
         own.invoked, own.committed = True, body["committed"]
         if own.committed:
             self._tell(own.process, at, "invoke", **own.summary, outputs=dict(own.outputs), sent=own.sent)
@@ -254,8 +255,8 @@ class TransactionTracker:
             self._on_offsets_answer(transaction, body, response)
         elif api == apis.END_TXN and not transaction.ended:
             code = response.get("errorCode")
-            if not code:
-                self._end(transaction, at, "ok" if transaction.committed else "fail")
+            if not code:  # an abort after a commit without an answer may have found nothing left to abort
+                self._end(transaction, at, "ok" if body["committed"] else "info" if transaction.committed else "fail")
             elif code not in RETRIABLE:
                 self._end(transaction, at, "info")
 
