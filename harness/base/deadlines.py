@@ -85,7 +85,12 @@ def until(
 
 
 def until_none(
-    what: str, remaining: Callable[[], str], *, deadline_s: Seconds, abort: Callable[[], None] = lambda: None
+    what: str,
+    remaining: Callable[[], str],
+    *,
+    deadline_s: Seconds,
+    every_s: float = 0.2,
+    abort: Callable[[], None] = lambda: None,
 ) -> None:
     """Wait as `until` does, until `remaining` returns an empty string. A new description of the rest is progress."""
     last = _Remaining("")
@@ -95,7 +100,7 @@ def until_none(
         last = _Remaining(remaining())
         return last
 
-    until(what, check, deadline_s=deadline_s, abort=abort, progress=lambda: last)
+    until(what, check, deadline_s=deadline_s, every_s=every_s, abort=abort, progress=lambda: last)
 
 
 class _Remaining(str):

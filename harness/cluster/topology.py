@@ -104,6 +104,11 @@ def lane_links(lane: int) -> list[str]:
     return [f"lane{lane}->broker{broker}" for broker in BROKERS]
 
 
+def lane_name(worker: int) -> str:
+    """Return what the names of a worker's links begin with."""
+    return f"lane{lane_of_worker(worker)}"
+
+
 def lane_of_worker(worker: int) -> int:
     """Return the lane of a worker: worker 0 owns lane 1, because lane 0 belongs to the observer."""
     return worker + 1

@@ -160,8 +160,8 @@ class Instances(Workers):
 
     def start(self) -> None:
         """Prepare the stops at phases of transactions, and start the processes as those of workers."""
-        for _, when in self._stops_at():
-            self._wire().follow(_lane(when))
+        for worker in range(self._plan.scenario.workload.workers) if self._plan.faults else ():
+            self._wire().follow(topology.lane_name(worker))
         if self._app.port:
             self._port = FixedPort(self._app.port, self._cluster.bootstrap(topology.lane_of_worker(0)))
         super().start()
@@ -172,7 +172,7 @@ class Instances(Workers):
         A framework may commit some of its own while it starts, as Connect does on its config topic.
         """
         for stop, when in self._stops_at():
-            self._wire().stop(stop, lane=_lane(when), phase=when.phase, transaction=when.count)
+            self._wire().stop(stop, lane=topology.lane_name(when.worker), phase=when.phase, transaction=when.count)
         super().send_load()
 
     def go(self, worker: int, stop: str, *, abort: bool = False) -> None:
@@ -309,7 +309,3 @@ class Instances(Workers):
         if any(each.image for each in self._app.programs):
             app_container.remove_all(self._names.prefix)
         self._tracking.close()
-
-
-def _lane(when: When) -> str:
-    return f"lane{topology.lane_of_worker(when.worker)}"

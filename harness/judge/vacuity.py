@@ -1,9 +1,9 @@
 """Decides from the history whether a run is vacuous: whether it could not have shown what it claims.
 
-Each fault must have been injected, must have had its effect (`Witness`), and must have been healed. A transaction must
-have been committed between injection and heal, if the fault lasts long enough, and another one after the heal. The
-scenario may require a number of transactions that are open at each injection, and it requires a number of acknowledged
-inputs. (`verifiers/checks/readers.py` checks that the live observer read records.)
+Each fault that is not `optional` must have been injected, must have had its effect (`Witness`), and must have been
+healed. A transaction must have been committed between injection and heal, if the fault lasts long enough, and another
+one after the heal. The scenario may require a number of transactions that are open at each injection, and it requires a
+number of acknowledged inputs. (`verifiers/checks/readers.py` checks that the live observer read records.)
 
 An application decides itself how soon it recovers, so it need not commit before the heal. If it hangs or crashes for
 good, the run is `stalled` or a `workload-error`, and its missing commits are not reported again here.
@@ -16,6 +16,7 @@ from onceproof.harness.record.events import (
     Began,
     Exited,
     FaultBegins,
+    FaultFailed,
     FaultHealed,
     FaultInjected,
     FaultMissed,
@@ -66,6 +67,8 @@ def vacuous(plan: Plan, events: Events) -> list[Reason]:
 
 
 def _problems(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> list[str]:
+    if getattr(planned.spec, "optional", False) and events.first(FaultFailed, fault=planned.id) is None:
+        return []
     injected, healed = (events.first(kind, fault=planned.id) for kind in (FaultInjected, FaultHealed))
     if injected is None:
         ended = events.first(FaultNotDone, fault=planned.id)

@@ -196,6 +196,8 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         return f"name: {spec.name} needs {', '.join(missing)}, which the system {system.name} does not have"
     if scenario.cluster.disk_mb is None and getattr(kind, "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
+    if problem := spec.unfit(scenario.pipeline, app=scenario.app is not None):
+        return problem
     if scenario.app is not None and (problem := _of_app(scenario.pipeline, spec)):
         return problem
     return targets.wrong(spec, scenario.workload, scenario.pipeline) or ""

@@ -166,6 +166,10 @@ class FaultSpec(Strict):
         """Return the topics that the fault's key `topic` may name, by the workload's own names."""
         return workload.topics
 
+    def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
+        """Return the key that this pipeline cannot have, what it is and what is allowed; empty if there is none."""
+        return ""
+
     @model_validator(mode="after")
     def _starts_once(self) -> "FaultSpec":
         if sum(each is not None for each in (self.at_s, self.when, self.after)) != 1:

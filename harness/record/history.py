@@ -34,7 +34,7 @@ from onceproof.harness.record.events import (
     parse,
 )
 
-SCHEMA_VERSION = 3
+SCHEMA_VERSION = 4
 _TEXTS = ("text", "reason")
 _BYTES_MAX = 4_000_000_000  # a run of a hundred million records has less
 E = TypeVar("E", bound=Event)
@@ -167,6 +167,11 @@ class History:
         with self._changed:  # nothing is appended while the file is read
             return read(self._path) if self._forgotten else Events(self._events)
 
+    def since(self, index: int) -> list[Event]:
+        """Return the events from an index on, of a history that is still kept in memory."""
+        with self._changed:
+            return self._events[index:]
+
     def forget(self) -> None:
         """Keep the events in the file only, if it has all of them. Nothing may wait for an event from now on."""
         with self._changed:
@@ -244,7 +249,7 @@ def _parse(lines: Iterable[str], where: str) -> Iterator[Event]:
             if raw.get("event") != HistoryBegins.kind:
                 raise BadInput(f"{place}: expected a header with schema_version {SCHEMA_VERSION}")
             version = raw.get("schema_version")
-            documents.check_version(place, version, [1, SCHEMA_VERSION])
+            documents.check_version(place, version, [1, 3, SCHEMA_VERSION])
         try:
             event = parse(_from_version_1(raw) if version == 1 else raw)
         except ValueError as error:

@@ -65,6 +65,9 @@ class Memberships:
 
     def on_response(self, process: Process, api: int, body: Mapping[str, Any], response: Mapping[str, Any]) -> bool:
         """Take the response to such a request. Returns whether it has an assignment."""
+        if api == JOIN_GROUP and response.get("memberId"):
+            with self._lock:
+                self.member_ids.setdefault(process[0], set()).add(response["memberId"])
         if response.get("errorCode") or process in self._ended:
             return False
         group = body.get("groupId", "")

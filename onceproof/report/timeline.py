@@ -19,6 +19,7 @@ from onceproof.harness.record.events import (
     FaultBegins,
     FaultHealed,
     FaultInjected,
+    FaultOutcome,
     FaultTarget,
     Invoked,
     OfTransaction,
@@ -85,6 +86,8 @@ def faults(events: Events) -> list[FaultSpan]:
         target, deleted = events.first(FaultTarget, fault=fault), events.first(RecordsDeleted, fault=fault)
         healed = events.first(FaultHealed, fault=fault)
         note = (target.node or target.role) if target else deleted.to if deleted else ""
+        if outcome := events.first(FaultOutcome, fault=fault):
+            note = f"{note}{': ' * bool(note)}{outcome.says}: {outcome.summary}"
         begin = (events.first(FaultBegins, fault=fault) or injected).at  # a damaged history may lack the first one
         spans.append(
             FaultSpan(

@@ -21,6 +21,7 @@ from onceproof.harness.record.events import (
     Event,
     FaultHealed,
     FaultNotDone,
+    FaultOutcome,
     FaultTarget,
     NodeExited,
     RecordsDeleted,
@@ -113,6 +114,8 @@ class Monitor:
                 return f"fault {event.fault}: its target {event.role} is {hit}"
             case RecordsDeleted():
                 return f"fault {event.fault}: deleted records of {event.topic} ({event.to} the committed offset)"
+            case FaultOutcome():
+                return f"fault {event.fault}: {event.says}: {event.summary}"
             case FaultHealed():
                 return f"fault {event.fault}: healed"
             case FaultNotDone():

@@ -37,7 +37,6 @@ from onceproof.harness.record.events import (
 )
 
 _PHASE_DEADLINE_S = 90.0
-_AFTER_DEADLINE_S = 600.0
 _COMMIT_DEADLINE_S = 20.0
 _UNDER_FAULT_MAX_S = 60.0
 _RECOVERY_DEADLINE_S = 60.0
@@ -52,6 +51,9 @@ class Nemesis:
             threading.Thread(target=self._run, args=(fault,), name=f"fault {fault.id}", daemon=True)
             for fault in context.plan.faults
         ]
+        self._ended = {fault.id: threading.Event() for fault in context.plan.faults}  # healed, or given up
+        faults = context.plan.faults
+        self._followed = {faults[each.spec.after].id for each in faults if each.spec.after is not None}
         self._started = 0.0
         self._transactions: dict[int, int] = {}  # the latest one of each worker
         self._before_load: dict[int, int] = {}
@@ -96,13 +98,15 @@ class Nemesis:
         try:
             self._wait_until_due(planned)
             healed = self._inject_and_undo(planned)
-            if context.plan.scenario.app is not None:
+            self._ended[planned.id].set()
+            if context.plan.scenario.app is not None and planned.id not in self._followed:
                 self._await_recovery(planned, since=healed)
         except DeadlineError as error:
             context.note(FaultMissed(fault=planned.id, reason=str(error)))
         except (Exception, SystemExit) as error:  # the run records it and continues to its end
             context.note(FaultFailed(fault=planned.id, reason=f"{type(error).__name__}: {error}"))
         finally:
+            self._ended[planned.id].set()
             for moment, when in planned.spec.stops.items():
                 context.workers.go(when.worker, planned.id + moment)
 
@@ -121,12 +125,14 @@ class Nemesis:
             )
         elif spec.after is not None:
             before = context.plan.faults[spec.after].id
+            self._ended[before].wait()  # which has deadlines of its own; a wait for the history wakes at each event
             ended = context.wait(
                 f"fault {before} to be healed",
                 (FaultHealed, FaultNotDone),
                 lambda event: event.fault == before,
-                deadline_s=_AFTER_DEADLINE_S,
+                deadline_s=0,
             )
+            context.check_aborted()
             if not isinstance(ended, FaultHealed):
                 raise DeadlineError(f"fault {before}, which must come first, did not happen")
         elif spec.at_s is not None:

@@ -78,6 +78,32 @@ class NoCommitUnderFault(FaultEvent):
     kind: ClassVar = "no-commit-under-fault"
 
 
+class FaultOutcome(FaultEvent):
+    """How the workers came through a fault that waits for their recovery.
+
+    `says` is the fault in words. `missing` is why it did not fire; None if it did. `errors` are the codes with which
+    the requests that it took were answered. `crashes` counts the processes that ended by themselves. `recovery_s` is
+    the time from its first effect until all had committed again; None if they did not, or if that was not waited for.
+    `reason` says where they hung; empty if they did not.
+    """
+
+    kind: ClassVar = "fault-outcome"
+    says: str
+    missing: str | None
+    errors: list[int] = Field(default_factory=list)
+    crashes: int = 0
+    recovery_s: float | None = None
+    reason: str = ""
+
+    @property
+    def summary(self) -> str:
+        """The outcome in a few words."""
+        if self.reason or self.missing is not None:
+            return "hung" if self.reason else f"not reached: {self.missing}"
+        recovered = "fired" if self.recovery_s is None else f"recovered in {self.recovery_s:.1f} s"
+        return f"crashed and {recovered}" if self.crashes else recovered
+
+
 class FaultWitnessed(FaultEvent):
     """What a fault by file says about its own effect, at the end of the run.
 

@@ -35,7 +35,7 @@ class RequestDelivered(RequestEvent):
 class RequestAnswered(RequestEvent):
     """The response to a matched request was passed on to the client.
 
-    `errors` are the error codes in the response to a request that was held, without 0.
+    `errors` are the error codes in the response to a request that was held, without 0, or the one that was injected.
     """
 
     kind: ClassVar = "request-answered"
