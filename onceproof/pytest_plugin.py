@@ -10,6 +10,10 @@
     def test_orders(chaos):                 # one test for each plan; `onceproof battery` has the same plans
         chaos.check()
 
+    @pytest.mark.chaos(app="orders.toml")
+    def test_every_answer(chaos):
+        chaos.explore(only=["EndTxn"])      # as `onceproof explore`
+
     @pytest.mark.chaos
     def test_my_own(chaos_cluster): ...     # a Kafka cluster behind Toxiproxy; chaos_cluster.bootstrap(lane=1)
 
@@ -28,7 +32,7 @@ from __future__ import annotations
 
 import secrets
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -40,6 +44,7 @@ if TYPE_CHECKING:
     from onceproof.harness.cluster.cluster import Cluster
     from onceproof.harness.cluster.pool import Clusters
     from onceproof.harness.model.scenario import Scenario
+    from onceproof.harness.record.exploration import Exploration
     from onceproof.harness.record.results import Results
     from onceproof.run.run import Run
 
@@ -271,6 +276,41 @@ class Chaos:
         if not results.as_expected:
             pytest.fail(self.explain(results), pytrace=False)
         return results
+
+    def explore(
+        self, *, only: Sequence[str] = (), skip: Sequence[str] = (), minutes: float | None = None, first: bool = False
+    ) -> Exploration:
+        """Explore the marker's application as `onceproof explore` does, and fail with the findings if there are any."""
+        from onceproof.harness.base.errors import BadInput, HarnessError
+        from onceproof.harness.base.progress import Progress
+        from onceproof.report import coverage
+        from onceproof.suite.explore import start
+        from onceproof.suite.explore.explorer import Limits
+
+        self.started, file = True, self._scenario
+        if file is None:
+            raise pytest.UsageError("no application: name one in @pytest.mark.chaos(app=...)")
+        if isinstance(only, str) or isinstance(skip, str):
+            raise pytest.UsageError("chaos.explore: only and skip: expected lists of patterns")
+        try:
+            loaded = self._checked(file)
+            self.folder = folder = self._runs / "explore" / f"{loaded.name}-{secrets.token_hex(3)}"
+            state = start.explore(
+                file,
+                loaded,
+                start.state_of(file, loaded, folder, seed=self.seed, resume=False, master=_MASTER),
+                folder=folder,
+                limits=Limits(only=only, skip=skip, minutes=minutes, first=first),
+                clusters=self._clusters,
+                progress=Progress(quiet=True),
+                say=print,
+                master=_MASTER,
+            )
+        except (BadInput, HarnessError) as error:
+            pytest.fail(str(error), pytrace=False)
+        if not state.held:
+            pytest.fail(coverage.text(state, folder), pytrace=False)
+        return state
 
     def explain(self, results: Results) -> str:
         """The verdict with its findings and reasons, the report, and the command that repeats the run."""

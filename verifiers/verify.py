@@ -46,7 +46,7 @@ from onceproof.harness.record.events import (
     WorkloadFailed,
 )
 from onceproof.harness.record.history import Events
-from onceproof.harness.record.results import CheckResult, Mode, Reason, Results, decide
+from onceproof.harness.record.results import SAMPLES_MAX, CheckResult, Mode, Reason, Results, decide
 from onceproof.verifiers import levels, lints
 from onceproof.verifiers.causes.attribution import Attribution
 from onceproof.verifiers.evidence import sql_guard
@@ -75,6 +75,7 @@ def verify(
     say: Callable[[str], None] | None = None,
     at: Storage | None = None,
     workload: str | None = None,
+    samples_max: int = SAMPLES_MAX,
 ) -> Results:
     """Judge a run's folder and write its results.json.
 
@@ -82,7 +83,8 @@ def verify(
     reads the records that a read_committed reader does not see. It is called at most once, when a finding asks for
     these records. `checks` names checks to run in addition to the registered ones, as FILE.py:NAME. `at` has a copy of
     the folder, if Spark's executors do not share its path. `workload` is the FILE.py:NAME of the workload of a run of
-    release 1034e51, which did not record it.
+    release 1034e51, which did not record it. The findings that are returned have up to `samples_max` samples;
+    results.json has the first ten.
 
     Raises BadInput when the folder is not a run's folder, is damaged in a way that the manifest does not show, or has
     no tables, HarnessError when executors cannot read the folder, or its copy changes meanwhile, and OSError when the
@@ -106,7 +108,7 @@ def verify(
             pipeline_file.read(evidence.path)  # damage is refused before Spark starts
             spark = session(master, records=sum(collected.read(evidence.path)["rows"].values()))
             uri = None if at is None or evidence.migrated else at.uri
-            tables = Tables(evidence.path, spark, planned, events, look=look, at=uri)
+            tables = Tables(evidence.path, spark, planned, events, look=look, at=uri, samples_max=samples_max)
             if masters.elsewhere(master):
                 executors.check_run(spark, tables.at("manifest.json"), folder / "manifest.json")
             if not evidence.workload_known:
@@ -157,7 +159,7 @@ def verify(
         guarantee="exactly-once" if declared is None else declared.guarantee,
         reference=declared is not None and declared.expectation.reference,
     )
-    results.write(folder / "results.json")
+    results.abridged().write(folder / "results.json")
     manifest.seal_results(folder)
     if kept is not None and not any(each.kind == "harness-error" for check in judged for each in check.reasons):
         kept.forget()  # otherwise Spark's process may have ended, and the next verdict need not judge all of it again

@@ -36,6 +36,7 @@ class Request:
     body: Body
     response: Body
     dropped: bool = False
+    version: int = 0
 
     @property
     def worker(self) -> int:
@@ -112,6 +113,7 @@ def read(folder: Path, events: Events | None, *, window: tuple[float, float] | N
             process=(row["worker"], max(1, bisect_right(starts.get(f"worker-{row['worker']}", ()), row["at"]))),
             link=row["link"],
             api=row["api"],
+            version=row["version"],
             body=json.loads(row["request"]),
             response=json.loads(row["response"] or "{}"),
             dropped=(row["link"], row["connection"], row["correlation"]) in dropped,

@@ -17,7 +17,7 @@ In mode `full`, the input topic was read; in mode `ledger`, the acknowledgements
 
 import json
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -268,6 +268,15 @@ class Results:
     def limits(self) -> list[Limit]:
         """What the checks could not have found."""
         return [limit for check in self.checks for limit in check.limits]
+
+    def abridged(self) -> "Results":
+        """Return the results with the first ten samples of each finding."""
+
+        def cut(findings: Sequence[Finding]) -> list[Finding]:
+            return [replace(each, samples=each.samples[:SAMPLES_MAX]) for each in findings]
+
+        checks = [replace(each, findings=cut(each.findings)) for each in self.checks]
+        return replace(self, findings=cut(self.findings), checks=checks)
 
     def write(self, path: Path) -> None:
         """Write results.json. If that fails, as on a full disk, an earlier one stays whole."""

@@ -16,6 +16,7 @@ from onceproof.cli import (
     commands,
     completion,
     deprecated,
+    explore,
     init,
     lint,
     listing,
@@ -80,6 +81,7 @@ def parser() -> argparse.ArgumentParser:
     app.add(subcommands)
     lint.add(subcommands)
     battery.add(subcommands)
+    explore.add(subcommands)
     init.add(subcommands)
     audit.add(subcommands)
     images = subcommands.add_parser("images", help="build the images of a Kafka release")

@@ -39,7 +39,7 @@ from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import manifest
 from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Sent
 from onceproof.harness.record.history import History
-from onceproof.harness.record.results import Mode, Results
+from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import failed, quiesce, ready, reference, wire
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
@@ -96,6 +96,7 @@ class Run:
         self._monitor = Monitor(self.context, self.progress)
         self._exits: Exits | None = None
         self._started_wall = time.time()
+        self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
 
     def all(self, at_rest: Callable[["Run"], Any] | None = None) -> Results:
         """Execute every step and return the results; `at_rest` is called between quiesce and collect.
@@ -264,7 +265,12 @@ class Run:
 
         checks = self.plan.scenario.checks
         results = verify(
-            self.folder, master=self._master, look=self._collect_hidden, checks=checks, say=self.progress.far
+            self.folder,
+            master=self._master,
+            look=self._collect_hidden,
+            checks=checks,
+            say=self.progress.far,
+            samples_max=self.samples_max,
         )
         self._report()
         return results

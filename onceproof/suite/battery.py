@@ -143,18 +143,23 @@ def text(file: Path, plan: str) -> str:
     if plan not in PLANS:
         raise BadInput(f"{plan}: no such plan{suggestion(plan, PLANS)}; allowed: {', '.join(PLANS)}")
     loaded = scenario.load(file)
+    tables = PLANS[plan].replace("{output}", next(iter(loaded.pipeline.topics), ""))
+    tables = tables.replace("{fenced}", 'fenced = "any"' if loaded.app is None else "")
+    tables = tables.replace("{input}", next(iter(loaded.pipeline.input_topics), ""))
+    made = with_tables(file, f"{loaded.name}-{_plain(plan)}", f"{_recorded(loaded)}{tables}")
+    scenario.parse(tomllib.loads(made), where=f"{file}, with the plan {plan}")
+    return made
+
+
+def with_tables(file: Path, name: str, tables: str, *, brought_by: str = "a battery") -> str:
+    """Return the text of a scenario under another name, with tables added. Raises BadInput if it has faults itself."""
     whole = decoded(file.read_bytes())
     own = tomllib.loads(whole)
     for key in _BROUGHT:
         if key in own:
-            raise BadInput(f"{file}: {key}: a battery brings its own faults and expectations; leave this table out")
-    named = _NAME.sub(f'name = "{loaded.name}-{_plain(plan)}"', whole, count=1)
-    tables = PLANS[plan].replace("{output}", next(iter(loaded.pipeline.topics), ""))
-    tables = tables.replace("{fenced}", 'fenced = "any"' if loaded.app is None else "")
-    tables = tables.replace("{input}", next(iter(loaded.pipeline.input_topics), ""))
-    made = f"{named.rstrip()}\n\n{_recorded(loaded)}{tables}".rstrip() + "\n"
-    scenario.parse(tomllib.loads(made), where=f"{file}, with the plan {plan}")
-    return made
+            raise BadInput(f"{file}: {key}: {brought_by} brings its own faults and expectations; leave this table out")
+    named = _NAME.sub(f'name = "{name}"', whole, count=1)
+    return f"{named.rstrip()}\n\n{tables}".rstrip() + "\n"
 
 
 def _plain(plan: str) -> str:

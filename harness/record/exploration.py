@@ -1,0 +1,136 @@
+"""The state and the result of `onceproof explore`: its cells, and the file exploration.json.
+
+A cell is a fault, or a pair of faults, with what came of it. Its status is one of:
+
+    safe          it fired, the workers committed again, and nothing was found that it can have caused
+    crashed       as safe, but an instance ended by itself and was started again
+    unsafe        a run with this cell alone is invalid
+    hole          as unsafe, by a known hole of the protocol that no application can close
+    hung          in a run with this cell alone, the workers did not commit again, or kept crashing
+    not-reached   it did not fire
+    undecided     it fired only in runs that were not valid for a reason that no single cell explains
+    untried       there was no time for it
+"""
+
+from collections import Counter
+from pathlib import Path
+from typing import Any, Literal, get_args
+
+from pydantic import BaseModel, ConfigDict, Field, TypeAdapter
+
+from onceproof.harness.base import files
+from onceproof.harness.record import documents
+from onceproof.harness.record.results import Lint
+
+SCHEMA_VERSION = 1
+FILE = "exploration.json"
+Status = Literal["safe", "crashed", "unsafe", "hole", "hung", "not-reached", "undecided", "untried"]
+STATUSES: tuple[Status, ...] = get_args(Status)
+FAILED: tuple[Status, ...] = ("unsafe", "hole", "hung", "undecided")
+WORDS: dict[Status, str] = {
+    "safe": "safe",
+    "crashed": "crashed and recovered",
+    "unsafe": "unsafe",
+    "hole": "unsafe by a hole of the protocol",
+    "hung": "hung",
+    "not-reached": "not reached",
+    "undecided": "undecided",
+    "untried": "not tried",
+}
+
+
+class _Model(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+
+
+class Cell(_Model):
+    """A cell.
+
+    - `id`: its name, such as `EndTxn:NOT_COORDINATOR:applied`; that of a pair has a `+` between two names.
+    - `request`, `answer`: its place in the map. For a signal, a pause or a rebalance, `request` is the phase.
+    - `faults`: the keys of its faults, as a scenario has them.
+    - `says`: what was found, or why it was not reached.
+    - `classes`: the classes of anomaly that it causes.
+    - `issue`: the known hole of the protocol.
+    - `recovery_s`: the time from its first effect until all workers had committed again.
+    - `run`, `fault`: the folder of the run that decided it, relative to this file, and the id of its fault there.
+    - `scenario`, `command`: for a finding, the file with this cell alone, and the command that repeats its run.
+    - `attempts`: the number of runs with other cells that have left it open.
+    """
+
+    id: str
+    request: str
+    answer: str
+    faults: list[dict[str, Any]]
+    status: Status = "untried"
+    says: str = ""
+    classes: list[str] = Field(default_factory=list)
+    issue: str = ""
+    recovery_s: float | None = None
+    run: str = ""
+    fault: str = ""
+    scenario: str = ""
+    command: str = ""
+    attempts: int = 0
+
+
+class Unexplained(_Model):
+    """A run that was not valid, although none of its cells is so alone."""
+
+    headline: str
+    says: str
+    run: str
+    command: str
+
+
+class Exploration(_Model):
+    """The content of exploration.json.
+
+    - `digest`: that of the scenario, to tell whether it has changed.
+    - `requests`: the versions of each API that the application sent without faults.
+    - `headline`: the verdict of that run; nothing is explored unless it is valid.
+    - `seconds`: the time that all runs took.
+    """
+
+    schema_version: int = SCHEMA_VERSION
+    name: str
+    about: str
+    seed: int
+    digest: str
+    versions: dict[str, str] = Field(default_factory=dict)
+    headline: str = ""
+    requests: dict[str, list[int]] = Field(default_factory=dict)
+    cells: list[Cell] = Field(default_factory=list)
+    unexplained: list[Unexplained] = Field(default_factory=list)
+    lints: list[Lint] = Field(default_factory=list)
+    runs: int = 0
+    seconds: float = 0.0
+
+    @property
+    def failed(self) -> list[Cell]:
+        """The cells that are findings."""
+        return [each for each in self.cells if each.status in FAILED]
+
+    @property
+    def held(self) -> bool:
+        """Whether a cell was safe, nothing was found, and no request broke a rule that is not waived."""
+        tried = any(each.status in ("safe", "crashed") for each in self.cells)
+        return tried and not self.failed and not self.unexplained and all(each.waived for each in self.lints)
+
+    @property
+    def summary(self) -> str:
+        """The numbers of its cells in words."""
+        counts = Counter(each.status for each in self.cells)
+        if not counts:
+            return f"nothing was explored: the run without faults is {self.headline}"
+        return f"{len(self.cells)} cells: " + ", ".join(f"{counts[s]} {WORDS[s]}" for s in STATUSES if counts[s])
+
+    def write(self, folder: Path) -> None:
+        """Write exploration.json, whole or not at all."""
+        files.write(folder / FILE, self.model_dump_json(indent=1) + "\n")
+
+
+def read(folder: Path) -> Exploration:
+    """Read the exploration.json of a folder. Raises BadInput when it is missing, damaged or too new."""
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="`onceproof explore` writes it")
+    return documents.parse(folder / FILE, raw, TypeAdapter(Exploration))

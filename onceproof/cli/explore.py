@@ -1,0 +1,95 @@
+"""The command `onceproof explore`: each answer that a broker may give at each request, and each interruption.
+
+    onceproof explore orders.toml                   every cell once, and a map of them
+    onceproof explore orders.toml --minutes 60      and then pairs of faults, until the time is up
+    onceproof explore orders.toml --only EndTxn     the cells of one request
+
+Exit status: 0 if nothing was found and no request broke a rule, 1 otherwise, 2 for bad input.
+"""
+
+import argparse
+import math
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+from onceproof.cli import commands, machine, scenarios, values
+from onceproof.harness.base.progress import Progress
+from onceproof.harness.model import scenario
+
+_MINUTES_MIN, _MINUTES_MAX = 1, 10_000
+
+
+def add(subcommands: Any) -> None:
+    """Add the command to the parser of the command line."""
+    explore = subcommands.add_parser("explore", help="try an application with each answer that a broker may give")
+    explore.add_argument("scenario", type=Path, help="the TOML file of an application, without faults")
+    patterns: dict[str, Any] = {"action": "append", "default": [], "metavar": "PATTERN"}
+    explore.add_argument("--only", **patterns, help="try these cells, such as EndTxn or '*:SIGKILL'; may be repeated")
+    explore.add_argument("--skip", **patterns, help="leave these cells out, such as '*:late'; may be repeated")
+    explore.add_argument(
+        "--minutes",
+        type=_minutes,
+        metavar="N",
+        help="begin no run after this time; with time left, try pairs of faults",
+    )
+    explore.add_argument(
+        "--first", action="store_true", help="end at the first finding that is no hole of the protocol"
+    )
+    explore.add_argument("--resume", action="store_true", help="go on with the exploration in the folder")
+    explore.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
+    explore.add_argument("--seed", type=values.seed, metavar="N", help="seed of the order and the loads (default: 1)")
+    explore.add_argument("--runs", type=Path, help="folder of the runs and the map (default: runs/explore/NAME)")
+    explore.add_argument("--junit", type=Path, metavar="FILE", help="write one test case for each cell to this file")
+    machine.add_json(explore, "the cells")
+    explore.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
+    explore.add_argument("--quiet", action="store_true", help="print lines for runs and findings, and none for cells")
+    values.add_spark_master(explore)
+    explore.set_defaults(command=command)
+
+
+def _minutes(text: str) -> float:
+    try:
+        minutes = float(text)
+    except ValueError:
+        minutes = math.nan
+    if not _MINUTES_MIN <= minutes <= _MINUTES_MAX:
+        raise argparse.ArgumentTypeError(f"{text:.40}; allowed: {_MINUTES_MIN} to {_MINUTES_MAX}")
+    return minutes
+
+
+def command(options: argparse.Namespace) -> int:
+    """Explore an application, and print what was found."""
+    from onceproof.harness.cluster.pool import Clusters
+    from onceproof.report import coverage
+    from onceproof.suite import preflight
+    from onceproof.suite.explore import start
+    from onceproof.suite.explore.explorer import Limits
+
+    file, master = scenarios.find_one(options.scenario), options.spark_master
+    loaded = scenarios.on_release(scenario.load(file), options.kafka)
+    folder = options.runs or Path("runs/explore") / loaded.name
+    machine.check(options)
+    if options.junit:
+        preflight.writable_file(options.junit)
+    state = start.state_of(file, loaded, folder, seed=options.seed, resume=options.resume, master=master)
+    scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
+    limits = Limits(only=options.only, skip=options.skip, minutes=options.minutes, first=options.first)
+    say = (lambda _: None) if machine.alone(options) else commands.say
+    with Progress(quiet=options.quiet) as progress, closing(Clusters(keep=options.keep, say=progress.say)) as clusters:
+        start.explore(
+            file,
+            loaded,
+            state,
+            folder=folder,
+            limits=limits,
+            clusters=clusters,
+            progress=progress,
+            say=say,
+            master=master,
+        )
+    machine.write_json(options, state.model_dump(mode="json"))
+    if options.junit:
+        options.junit.write_text(coverage.junit(state), encoding="utf-8")  # it may be a device
+    say(coverage.text(state, folder))
+    return commands.AS_EXPECTED if state.held else commands.NOT_AS_EXPECTED

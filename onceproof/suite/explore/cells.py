@@ -1,0 +1,177 @@
+"""The cells of an application: those that follow from the requests of a run without faults, and pairs of them."""
+
+import itertools
+import random
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from onceproof.harness.model import answers
+from onceproof.harness.model.answers import READ_ONLY, Answer
+from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.model.spec import SEEN_PHASES
+from onceproof.harness.record import apis
+from onceproof.harness.record.exploration import Cell
+from onceproof.harness.record.requests import Request
+
+ACTIONS = ("SIGKILL", "SIGTERM", "pause", "rebalance")
+_OF_TRANSACTIONS = ("AddPartitionsToTxn", "Produce", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
+_AT_START = ("InitProducerId", "FindCoordinator", "OffsetFetch", "LeaveGroup")
+_AT_REBALANCE = ("JoinGroup", "SyncGroup")
+# Each takes as long as the client's time-out, so it is tried for one answer of each request that changes something.
+_UNTIL_GIVEN_UP = (
+    ("Produce", "NOT_ENOUGH_REPLICAS", "refused"),
+    ("Produce", "NOT_ENOUGH_REPLICAS_AFTER_APPEND", "applied"),
+    ("TxnOffsetCommit", "COORDINATOR_NOT_AVAILABLE", "refused"),
+    ("OffsetCommit", "COORDINATOR_NOT_AVAILABLE", "refused"),
+    ("EndTxn", "COORDINATOR_NOT_AVAILABLE", "refused"),
+    ("EndTxn", "close", "applied"),  # a commit that is left in doubt
+)
+
+
+@dataclass
+class Sent:
+    """What a worker has sent of one API: its versions, and which conditions of the table of answers it has met."""
+
+    versions: set[int] = field(default_factory=set)
+    conditions: set[str] = field(default_factory=lambda: {""})
+    several_partitions: bool = False
+
+
+def learn(requests: Sequence[Request], worker: int) -> dict[str, Sent]:
+    """Return what a worker has sent, by the names of the APIs that can be answered, in the table's order."""
+    found: dict[str, Sent] = {}
+    for each in (each for each in requests if each.worker == worker and each.decoded and each.body.get("acks") != 0):
+        sent = found.setdefault(apis.NAMES.get(each.api, ""), Sent())
+        sent.versions.add(each.version)
+        sent.conditions.update(_conditions(each))
+        sent.several_partitions |= _partitions(each) > 1
+    return {api: found[api] for api in dict.fromkeys(each.api for each in answers.table()) if api in found}
+
+
+def _conditions(request: Request) -> Iterator[str]:
+    body = request.body
+    if request.transactional_id or body.get("keyType") == 1:
+        yield from ("transactional", "first-write")
+    epochs = (each.get("currentLeaderEpoch", -1) for each in _entries(body) if isinstance(each, Mapping))
+    met = {
+        "acks-all": body.get("acks") == -1,
+        "session": body.get("sessionEpoch", 0) > 0,
+        "stable": body.get("requireStable"),
+        "leader-epoch": any(each >= 0 for each in epochs),
+    }
+    yield from (name for name, holds in met.items() if holds)
+
+
+def _entries(body: Mapping[str, Any]) -> list[Any]:
+    topics = (body.get("groups") or [body])[0].get("topics") or body.get("v3AndBelowTopics") or ()
+    return [each for topic in topics for each in topic.get("partitions") or topic.get("partitionIndexes") or ()]
+
+
+def _partitions(request: Request) -> int:
+    if request.api == apis.FETCH:  # its partitions are independent: one that fails is like all
+        return 1
+    return len({(each.get("topic"), each["partition"]) for each in request.body.get("batches", ())}) + len(
+        _entries(request.body)
+    )
+
+
+def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[Cell]:
+    """Return the cells of one fault for a worker that has sent these requests."""
+    transactional = scenario.pipeline.claim.transactional
+    in_group = not sent.keys().isdisjoint({"JoinGroup", "ConsumerGroupHeartbeat", "StreamsGroupHeartbeat"})
+    rebalanced = in_group and sum(map(scenario.pipeline.stage_of(worker).__eq__, _stages(scenario))) > 1
+    cells = []
+    for api, what in sent.items():
+        provoke = "rebalance" if api in _AT_REBALANCE and rebalanced else "restart"
+        more = {"provoke": provoke} if api in (*_AT_START, *_AT_REBALANCE) else {}
+        for keys in _answers(api, what, transactional=transactional):
+            if _possible(api, keys["answer"], sent, rebalanced=rebalanced):
+                cells.append(_cell(api, _column(keys), {"name": "answer-with", "api": api, **keys, **more}, worker))
+    for phase in _phases(sent, transactional=transactional):
+        for action in ACTIONS if rebalanced else ACTIONS[:-1]:
+            cells.append(_cell(phase, action, {"name": "interrupt", "action": action, "phase": phase}, worker))
+    return cells
+
+
+def _stages(scenario: Scenario) -> list[object]:
+    return [scenario.pipeline.stage_of(each) for each in range(scenario.workload.workers)]
+
+
+def _answers(api: str, sent: Sent, *, transactional: bool) -> Iterator[dict[str, Any]]:
+    """Yield the keys of `answer-with` for each answer that these requests can get."""
+    legal: dict[str, Answer] = {
+        each.state or each.error: each
+        for version in sorted(sent.versions)
+        for each in answers.of(api, version=version)
+        if each.only in sent.conditions
+    }
+    for name, each in legal.items():
+        for effect in each.effects:
+            yield {"answer": name, "effect": effect}
+            if each.scope == "partition" and sent.several_partitions:
+                yield {"answer": name, "effect": effect, "partitions": "one"}
+        if each.state:
+            yield {"answer": name}
+    late = ("late",) if transactional and api in _OF_TRANSACTIONS else ()
+    for how in ("refused",) if api in READ_ONLY else ("refused", "applied", *late):
+        yield {"answer": "close", "effect": how}
+    for of, answer, how in _UNTIL_GIVEN_UP:
+        if of == api and (answer == "close" or answer in legal):
+            yield {"answer": answer, "effect": how, "requests": 0, "until_given_up": True}
+
+
+def _possible(api: str, answer: str, sent: Mapping[str, Sent], *, rebalanced: bool) -> bool:
+    """Return whether a state can concern the request as it is sent without an earlier fault."""
+    if answer not in answers.STATES:
+        return True
+    if api == "InitProducerId":  # it has an epoch only after an error
+        return False
+    if api == "OffsetFetch" and "JoinGroup" in sent:  # it names a member only under KIP-848
+        return False
+    return rebalanced or answer != "rebalancing"
+
+
+def _phases(sent: Mapping[str, Sent], *, transactional: bool) -> list[str]:
+    needs = {"fetched": "Fetch", "produced": "Produce", "offsets-sent": "TxnOffsetCommit"}
+    phases = ("fetched", *(SEEN_PHASES if transactional else ()))
+    return [each for each in phases if needs.get(each, "EndTxn") in sent]
+
+
+def _column(keys: Mapping[str, Any]) -> str:
+    parts = [keys["answer"], keys.get("effect"), keys.get("partitions"), keys.get("until_given_up") and "given-up"]
+    return ":".join(filter(None, parts))
+
+
+def _cell(request: str, answer: str, keys: dict[str, Any], worker: int) -> Cell:
+    place = f"worker-{worker}/{request}" if worker else request
+    return Cell(id=f"{place}:{answer}", request=place, answer=answer, faults=[{**keys, "target": f"worker-{worker}"}])
+
+
+def pairs(cells: Sequence[Cell], seed: int) -> Iterator[Cell]:
+    """Yield the pairs of safe cells that are not among `cells`, in an order that the seed decides.
+
+    The second fault is one whose request the recovery from the first is likely to send.
+    """
+    safe = [each for each in cells if each.status in ("safe", "crashed") and len(each.faults) == 1]
+    quick = [each for each in safe if each.faults[0].get("effect") != "late" and each.answer != "timed-out"]
+    known = {each.id for each in cells}
+    found = [both for both in itertools.product(quick, repeat=2) if _follows(*both)]
+    random.Random(f"pairs {seed}").shuffle(found)
+    for first, second in found:
+        if (name := f"{first.id}+{second.id}") not in known:
+            keys = {key: value for key, value in second.faults[0].items() if key != "provoke"}
+            yield Cell(
+                id=name, request=first.id, answer=second.id, faults=[{**first.faults[0], "recover": False}, keys]
+            )
+
+
+def _follows(first: Cell, second: Cell) -> bool:
+    one, other = first.faults[0], second.faults[0]
+    if one["target"] != other["target"] or other.get("api") in ("Fetch", "Heartbeat", "LeaveGroup"):
+        return False
+    restarts = first.status == "crashed" or one.get("action") in ("SIGKILL", "SIGTERM")
+    rejoins = restarts or "action" in one or one["answer"] in ("unknown-member", "rebalancing")
+    if other.get("api") in ("InitProducerId", "FindCoordinator"):
+        return restarts
+    return rejoins or "provoke" not in other

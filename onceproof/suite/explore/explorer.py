@@ -1,0 +1,244 @@
+"""Decide the cells of an application in as few runs as possible.
+
+Many cells share a run. If it is valid, those that fired are safe. Otherwise the cell during which each streak of
+anomalies began is run alone, and is a finding if that run is not valid either. The other cells of a streak, and the one
+before it, share a later run. The remaining ones are safe only if every earlier streak of their run was explained so.
+A run whose anomalies cannot be placed in time is halved.
+"""
+
+import fnmatch
+import itertools
+import random
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.record import exploration
+from onceproof.harness.record.events import FaultOutcome
+from onceproof.harness.record.exploration import WORDS, Cell, Exploration, Status, Unexplained
+from onceproof.report import coverage
+from onceproof.suite import batch
+from onceproof.suite.explore import cells
+from onceproof.suite.explore.trials import Met, Runner, Trial
+
+_FAULTS_IN_RUN = 50
+_CELL_S, _RUN_S = 3.0, 25.0  # estimates, to fit the last run into the time that is left
+_ATTEMPTS_MAX = 3
+_REPEATS = 4  # of a cell that is valid alone once, since a finding may need a race
+_END_TXN_WITH_EPOCH = 5  # from this version on, each transaction has an epoch of its own (KIP-890)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Limits:
+    """What to explore. `only` and `skip` are patterns of cells' ids; `minutes` also allows pairs."""
+
+    only: Sequence[str] = ()
+    skip: Sequence[str] = ()
+    minutes: float | None = None
+    first: bool = False
+
+    def wants(self, cell: Cell) -> bool:
+        """Return whether a cell is to be tried. A pattern also matches the ids that continue it."""
+
+        def any_of(patterns: Sequence[str]) -> bool:
+            return any(fnmatch.fnmatchcase(cell.id, whole) for each in patterns for whole in (each, f"{each}:*"))
+
+        return (not self.only or any_of(self.only)) and not any_of(self.skip)
+
+
+class Explorer:
+    """An exploration that is under way. Its state and its map are written after each run; `say` is told of them."""
+
+    def __init__(self, runner: Runner, state: Exploration, limits: Limits, say: Callable[[str], None]) -> None:
+        self._runner, self._state, self._limits, self._say = runner, state, limits, say
+        self._folder = runner.options.folder
+        self._began, self._before_s = time.monotonic(), state.seconds
+        self._stopped = False
+
+    def explore(self) -> Exploration:
+        """Go on until nothing is left, or the time is up. Raises BadInput if no cell is wanted, and HarnessError."""
+        state = self._state
+        batch.told_to_stop(self._folder)
+        if not state.cells:
+            self._learn()
+        if state.cells and not any(map(self._limits.wants, state.cells)):
+            some = ", ".join(each.id for each in state.cells[:: max(1, len(state.cells) // 3)])
+            raise BadInput(
+                f"--only, --skip: no cell is left; allowed: patterns of the ids in {exploration.FILE}: {some}"
+            )
+        while self._may_go_on() and (chosen := self._next()):
+            self._decide(chosen)
+        self._save()
+        return state
+
+    def _learn(self) -> None:
+        state, loaded = self._state, self._runner.loaded
+        trial = self._run([], shared=False)
+        state.headline, state.versions, state.unexplained = trial.results.headline, trial.results.versions, []
+        if trial.results.verdict != "valid":
+            self._unexplained(trial)
+            return
+        recorded = trial.requests
+        for worker in _first_of_each_stage(loaded):
+            sent = cells.learn(recorded, worker)
+            state.cells += cells.singles(loaded, sent, worker)
+            state.requests |= {api: sorted(each.versions) for api, each in sent.items()}
+        self._say(f"without faults: {state.headline}; {len(state.cells)} cells for {', '.join(state.requests)}")
+        self._save()
+
+    def _left_s(self) -> float:
+        minutes = self._limits.minutes
+        return float("inf") if minutes is None else minutes * 60 - (time.monotonic() - self._began)
+
+    def _may_go_on(self) -> bool:
+        self._stopped |= batch.told_to_stop(self._folder)
+        return not (self._stopped or self._found_enough()) and self._left_s() > _RUN_S + _CELL_S
+
+    def _found_enough(self) -> bool:
+        return self._limits.first and any(each.status != "hole" for each in self._state.failed)
+
+    def _next(self) -> list[Cell]:
+        """Return the cells of the next run: open ones in a drawn order, and then new pairs."""
+        state = self._state
+        room = int(min(_FAULTS_IN_RUN, (self._left_s() - _RUN_S) / _CELL_S))
+        waiting = [each for each in state.cells if each.status == "untried" and self._limits.wants(each)]
+        if not waiting and self._limits.minutes is not None:
+            waiting = list(
+                itertools.islice(filter(self._limits.wants, cells.pairs(state.cells, state.seed)), room // 2)
+            )
+            state.cells += waiting
+        random.Random(f"{state.seed} {state.runs}").shuffle(waiting)
+        faults = itertools.accumulate(len(each.faults) for each in waiting)
+        return [each for each, count in zip(waiting, faults, strict=True) if count <= room]
+
+    def _decide(self, chosen: Sequence[Cell]) -> None:
+        if len(chosen) == 1:
+            self._alone(chosen[0], repeat=False)
+            return
+        trial = self._run(chosen, shared=True)
+        streaks = [] if trial.results.verdict == "valid" else trial.streaks()
+        if streaks is None:
+            self._halve(chosen, trial)
+            return
+        self._say(f"{len(trial.met)} cells in one run: {trial.results.headline}")
+        cleared, doubted = set(range(len(trial.met))), set[int]()
+        for streak in streaks:
+            cleared -= {streak.start - 1, *streak}
+            if not self._found_enough() and self._explain(trial.met[max(0, streak.start - 1) : streak.start + 1]):
+                continue
+            doubted |= set(range(streak.stop))
+            if not self._found_enough():
+                self._unexplained(trial)
+        for index, met in enumerate(trial.met):
+            if met.cell.status != "untried":
+                continue
+            if index in cleared - doubted and met.outcome is not None:
+                self._cleared(met, met.outcome, trial)
+            elif index in doubted and not self._found_enough():
+                self._left_open(met.cell, trial)
+        if all(each.status == "untried" for each in chosen):
+            for each in chosen:
+                self._left_open(each, trial)
+        self._save()
+        self._say(self._state.summary)
+
+    def _halve(self, chosen: Sequence[Cell], trial: Trial) -> None:
+        self._say(f"{len(chosen)} cells in one run: {trial.results.headline}; each half is tried")
+        before = len(self._state.failed) + len(self._state.unexplained)
+        for half in (chosen[: len(chosen) // 2], chosen[len(chosen) // 2 :]):
+            if self._may_go_on():
+                self._decide(half)
+        if trial.results.findings and len(self._state.failed) + len(self._state.unexplained) == before:
+            self._unexplained(trial)
+
+    def _explain(self, candidates: Sequence[Met]) -> bool:
+        """Try the cell with which a streak began, and then the one before it; return whether one is a finding."""
+        return any(
+            self._alone(each.cell, repeat=True) if each.cell.status == "untried" else each.cell in self._state.failed
+            for each in reversed(candidates)
+        )
+
+    def _cleared(self, met: Met, outcome: FaultOutcome, trial: Trial) -> None:
+        if outcome.reason and not self._found_enough():
+            self._alone(met.cell, repeat=True, hung_in=trial)
+        elif not outcome.reason:
+            status: Status = "not-reached" if met.missing else "crashed" if outcome.crashes else "safe"
+            self._set(met, status, trial, says=met.missing or "")
+
+    def _left_open(self, cell: Cell, trial: Trial) -> None:
+        cell.attempts += 1
+        if cell.attempts >= _ATTEMPTS_MAX:
+            cell.status, cell.says, cell.run = "undecided", trial.says, trial.folder.name
+
+    def _alone(self, cell: Cell, *, repeat: bool, hung_in: Trial | None = None) -> bool:
+        """Decide a cell by a run of its own, and return whether it is a finding."""
+        trial = self._run([cell], shared=False)
+        if repeat and trial.results.verdict == "valid":
+            trial = self._run([cell] * _REPEATS, shared=False)
+        if not trial.met:
+            raise HarnessError(f"{trial.folder}: the run ended before its fault: {trial.says}")
+        met, kinds = trial.met[-1], {each.kind for each in trial.results.reasons}
+        outcomes = [each.outcome for each in trial.met if each.outcome and not each.missing]
+        if trial.results.findings:
+            cell.issue = self._hole(cell, outcomes)
+            status: Status = "hole" if cell.issue else "unsafe"
+        elif kinds & {"stalled", "workload-error"}:
+            status = "hung"
+        elif kinds - {"vacuous"}:
+            status = "undecided"
+        else:
+            status = "not-reached" if not outcomes else "crashed" if any(each.crashes for each in outcomes) else "safe"
+        found = status in exploration.FAILED
+        self._set(met, status, trial, says=trial.says if found else "" if outcomes else met.missing or trial.says)
+        if found:
+            cell.scenario, cell.command = str(trial.file.relative_to(self._folder)), trial.results.command
+        elif hung_in is not None:
+            self._unexplained(hung_in, f"hung after {cell.id}")
+        self._save()
+        self._say(f"{cell.id} alone: {WORDS[status]}{': ' * bool(cell.classes)}{', '.join(cell.classes)}")
+        return found
+
+    def _hole(self, cell: Cell, outcomes: Sequence[FaultOutcome]) -> str:
+        """Return the issue if a broker has accepted a late request, which it cannot tell from a current one."""
+        keys, versions = cell.faults[0], self._state.requests.get("EndTxn", [_END_TXN_WITH_EPOCH])
+        if keys.get("effect") != "late" or max(versions) >= _END_TXN_WITH_EPOCH or all(e.errors for e in outcomes):
+            return ""
+        return "KAFKA-17754" if keys["api"] == "EndTxn" else "KIP-890"
+
+    @staticmethod
+    def _set(met: Met, status: Status, trial: Trial, *, says: str) -> None:
+        cell = met.cell
+        cell.status, cell.says, cell.run, cell.fault = status, says, trial.folder.name, met.fault
+        cell.recovery_s = met.outcome.recovery_s if met.outcome and not met.missing else None
+        cell.classes = sorted({each.cls for each in trial.results.findings}) if status in ("unsafe", "hole") else []
+
+    def _unexplained(self, trial: Trial, headline: str = "") -> None:
+        results, state = trial.results, self._state
+        one = Unexplained(
+            headline=headline or results.headline, says=trial.says, run=trial.folder.name, command=results.command
+        )
+        if one not in state.unexplained:
+            state.unexplained.append(one)
+
+    def _run(self, chosen: Sequence[Cell], *, shared: bool) -> Trial:
+        state = self._state
+        state.runs += 1
+        trial = self._runner.run(chosen, seed=state.seed * 1000 + state.runs, shared=shared)
+        if broken := next((each for each in trial.results.reasons if each.kind == "harness-error"), None):
+            self._save()
+            raise HarnessError(f"{trial.folder}: {broken.says}")
+        known = {each.name for each in state.lints}
+        state.lints += [each for each in trial.results.lints or () if each.name not in known]
+        return trial
+
+    def _save(self) -> None:
+        self._state.seconds = round(self._before_s + time.monotonic() - self._began, 1)
+        self._state.write(self._folder)
+        coverage.write(self._state, self._folder)
+
+
+def _first_of_each_stage(loaded: Scenario) -> list[int]:
+    stages = [loaded.pipeline.stage_of(each).name for each in range(loaded.workload.workers)]
+    return [stages.index(name) for name in dict.fromkeys(stages)]

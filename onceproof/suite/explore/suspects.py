@@ -1,0 +1,93 @@
+"""Tell which cells of a shared run can have caused what was found in it.
+
+Each anomaly is placed in time: an output when it was appended, an input when a committed offset passed it. A cell's
+stretch lasts from its fault to that of the next cell. This only chooses what is tried alone; it confirms nothing.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from onceproof.harness.record import apis
+from onceproof.harness.record.events import Began, Stalled, WorkloadFailed
+from onceproof.harness.record.history import Events
+from onceproof.harness.record.requests import Partition, Request
+from onceproof.harness.record.results import Finding, Results
+
+Sample = Mapping[str, Any]
+
+
+class Clock:
+    """When each offset of a run was appended, or passed by its group. `input_topic` is that of samples without one."""
+
+    def __init__(self, requests: Sequence[Request], events: Events, input_topic: str) -> None:
+        self._input_topic = input_topic
+        self._began = {(each.worker, each.transaction): each.at for each in events.of(Began)}
+        self._appended: dict[Partition, list[tuple[int, float]]] = {}
+        self._passed: dict[Partition, list[tuple[int, float]]] = {}
+        for each in requests:
+            if each.api == apis.PRODUCE:
+                self._on_produce(each)
+            elif each.api in (apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT):
+                for partition, offset in each.offsets.items():
+                    known = self._passed.setdefault(partition, [])
+                    if not known or offset > known[-1][0]:
+                        known.append((offset, each.at))
+        for batches in self._appended.values():
+            batches.sort()
+
+    def _on_produce(self, request: Request) -> None:
+        for topic in request.response.get("responses", ()):
+            for each in topic["partitionResponses"]:
+                if not each["errorCode"] and each["baseOffset"] >= 0:
+                    place = topic.get("name", ""), each["index"]
+                    self._appended.setdefault(place, []).append((each["baseOffset"], request.at))
+
+    def of(self, sample: Sample) -> float | None:
+        """Return the time of a sample; None if its place is not known."""
+        place, offset = (sample.get("topic", ""), sample.get("partition", -1)), sample.get("offset")
+        if "commit_offset" not in sample and offset is not None:
+            if batches := self._appended.get(place):
+                return batches[max(0, bisect_right(batches, (offset, float("inf"))) - 1)][1]
+            if commits := self._passed.get(place):
+                return commits[min(len(commits) - 1, bisect_left(commits, (offset + 1, 0.0)))][1]
+        if at := self._began.get((sample.get("worker", -1), sample.get("transaction", -1))):
+            return at
+        source = sample.get("input")
+        return self.of({"topic": self._input_topic, **source}) if source else None
+
+
+def times(results: Results, clock: Clock, events: Events) -> list[float] | None:
+    """Return the time of everything that keeps a run from being valid; None if something cannot be placed."""
+    halted = [each.at for kind in (Stalled, WorkloadFailed) for each in events.of(kind)]
+    if results.reasons and not (
+        halted and all(r.kind in ("stalled", "workload-error", "vacuous") for r in results.reasons)
+    ):
+        return None
+    found = [at for each in results.findings for at in _of_finding(each, clock)]
+    return None if None in found else [*filter(None, found), *halted]
+
+
+def _of_finding(finding: Finding, clock: Clock) -> Iterator[float | None]:
+    if len(finding.samples) < finding.count:
+        yield None
+    if finding.cls != "duplicate":
+        yield from map(clock.of, finding.samples)
+        return
+    copies: dict[object, list[float | None]] = {}
+    for each in finding.samples:
+        copies.setdefault((each.get("topic"), each.get("number")), []).append(clock.of(each))
+    for each_input in copies.values():  # its first output was right
+        yield from sorted(each_input, key=lambda at: float("inf") if at is None else at)[len(each_input) > 1 :]
+
+
+def streaks(begins: Sequence[float], anomalies: Sequence[float]) -> list[range]:
+    """Return the ranges of consecutive cells whose stretches have an anomaly. `begins` has the time of each cell."""
+    touched = sorted({max(0, bisect_right(begins, at) - 1) for at in anomalies})
+    found: list[range] = []
+    for index in touched:
+        if found and found[-1].stop == index:
+            found[-1] = range(found[-1].start, index + 1)
+        else:
+            found.append(range(index, index + 1))
+    return found

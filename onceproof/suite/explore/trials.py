@@ -1,0 +1,128 @@
+"""One run of an exploration: its scenario from its cells, and what each of them met in it."""
+
+import hashlib
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import tomli_w
+
+from onceproof.harness.base import files
+from onceproof.harness.cluster.pool import Clusters
+from onceproof.harness.model import scenario
+from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.record import requests
+from onceproof.harness.record.events import Began, FaultBegins, FaultHealed, FaultOutcome, Outcome
+from onceproof.harness.record.exploration import Cell
+from onceproof.harness.record.history import Events
+from onceproof.harness.record.requests import Request
+from onceproof.harness.record.results import Results
+from onceproof.suite import batch, battery
+from onceproof.suite.explore import suspects
+
+_SAMPLES_MAX = 200_000
+_FIRST_AT_S = 0.5
+_SLUG_MAX, _NAME_MAX = 50, 20
+
+
+@dataclass(frozen=True, kw_only=True)
+class Met:
+    """What a cell met in a run. `outcome` is that of its last fault, `fault`; None if the run ended before it."""
+
+    cell: Cell
+    fault: str
+    at: float
+    outcome: FaultOutcome | None
+    missing: str | None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Trial:
+    """A run that has ended. `met` has the cells that began, in their order."""
+
+    file: Path
+    folder: Path
+    results: Results
+    events: Events
+    input_topic: str
+    met: list[Met]
+
+    @property
+    def requests(self) -> list[Request]:
+        """The requests of the workers."""
+        return requests.read(self.folder, self.events) or []
+
+    @property
+    def says(self) -> str:
+        """Its findings and reasons."""
+        lines = [*(each.line for each in self.results.findings), *(each.line for each in self.results.reasons)]
+        return "; ".join(lines)
+
+    def streaks(self) -> list[range] | None:
+        """Return the ranges of `met` during which something went wrong; None if that cannot be told."""
+        anomalies = suspects.times(
+            self.results, suspects.Clock(self.requests, self.events, self.input_topic), self.events
+        )
+        return None if anomalies is None or not self.met else suspects.streaks([e.at for e in self.met], anomalies)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Runner:
+    """Runs the application of `file`, which is `loaded`, under cells."""
+
+    file: Path
+    loaded: Scenario
+    options: batch.Options
+    clusters: Clusters
+
+    def run(self, cells: Sequence[Cell], *, seed: int, shared: bool) -> Trial:
+        """Run cells one after the other. In a `shared` run they are optional. Raises HarnessError without a cluster."""
+        faults: list[dict[str, Any]] = []
+        for keys in (keys for cell in cells for keys in cell.faults):
+            start = {"after": len(faults) - 1} if faults else {"at_s": _FIRST_AT_S}
+            faults.append({**keys, **start, **({"optional": True} if shared else {})})
+        slug = f"shared-{seed}" if shared else _slug(cells[0].id) if cells else "no-faults"
+        tables = "\n".join(f"[[faults]]\n{tomli_w.dumps(each)}" for each in faults)
+        name = f"{self.loaded.name[:_NAME_MAX]}-{slug}"
+        path = self.options.folder / "scenarios" / f"{slug}.toml"
+        path.parent.mkdir(exist_ok=True)
+        files.write(path, battery.with_tables(self.file, name, tables, brought_by="explore"))
+        wanted = scenario.load(path).model_copy(update={"cluster": self.loaded.cluster})
+        self.options.progress.seconds.clear()
+        run = batch.prepared(wanted, seed, self.options, self.clusters)
+        run.samples_max = _SAMPLES_MAX if shared else run.samples_max
+        results = run.all()
+        self.options.progress.phase("down")
+        events, ids = run.history.events(), iter(each.id for each in run.plan.faults)
+        met = [_met(cell, [next(ids) for _ in cell.faults], events) for cell in cells]
+        topic = run.names.pipeline.sources[0].location
+        return Trial(
+            file=path, folder=run.folder, results=results, events=events, input_topic=topic, met=list(filter(None, met))
+        )
+
+
+def _slug(name: str) -> str:
+    plain = re.sub(r"[^a-z0-9]+", "-", name.lower())
+    return plain if len(plain) <= _SLUG_MAX else f"{plain[:_SLUG_MAX]}-{hashlib.sha256(name.encode()).hexdigest()[:6]}"
+
+
+def _met(cell: Cell, faults: Sequence[str], events: Events) -> Met | None:
+    begins = events.first(FaultBegins, fault=faults[0])
+    if begins is None:
+        return None
+    outcomes = [events.first(FaultOutcome, fault=each) for each in faults]
+    missing = next((each.missing for each in outcomes if each and each.missing), None)
+    last = outcomes[-1]
+    if len(faults) > 1 and last and last.recovery_s is not None and missing is None:
+        missing = _too_late(events, faults[0], cell.faults[0]["target"], last.at - last.recovery_s)
+    return Met(cell=cell, fault=faults[-1], at=begins.at, outcome=last, missing=missing)
+
+
+def _too_late(events: Events, first: str, target: str, fired_at: float) -> str | None:
+    """Return a message if the target had recovered from the first fault of a pair when the second one fired."""
+    healed = events.the(FaultHealed, fault=first).at
+    begun = {each.transaction for each in events.of(Began, source=target) if each.at > healed}
+    commits = [e for e in events.of(Outcome, source=target, type="ok") if e.transaction in begun and e.at < fired_at]
+    return f"{target} had recovered before the second fault fired" if len(commits) > 1 else None
