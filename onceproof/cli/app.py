@@ -25,7 +25,7 @@ _MISSING = {
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    app = subcommands.add_parser("app", help="say how far an application's outputs can be judged")
+    app = subcommands.add_parser("app", help="`app check`: one run without faults, and how much it proves")
     what = app.add_subparsers(required=True, metavar="COMMAND")
     check = what.add_parser("check", help="run an application without faults, and say how far it can be judged")
     check.add_argument("scenario", type=Path, help="a TOML file with a table [app]")

@@ -20,7 +20,7 @@ from onceproof.harness.model.scenario import Scenario
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser."""
-    check = subcommands.add_parser("check", help="say whether scenarios can be run, without a cluster")
+    check = subcommands.add_parser("check", help="validate scenario files, without a cluster")
     check.add_argument(
         "scenarios", type=Path, nargs="+", help="TOML files, folders of them, or names that `onceproof list` shows"
     )

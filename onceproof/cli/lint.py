@@ -21,7 +21,7 @@ _FAILED = ("stalled", "unplanned-failure", "interrupted", "workload-error", "har
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    lint = subcommands.add_parser("lint", help="name what is unsafe in the requests of a pipeline, without a fault")
+    lint = subcommands.add_parser("lint", help="one run without faults, and what is unsafe in its requests")
     lint.add_argument("scenario", type=Path, help="a TOML file, or a name that `onceproof list` shows")
     once.add_options(lint, quiet="print the lints only")
     lint.set_defaults(command=command)

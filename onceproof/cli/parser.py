@@ -16,6 +16,7 @@ from onceproof.cli import (
     commands,
     completion,
     deprecated,
+    groups,
     init,
     lint,
     listing,
@@ -55,13 +56,21 @@ class _Parser(argparse.ArgumentParser):
             raise argparse.ArgumentError(action, f"{error.message}{alike}") from None
 
 
+class _MainParser(_Parser):
+    """The parser of `onceproof` itself."""
+
+    def format_help(self) -> str:
+        """Return the help, with the commands grouped by task."""
+        return groups.format_help(self)
+
+
 def parser() -> argparse.ArgumentParser:
     """The parser of the command line, with one subparser for each command."""
-    parser = _Parser(prog="onceproof", description="Prove exactly-once on real Kafka clusters.", epilog=_STATUSES)
+    parser = _MainParser(prog="onceproof", description="Prove exactly-once on real Kafka clusters.", epilog=_STATUSES)
     parser.add_argument(
         "-v", "--version", action="version", version=f"onceproof {importlib.metadata.version('onceproof')}"
     )
-    subcommands = parser.add_subparsers(required=True, metavar="COMMAND")
+    subcommands = parser.add_subparsers(required=True, metavar="COMMAND", parser_class=_Parser)
 
     run.add(subcommands)
     check.add(subcommands)
