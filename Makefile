@@ -58,7 +58,7 @@ format: tools
 	$(VENV)/ruff format .
 
 docs: tools
-	$(VENV)/python -m onceproof.cli.reference docs/reference
+	$(VENV)/python -m onceproof.cli.manual docs
 	NO_MKDOCS_2_WARNING=1 $(VENV)/mkdocs build --strict
 
 setup:

@@ -5,7 +5,10 @@ site_dir: site
 use_directory_urls: false
 exclude_docs: |
   /reference.toml
-  /examples/
+  /hooks.py
+  __pycache__/
+hooks:
+  - docs/hooks.py
 
 theme:
   name: material
@@ -47,8 +50,6 @@ markdown_extensions:
       anchor_linenums: true
   - pymdownx.inlinehilite
   - pymdownx.superfences
-  - pymdownx.tabbed:
-      alternate_style: true
   - pymdownx.snippets:
       base_path: [docs]
       check_paths: true
@@ -66,44 +67,61 @@ validation:
     unrecognized_links: warn
 
 nav:
-  - Start here: index.md
-  - Running: running.md
-  - Your own application:
-      - Overview: applications.md
-      - Frameworks: frameworks.md
+  - onceproof: index.md
+  - Start:
+      - Installation: installation.md
+      - Tutorial: tutorial.md
+      - Limits: limits.md
+      - Security: security.md
+  - Describe an application:
+      - Your own application: applications.md
       - Inputs: inputs.md
       - Outputs: outputs.md
       - Models: models.md
       - Formats: formats.md
-  - A verdict on a Spark cluster: spark-cluster.md
-  - Auditing logs: audit.md
-  - New Kafka releases: new-releases.md
-  - Python API: python-api.md
-  - Compatibility: compatibility.md
-  - Lints: lints.md
-  - Concepts:
+      - Frameworks: frameworks.md
+      - Examples: examples.md
+  - Test it:
+      - Battery: battery.md
+      - Lints: lints.md
+      - Writing a scenario: writing-a-scenario.md
+      - Running scenarios: running.md
+      - pytest: pytest.md
+      - CI: ci.md
+  - Test Kafka and its clients:
+      - Catalogue: catalogue.md
+      - Matrix: matrix.md
+      - Soak: soak.md
+      - New Kafka releases: new-releases.md
+  - Examine a cluster:
+      - Existing clusters: existing-clusters.md
+  - Understand a result:
       - The verdict: concepts/verdict.md
       - Anomalies: concepts/anomalies.md
       - Causes: concepts/causes.md
+      - The report: report.md
+      - Investigating a run: investigating.md
       - How a run works: concepts/how-a-run-works.md
       - Glossary: concepts/glossary.md
-  - Writing a scenario: writing-a-scenario.md
-  - Reference:
+  - Look up:
+      - Commands: reference/commands.md
+      - Exit status: exit-status.md
       - Scenario keys: reference/scenario.md
       - Faults: reference/faults.md
-      - Commands: reference/commands.md
+      - Environment variables: environment.md
       - Events and tables: reference/events-and-tables.md
       - JSON: reference/json.md
-  - Catalogue: catalogue.md
-  - Coverage: coverage.md
-  - Contracts: contracts.md
-  - Bugs:
-      - Overview: bugs.md
-      - "Analysis: late requests": analyses/late-requests/analysis.md
-  - Bench: bench.md
-  - Claims measured: claims.md
-  - Extending: extending.md
-  - How onceproof is tested:
-      - Overview: how-it-is-tested.md
-      - Soak: soak.md
-  - Development: development.md
+      - Python API: python-api.md
+  - Go further:
+      - Extending: extending.md
+      - A verdict on a Spark cluster: spark-cluster.md
+  - See results:
+      - Bugs: bugs.md
+      - Contracts: contracts.md
+      - The cost of transactions: claims.md
+      - Bench: bench.md
+  - Upgrade or contribute:
+      - Changelog: CHANGELOG.md
+      - Compatibility: compatibility.md
+      - How onceproof is tested: how-it-is-tested.md
+      - Contributing: CONTRIBUTING.md

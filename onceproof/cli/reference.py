@@ -27,6 +27,7 @@ from typing import Any
 from pydantic import BaseModel, TypeAdapter
 
 from onceproof import pytest_plugin
+from onceproof.cli import groups
 from onceproof.cli.parser import parser as command_line
 from onceproof.harness.context.fault import Drawn, SelfTimed
 from onceproof.harness.model import registry
@@ -219,8 +220,12 @@ def _default(value: object) -> str:
 
 def _commands() -> Iterator[str]:
     yield _first("commands")
-    [commands] = [each for each in command_line()._actions if isinstance(each, argparse._SubParsersAction)]
-    for choice in commands._choices_actions:
+    parser = command_line()
+    [commands] = [each for each in parser._actions if isinstance(each, argparse._SubParsersAction)]
+    tasks = groups.by_task(parser)
+    links = {task: [f"[`{each.dest}`](#onceproof-{each.dest})" for each in tasks[task]] for task in tasks}
+    yield _table(("task", "commands"), [(task, ", ".join(each)) for task, each in links.items()])
+    for choice in (each for task in tasks.values() for each in task):
         yield f"## `onceproof {choice.dest}`\n\n{_clean(choice.help or '')}."
         yield from _command(commands.choices[choice.dest])
     recorder: Any = _PytestOptions()

@@ -21,7 +21,7 @@ from onceproof.harness.record.events import kinds
 
 ROOT = Path(__file__).parents[2]
 FAULTS = registry.names("fault")
-WRITTEN = [ROOT / "README.md", *(ROOT / "docs" / name for name in ("writing-a-scenario.md", "extending.md"))]
+WRITTEN = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
 ROW = re.compile(r"\b[FWNCP]\d{1,2}\b")
 
 
@@ -69,7 +69,7 @@ def test_every_fault_is_in_the_reference(name: str) -> None:
 def test_every_command_is_in_the_reference(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main.main(["--help"])
-    commands = re.findall(r"^    ([a-z]+)", capsys.readouterr().out, re.MULTILINE)
+    commands = re.findall(r"^  ([a-z]+)", capsys.readouterr().out, re.MULTILINE)
     assert len(commands) > 5
     for command in commands:
         assert f"\n## `onceproof {command}`\n" in pages()["commands.md"]
@@ -124,14 +124,14 @@ def scenarios() -> Iterator[Any]:
             re.findall(r"^ *```toml\n(.*?)^ *```", path.read_text(), re.MULTILINE | re.DOTALL)
         ):
             raw = "" if "--8<--" in block else textwrap.dedent(block)
-            if {"name", "workload"} <= tomllib.loads(raw).keys() and '"roll-segments"' not in raw:
+            if {"name", "about"} <= tomllib.loads(raw).keys() and '"roll-segments"' not in raw:
                 yield pytest.param(raw, id=f"{path.name}-{number}")
 
 
 @pytest.mark.parametrize("raw", list(scenarios()))
 def test_every_scenario_that_a_page_shows_is_accepted(raw: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
-    assert parse(tomllib.loads(raw), where="page").faults
+    assert parse(tomllib.loads(raw), where="page").pipeline.sinks
 
 
 def test_pages_are_written(tmp_path: Path) -> None:
