@@ -1,0 +1,85 @@
+"""The commands of docs/tutorial.md, and a reader who types them.
+
+In a block `console`, a line that begins with `$ ` is a command, and the lines after it must be among what it prints, in
+their order. There, `…` stands for any text and a number for any number. A command ends with status 0, unless its
+comment says `exit status N`.
+"""
+
+import os
+import re
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+PAGE = Path(__file__).parents[1] / "docs" / "tutorial.md"
+_DEADLINE_S = 600
+_ENDS_S = 60
+_INPUT = re.compile(r"input number (\d+)")
+
+
+@dataclass(frozen=True)
+class Step:
+    command: str
+    shown: list[str]
+
+    @property
+    def status(self):
+        said = re.search(r"#.*exit status (\d+)", self.command)
+        return int(said[1]) if said else 0
+
+
+def steps():
+    blocks = re.findall(r"^```console\n(.*?)^```", PAGE.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
+    typed = [each.splitlines() for block in blocks for each in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]]
+    return [Step(command, shown) for command, *shown in typed]
+
+
+def missing(shown, printed):
+    """Return the first line of `shown` that is not in `printed` after those before it, or None."""
+    lines = (" ".join(line.split()) for line in printed.splitlines())
+    for line in shown:
+        parts = [map(re.escape, re.split(r"\d(?:[\d,.]*\d)?", part)) for part in " ".join(line.split()).split("…")]
+        pattern = ".*".join(r"\d[\d,.]*".join(part) for part in parts)
+        if not any(re.fullmatch(pattern, each) for each in lines):
+            return line
+    return None
+
+
+class Reader:
+    """Types commands in a folder. Where the page follows the input of its finding, this follows that of its own."""
+
+    def __init__(self, folder):
+        self.folder = folder
+        self._inputs = {}
+        self._environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+
+    def follow(self, step):
+        """Run a step, and fail unless it ends and prints as the page says."""
+        if step.command.startswith("cd "):
+            self.folder /= step.command.removeprefix("cd ")
+            return
+        command = re.sub(r"(?<=--input )\d+", lambda number: self._inputs[number[0]], step.command)
+        status, printed = self._run(command)
+        assert (status, missing(step.shown, printed)) == (step.status, None), f"$ {command}\n{printed}"
+        self._inputs |= dict(zip(_INPUT.findall("\n".join(step.shown)), _INPUT.findall(printed), strict=False))
+
+    def _run(self, command):
+        with subprocess.Popen(
+            ["bash", "-c", f"exec {command}"],  # so that SIGTERM reaches the command, which then removes its cluster
+            cwd=self.folder,
+            env=self._environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            encoding="utf-8",
+        ) as process:
+            try:
+                printed, _ = process.communicate(timeout=_DEADLINE_S)
+            except subprocess.TimeoutExpired:
+                process.terminate()
+                try:
+                    printed, _ = process.communicate(timeout=_ENDS_S)
+                finally:
+                    process.kill()
+                return f"not ended after {_DEADLINE_S} s", printed
+        return process.returncode, printed
