@@ -47,6 +47,7 @@ func main() {
 
 func commonConfig() *sarama.Config {
 	config := sarama.NewConfig()
+	config.Version = sarama.MaxVersion // the default would leave newer requests and errors unused
 	config.Net.DialTimeout = 4 * time.Second
 	config.Net.WriteTimeout = 4 * time.Second
 	return config
