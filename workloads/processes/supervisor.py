@@ -14,14 +14,9 @@ import subprocess
 import sys
 import threading
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any, Protocol
 
-import docker
-
 from onceproof.harness.base import host
-from onceproof.harness.cluster import app_container
-from onceproof.harness.cluster.app_container import AppContainer
 from onceproof.harness.context.process import EXIT_WORKLOAD
 from onceproof.workloads.processes.child import Child
 
@@ -78,37 +73,12 @@ class _Process:
         host.kill_descendants(_KILL_DEADLINE_S)  # also those in groups of their own
 
 
-class _Container:
-    """A command in a container."""
+def _started(config: Mapping[str, Any]) -> _Instance:
+    if not config["container"]:
+        return _Process(config)
+    from onceproof.workloads.processes.contained import Contained  # Docker's client would triple the time of a restart
 
-    def __init__(self, config: Mapping[str, Any]) -> None:
-        about = config["container"]
-        self._container = AppContainer(
-            about["image"],
-            config["command"],
-            name=about["name"],
-            env=config["env"],
-            labelled=about["labels"],
-            state=Path(about["state"]),
-            reads=[Path(each) for each in about["reads"]],
-        )
-        self.spawned: Mapping[str, Any] = {"container": about["name"]}
-        self._log = threading.Thread(
-            target=self._container.copy_log, args=(sys.stdout.buffer,), name="log", daemon=True
-        )
-        self._log.start()
-
-    def wait(self, timeout_s: float | None = None) -> int | None:
-        code = self._container.wait(float("inf") if timeout_s is None else timeout_s)
-        if code is not None:
-            self._log.join(_KILL_DEADLINE_S)
-        return -signal.SIGKILL if code == 128 + signal.SIGKILL else code
-
-    def signal(self, number: signal.Signals) -> None:
-        app_container.send(self._container.name, number)
-
-    def kill(self) -> None:
-        self._container.remove()
+    return Contained(config)
 
 
 class Supervisor:
@@ -117,7 +87,7 @@ class Supervisor:
     def __init__(self, child: Child) -> None:
         self._child, self._config = child, child.config
         self._overdue = False  # whether this process has killed the command
-        self._instance: _Instance = (_Container if self._config["container"] else _Process)(self._config)
+        self._instance = _started(self._config)
 
     def run(self) -> int:
         """Return the exit status of this process after the command has ended.
@@ -150,12 +120,7 @@ class Supervisor:
 
 def main() -> None:
     """Run the instance that the harness's configuration describes."""
-    child = Child.begin(outlives=True)
-    try:
-        supervisor = Supervisor(child)
-    except docker.errors.DockerException as error:
-        sys.exit(f"the container was not started: {error}")
-    sys.exit(supervisor.run())
+    sys.exit(Supervisor(Child.begin(outlives=True)).run())
 
 
 if __name__ == "__main__":
