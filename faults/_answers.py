@@ -23,7 +23,8 @@ class AnswerWithSpec(RecoverySpec):
       injected: the request waits until the state has been created, and the broker answers. A state can also be named:
       `fenced`, `timed-out`, `unknown-member` or `rebalancing`.
     - `effect`: `refused`, the request has no effect (default); `applied`, the broker has carried it out; or, with
-      `close`, `late`: it reaches the broker during the next transaction of an application.
+      `close`, `late`: it reaches the broker during the next transaction of an application. After a late EndTxn, the
+      instance is killed there.
     - `partitions`: whether `all` partitions of a request get the error (default), or `one` of several.
     - `requests`: how many requests are answered so, 1 by default; 0 means every one for `lasts_s`.
     - `until_given_up`: with `requests = 0`, whether it lasts until the worker has begun another transaction or has

@@ -38,7 +38,7 @@ from onceproof.harness.record.history import Events
 
 E = TypeVar("E", bound=Event)
 _EVERY_S = 0.01
-_MARGIN_S = 15.0
+_MARGIN_S, _OPTIONAL_MARGIN_S = 15.0, 4.0
 _TRANSACTION_MAX_S = 120.0
 _IDLE_S = 10.0  # for so long a worker must have no partitions, before no commit of it is waited for
 _LAG_EVERY_S = 1.0
@@ -52,8 +52,8 @@ class RecoverySpec(FaultSpec):
     - `recover`: whether the fault ends only when all workers have committed again (default). They are hung if that
       takes 15 s longer than their session and their transaction time-out together, and are then started again. With
       false, a fault with `after` begins during the recovery.
-    - `optional`: whether the run is conclusive even if the fault does not fire, or the workers hang. The history says
-      what happened (`fault-outcome`).
+    - `optional`: whether the run is conclusive even if the fault does not fire, or the workers hang, which is then
+      assumed 11 s sooner. The history says what happened (`fault-outcome`).
     """
 
     target: Annotated[str, Key(pattern=r"^worker-[0-3]$")] = "worker-0"
@@ -95,7 +95,8 @@ class Recovery:
     def patience_s(self) -> float:
         """How long the workers may take to do something again."""
         workers = self.context.workers
-        return _MARGIN_S + workers.session_timeout_s + min(workers.transaction_timeout_s, _TRANSACTION_MAX_S)
+        margin_s = _OPTIONAL_MARGIN_S if self.spec.optional else _MARGIN_S
+        return margin_s + workers.session_timeout_s + min(workers.transaction_timeout_s, _TRANSACTION_MAX_S)
 
     def of(self, kind: type[E]) -> list[E]:
         """Return the events of a kind since the fault began."""
@@ -140,6 +141,13 @@ class Recovery:
                 removed += leave_group.remove(bootstrap, group, [each for each in members if each])
         return bool(removed)
 
+    def kill(self) -> None:
+        """Kill the target; it is started again when all else is undone."""
+        workers = self.context.workers
+        workers.kill(self.worker)
+        self.undos.insert(0, lambda: workers.release(self.worker))
+        self._follow()
+
     def rebalance(self) -> bool:
         """Remove another instance from the target's group, which joins again; return whether there was one."""
         stage = self.context.names.pipeline.stage_of(self.worker)
@@ -149,7 +157,7 @@ class Recovery:
         """Undo the fault, wait for the recovery, and record the outcome. `missing` is why the fault did not fire."""
         self()
         healed, hung, recovery_s = time.monotonic(), "", None
-        if self.spec.recover and (hung := self._await_commits(healed)):
+        if self.spec.recover and (hung := self._await_commits(healed, self._partitions())):
             self._restart_all(hung)
         elif self.spec.recover and missing is None:
             recovery_s = round(time.monotonic() - (self._fired_at or healed), 2)
@@ -176,8 +184,8 @@ class Recovery:
     def _load_ended(self) -> bool:
         return self.context.history.events().first(Finished, source="generator") is not None
 
-    def _await_commits(self, since: float) -> str:
-        """Wait for the recovery. Return where the workers hang, or nothing."""
+    def _await_commits(self, since: float, partitions: set[int]) -> str:
+        """Wait for commits of all workers, and for these partitions. Return where the workers hang, or nothing."""
         context, asked = self.context, since
         everyone = range(context.plan.scenario.workload.workers)
 
@@ -190,7 +198,7 @@ class Recovery:
                 silent = {each for each in silent if self._has_work(each)}
             if silent:
                 return f"no commit of {', '.join(f'worker-{each}' for each in sorted(silent))}"
-            still = self._partitions() - {int(index) for each in commits for index in each.sources}
+            still = partitions - {int(index) for each in commits for index in each.sources}
             if still and time.monotonic() - asked > _LAG_EVERY_S:
                 asked, still = time.monotonic(), still & self._lagging()
             return f"no commit for the input partitions {', '.join(map(str, sorted(still)))}" if still else ""
@@ -233,7 +241,7 @@ class Recovery:
         self._follow()
         for worker in everyone:
             context.workers.release(worker)
-        if still := self._await_commits(time.monotonic()):
+        if still := self._await_commits(time.monotonic(), set()):
             context.note(Stalled(reason=f"the application is hung, also after a restart: {still}"))
 
 

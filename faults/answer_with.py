@@ -39,6 +39,7 @@ from onceproof.harness.record.events import (
     RequestMatched,
 )
 from onceproof.harness.record.history import Events
+from onceproof.harness.record.refusals import error_name
 
 _CLOSES: dict[str, Action] = {"refused": "close", "applied": "drop-response", "late": "late"}
 _QUIET_S = 4.0  # longer than the default interval of heartbeats
@@ -68,7 +69,7 @@ class AnswerWith:
         recovery, spec = Recovery(context, fault), fault.spec
         if not recovery.left_out:
             action = "hold" if spec.state else _CLOSES[spec.effect] if spec.answer == CLOSE else "answer"
-            _rule(recovery, spec, action, name=fault.id, requests=spec.requests)
+            _rule(recovery, spec, action)
         return recovery
 
     def hold(self, _context: FaultContext, fault: PlannedFault[AnswerWithSpec], recovery: Recovery) -> None:
@@ -81,7 +82,7 @@ class AnswerWith:
         return _recovery.missing(fault, events)
 
 
-def _rule(recovery: Recovery, spec: AnswerWithSpec, action: Action, *, name: str, requests: int) -> None:
+def _rule(recovery: Recovery, spec: AnswerWithSpec, action: Action) -> None:
     entries, proxy = spec.entries, wire(recovery.context)
     answer = None
     if action == "answer":
@@ -94,8 +95,8 @@ def _rule(recovery: Recovery, spec: AnswerWithSpec, action: Action, *, name: str
             "only": entries[0].only,
         }
     links = FAULT.wired(spec)
-    proxy.rule(name, links=links, action=action, api=spec.api, requests=requests, answer=answer)
-    recovery.undos.append(lambda: proxy.release(name))
+    proxy.rule(recovery.id, links=links, action=action, api=spec.api, requests=spec.requests, answer=answer)
+    recovery.undos.append(lambda: proxy.release(recovery.id))
 
 
 def _answer(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
@@ -126,7 +127,7 @@ def _answer(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
 
 
 def _own(recovery: Recovery, kind: type[RequestEvent]) -> list[RequestEvent]:
-    return [each for each in recovery.of(kind) if each.fault.partition("/")[0] == recovery.id]
+    return [each for each in recovery.of(kind) if each.fault == recovery.id]
 
 
 def _await_request(recovery: Recovery, spec: AnswerWithSpec, kind: type[RequestEvent]) -> bool:
@@ -153,18 +154,19 @@ def _with_state(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
             recovery.wait(Assigned, lambda each: each.worker == spec.worker and each.at > began, _REJOIN_S)
     elif problem := _time_out(recovery, spec):
         return problem
-    recovery()
+    wire(context).release(recovery.id)
     codes = {each.code for each in spec.entries if each.state == spec.state}
     answered: RequestEvent | None = recovery.wait(
         (RequestAnswered, RequestLost), lambda each: each.fault == recovery.id, _ANSWER_S
     )
     if isinstance(answered, RequestAnswered) and codes.intersection(answered.errors):
         return None
-    return f"the broker did not refuse that {spec.api} for the state {spec.state}"
+    errors = ", ".join(map(error_name, answered.errors)) if isinstance(answered, RequestAnswered) else "nothing"
+    return f"in the state {spec.state}, the broker answered that {spec.api} with {errors or 'success'}"
 
 
 def _time_out(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
-    """Hold the client's retries too, until the coordinator has aborted the transaction."""
+    """Pause the worker, which would abort by itself, until the coordinator has aborted the transaction."""
     workers = recovery.context.workers
 
     def state_within(seconds: float, *, ongoing: bool) -> bool:
@@ -181,13 +183,17 @@ def _time_out(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
         return f"its transactions time out only after {workers.transaction_timeout_s:g} s"
     if not state_within(_OPEN_S, ongoing=True):
         return f"no transaction was open at the coordinator when {spec.api} came"
-    _rule(recovery, spec, "hold", name=f"{recovery.id}/retries", requests=0)
+    workers.pause(spec.worker)
+    recovery.undos.append(lambda: workers.resume(spec.worker))
     aborted = state_within(workers.transaction_timeout_s + _GIVE_UP_MARGIN_S, ongoing=False)
     return None if aborted else "the transaction did not time out"
 
 
 def _deliver_late(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
-    """Deliver the request when the next transaction has written its records, or for offsets, its offsets."""
+    """Deliver the request when the next transaction has written its records, or for offsets, its offsets.
+
+    A transaction that a late EndTxn has cut in two shows that only if the rest is not committed, so its worker is killed.
+    """
     proxy, stop = wire(recovery.context), f"{recovery.id}/late"
     phase = "offsets-sent" if spec.api == "TxnOffsetCommit" else "produced"
     proxy.stop(stop, lane=topology.lane_name(spec.worker), phase=phase, transaction=1)
@@ -196,6 +202,8 @@ def _deliver_late(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
     proxy.release(recovery.id)
     answered = recovery.wait(RequestAnswered, lambda each: each.fault == recovery.id, _ANSWER_S)
     recovery.idle(_SETTLES_S)
+    if reached and spec.api == "EndTxn":
+        recovery.kill()
     return None if reached and answered else f"the request was not answered at {phase} of a later transaction"
 
 

@@ -101,10 +101,7 @@ def _stop(fault: str) -> str:
 
 
 def _kill(recovery: Recovery) -> str | None:
-    workers = recovery.context.workers
-    workers.kill(recovery.worker)
-    recovery.undos.insert(0, lambda: workers.release(recovery.worker))
-    recovery.idle(0)  # which removes its members
+    recovery.kill()
     return None
 
 

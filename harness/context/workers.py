@@ -284,9 +284,10 @@ class Workers(Processes):
         with self._lock:
             incarnation = self._incarnations.get(worker, 0) + 1
             self._incarnations[worker] = incarnation
-        if incarnation <= _RESTARTS_MAX:
+        most = _RESTARTS_MAX + 2 * max(0, len(self._plan.faults) - _RESTARTS_MAX // 2)
+        if incarnation <= most:
             return incarnation
-        self._on_last_restart(worker, f"worker-{worker} was started {_RESTARTS_MAX} times and ended each time")
+        self._on_last_restart(worker, f"worker-{worker} was started {most} times and ended each time")
         return None
 
     def _on_last_restart(self, _worker: int, says: str) -> None:

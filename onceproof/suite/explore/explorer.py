@@ -23,7 +23,7 @@ from onceproof.suite import batch
 from onceproof.suite.explore import cells
 from onceproof.suite.explore.trials import Met, Runner, Trial
 
-_FAULTS_IN_RUN = 50
+_FAULTS_IN_FIRST_RUN, _FAULTS_IN_RUN = 30, 80
 _CELL_S, _RUN_S = 3.0, 25.0  # estimates, to fit the last run into the time that is left
 _ATTEMPTS_MAX = 3
 _REPEATS = 4  # of a cell that is valid alone once, since a finding may need a race
@@ -102,7 +102,8 @@ class Explorer:
     def _next(self) -> list[Cell]:
         """Return the cells of the next run: open ones in a drawn order, and then new pairs."""
         state = self._state
-        room = int(min(_FAULTS_IN_RUN, (self._left_s() - _RUN_S) / _CELL_S))
+        most = _FAULTS_IN_FIRST_RUN if state.runs == 1 or self._limits.first else _FAULTS_IN_RUN
+        room = int(min(most, (self._left_s() - _RUN_S) / _CELL_S))
         waiting = [each for each in state.cells if each.status == "untried" and self._limits.wants(each)]
         if not waiting and self._limits.minutes is not None:
             waiting = list(
@@ -195,7 +196,7 @@ class Explorer:
         if found:
             cell.scenario, cell.command = str(trial.file.relative_to(self._folder)), trial.results.command
         elif hung_in is not None:
-            self._unexplained(hung_in, f"hung after {cell.id}")
+            cell.says = f"it was slow or hung once in {hung_in.folder.name}, and never alone"
         self._save()
         self._say(f"{cell.id} alone: {WORDS[status]}{': ' * bool(cell.classes)}{', '.join(cell.classes)}")
         return found
@@ -214,11 +215,9 @@ class Explorer:
         cell.recovery_s = met.outcome.recovery_s if met.outcome and not met.missing else None
         cell.classes = sorted({each.cls for each in trial.results.findings}) if status in ("unsafe", "hole") else []
 
-    def _unexplained(self, trial: Trial, headline: str = "") -> None:
+    def _unexplained(self, trial: Trial) -> None:
         results, state = trial.results, self._state
-        one = Unexplained(
-            headline=headline or results.headline, says=trial.says, run=trial.folder.name, command=results.command
-        )
+        one = Unexplained(headline=results.headline, says=trial.says, run=trial.folder.name, command=results.command)
         if one not in state.unexplained:
             state.unexplained.append(one)
 
