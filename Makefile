@@ -11,7 +11,7 @@ BASE ?= HEAD
 WITHOUT_CLUSTER := $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants tests/releases
 WITH_CLUSTER := $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 
-.PHONY: chaos test test-all workflows frameworks mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test test-all workflows frameworks clients mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: setup
 	$(VENV)/onceproof run copy-under-fire $(SEED_OPTION)
@@ -41,6 +41,12 @@ conditions: tools
 # The examples of frameworks under faults, for about an hour. Rewrites the table in docs/frameworks.md.
 frameworks: setup
 	$(VENV)/python -m onceproof.cli.frameworks docs/frameworks.md
+
+# Explores a copier for each client library, for about two hours. Rewrites the table in docs/clients.md. With NEWEST=1,
+# it takes the newest release of each library in place of the pinned one.
+clients: setup
+	@bash $(CI)/clients.sh
+	$(VENV)/python -m onceproof.cli.libraries docs/clients.md $(if $(NEWEST),--newest)
 
 # Needs Go.
 workflows:

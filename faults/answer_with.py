@@ -192,7 +192,7 @@ def _time_out(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
 def _deliver_late(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
     """Deliver the request when the next transaction has written its records, or for offsets, its offsets.
 
-    A transaction that a late EndTxn has cut in two shows that only if the rest is not committed, so its worker is killed.
+    A transaction that a late EndTxn has cut in two shows only if the rest is not committed, so its worker is killed.
     """
     proxy, stop = wire(recovery.context), f"{recovery.id}/late"
     phase = "offsets-sent" if spec.api == "TxnOffsetCommit" else "produced"

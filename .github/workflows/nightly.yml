@@ -38,6 +38,16 @@ jobs:
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: frameworks, path: "runs/frameworks\ndocs/frameworks.md"}
+  clients:
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      # The job fails if a library has a finding that docs/clients.md does not explain.
+      - run: make clients NEWEST=1
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
+        if: always()
+        with: {name: clients, path: "runs/clients\ndocs/clients.md"}
   mutants:
     runs-on: ubuntu-latest
     timeout-minutes: 350

@@ -24,6 +24,7 @@ from onceproof.harness.record.results import Lint
 
 SCHEMA_VERSION = 1
 FILE = "exploration.json"
+_END_TXN_WITH_EPOCH = 5
 Status = Literal["safe", "crashed", "unsafe", "hole", "hung", "not-reached", "undecided", "untried"]
 STATUSES: tuple[Status, ...] = get_args(Status)
 FAILED: tuple[Status, ...] = ("unsafe", "hole", "hung", "undecided")
@@ -105,6 +106,11 @@ class Exploration(_Model):
     lints: list[Lint] = Field(default_factory=list)
     runs: int = 0
     seconds: float = 0.0
+
+    @property
+    def transaction_version(self) -> int:
+        """The version of the application's transactions: 2 if each has an epoch of its own (KIP-890), otherwise 1."""
+        return 2 if min(self.requests.get("EndTxn", [0])) >= _END_TXN_WITH_EPOCH else 1
 
     @property
     def failed(self) -> list[Cell]:

@@ -9,7 +9,6 @@ bad input.
 
 import argparse
 import json
-import re
 import sys
 from collections.abc import Sequence
 from contextlib import chdir, closing
@@ -17,6 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.cli import commands, scenarios
+from onceproof.cli.marked_table import MarkedTable
 from onceproof.harness.base import files, paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
@@ -25,8 +25,6 @@ from onceproof.harness.model import scenario
 from onceproof.suite import batch, battery, frameworks, preflight, repeat
 from onceproof.suite.frameworks import EXAMPLES, Cell
 
-_BEGIN, _END = "<!-- make frameworks: begin -->\n", "<!-- make frameworks: end -->\n"
-_TABLE = re.compile(f"(?<={_BEGIN}).*(?={_END})", re.DOTALL)
 _MASTER = "local[2]"
 
 
@@ -42,18 +40,17 @@ def main(arguments: Sequence[str]) -> int:
     try:
         if unknown := [name for name in options.names if name not in EXAMPLES]:
             raise BadInput(f"{unknown[0]}: no such framework; allowed: {', '.join(EXAMPLES)}")
-        if not (options.page.is_file() and _TABLE.search(options.page.read_text())):
-            raise BadInput(f"{options.page}: allowed: a file with the lines {_BEGIN.strip()} and {_END.strip()}")
+        page = MarkedTable(options.page, "frameworks")
         folder = preflight.writable(options.runs).absolute()
         cells = [cell for name in options.names or EXAMPLES for cell in EXAMPLES[name].cells()]
         with closing(Clusters(keep=options.keep)) as clusters:
-            return _fill(options.page.absolute(), cells, folder, clusters, resume=options.resume)
+            return _fill(page, cells, folder, clusters, resume=options.resume)
     except BadInput as error:
         sys.stderr.write(f"{error}\n")
         return commands.BAD_INPUT
 
 
-def _fill(page: Path, cells: Sequence[Cell], folder: Path, clusters: Clusters, *, resume: bool) -> int:
+def _fill(page: MarkedTable, cells: Sequence[Cell], folder: Path, clusters: Clusters, *, resume: bool) -> int:
     stored = folder / "table.json"
     entries: dict[str, str] = json.loads(stored.read_text()) if stored.exists() else {}
     done, status = set(entries if resume else ()), commands.AS_EXPECTED
@@ -66,7 +63,7 @@ def _fill(page: Path, cells: Sequence[Cell], folder: Path, clusters: Clusters, *
         status = status if cell.as_expected(tried) else commands.NOT_AS_EXPECTED
         commands.say(f"{cell.key}: {entries[cell.key]}, in {tried.seconds:.0f} s")
         files.write(stored, json.dumps(entries, indent=1) + "\n")
-        files.write(page, _TABLE.sub(lambda _: f"\n{frameworks.table(entries)}\n", page.read_text()))
+        page.write(frameworks.table(entries))
     commands.say(frameworks.table(entries))
     return status
 

@@ -27,7 +27,6 @@ _FAULTS_IN_FIRST_RUN, _FAULTS_IN_RUN = 30, 80
 _CELL_S, _RUN_S = 3.0, 25.0  # estimates, to fit the last run into the time that is left
 _ATTEMPTS_MAX = 3
 _REPEATS = 4  # of a cell that is valid alone once, since a finding may need a race
-_END_TXN_WITH_EPOCH = 5  # from this version on, each transaction has an epoch of its own (KIP-890)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -203,8 +202,8 @@ class Explorer:
 
     def _hole(self, cell: Cell, outcomes: Sequence[FaultOutcome]) -> str:
         """Return the issue if a broker has accepted a late request, which it cannot tell from a current one."""
-        keys, versions = cell.faults[0], self._state.requests.get("EndTxn", [_END_TXN_WITH_EPOCH])
-        if keys.get("effect") != "late" or max(versions) >= _END_TXN_WITH_EPOCH or all(e.errors for e in outcomes):
+        keys = cell.faults[0]
+        if keys.get("effect") != "late" or self._state.transaction_version > 1 or all(e.errors for e in outcomes):
             return ""
         return "KAFKA-17754" if keys["api"] == "EndTxn" else "KIP-890"
 

@@ -1,0 +1,83 @@
+"""Explore a copier for each client library, and write the table of the results (`make clients`).
+
+    python -m onceproof.cli.libraries docs/clients.md [NAME ...] [--newest] [--runs FOLDER] [--resume] [--keep]
+
+The table has every exploration in the folder of the runs, so it can be filled a few libraries at a time. Exit status: 0
+if the analysis explains every finding of this call, 1 otherwise, 2 for bad input, 3 if the harness failed.
+"""
+
+import argparse
+import sys
+from collections.abc import Sequence
+from contextlib import chdir, closing
+from pathlib import Path
+
+from onceproof.cli import commands, scenarios
+from onceproof.cli.marked_table import MarkedTable
+from onceproof.harness.base import paths
+from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.base.progress import Progress
+from onceproof.harness.cluster.pool import Clusters
+from onceproof.harness.model import scenario
+from onceproof.harness.record import exploration
+from onceproof.harness.record.exploration import Exploration
+from onceproof.suite import libraries, library_releases, preflight
+from onceproof.suite.explore import start
+from onceproof.suite.explore.explorer import Limits
+from onceproof.suite.libraries import NAMES
+
+_MASTER = "local[2]"
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Explore what the arguments name, and return the exit status."""
+    parser = argparse.ArgumentParser(prog="python -m onceproof.cli.libraries", description=__doc__.splitlines()[0])
+    parser.add_argument("page", type=Path, help="the Markdown file with the table")
+    parser.add_argument("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)} (default: all)")
+    parser.add_argument("--newest", action="store_true", help="use each library's newest release, not the pinned one")
+    parser.add_argument("--runs", type=Path, default=Path("runs/clients"), help="parent of the explorations' folders")
+    parser.add_argument("--resume", action="store_true", help="go on with the explorations that are there")
+    parser.add_argument("--keep", action="store_true", help="leave the cluster up for the next call")
+    options = parser.parse_args(arguments)
+    try:
+        if unknown := [name for name in options.names if name not in NAMES]:
+            raise BadInput(f"{unknown[0]}: no such library; allowed: {', '.join(NAMES)}")
+        page, folder = MarkedTable(options.page, "clients"), preflight.writable(options.runs).absolute()
+        explained = True
+        with closing(Clusters(keep=options.keep)) as clusters:
+            for name in options.names or NAMES:
+                explained &= libraries.is_explained(name, _explore(name, folder / name, clusters, options))
+                there = (each for each in NAMES if (folder / each / exploration.FILE).exists())
+                page.write(libraries.table({each: exploration.read(folder / each) for each in there}))
+    except (BadInput, HarnessError) as error:
+        sys.stderr.write(f"{error}\n")
+        return commands.BAD_INPUT if isinstance(error, BadInput) else commands.HARNESS_FAILED
+    return commands.AS_EXPECTED if explained else commands.NOT_AS_EXPECTED
+
+
+def _explore(name: str, folder: Path, clusters: Clusters, options: argparse.Namespace) -> Exploration:
+    place, file = paths.applications_dir() / "clients" / name, Path("app.toml")
+    if options.newest:
+        library_releases.newest(place, folder / "copier")
+        place = folder / "copier"
+    with chdir(place), Progress() as progress:
+        loaded = scenario.load(file)
+        state = start.state_of(file, loaded, folder, seed=None, resume=options.resume, master=_MASTER)
+        scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
+        start.explore(
+            file,
+            loaded,
+            state,
+            folder=folder,
+            limits=Limits(),
+            clusters=clusters,
+            progress=progress,
+            say=commands.say,
+            master=_MASTER,
+        )
+    commands.say(f"{name}: {state.summary}; {state.runs} runs in {state.seconds:.0f} s")
+    return state
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,83 @@
+"""The client libraries of `applications/clients`, what is known of their findings, and the table of them."""
+
+import fnmatch
+import re
+import tomllib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+
+from onceproof.harness.record.exploration import WORDS, Cell, Exploration, Status
+
+NAMES = ("java", "librdkafka", "franz-go", "sarama", "kafka-python", "aiokafka", "kafkajs")
+_COLUMNS: tuple[Status, ...] = ("safe", "crashed", "unsafe", "hole", "hung", "not-reached")
+_HEADS = ("safe", "crashed and recovered", "unsafe", "hole of the protocol", "hung", "not reached")
+_OPEN: tuple[Status, ...] = ("undecided", "untried")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Explanation:
+    """An entry of `libraries.toml`; its head explains the keys."""
+
+    libraries: Sequence[str]
+    statuses: Sequence[Status]
+    cells: Sequence[str]
+    section: str
+
+    def covers(self, library: str, cell: Cell) -> bool:
+        """Return whether this explains a finding of a library."""
+        mine = library in self.libraries and cell.status in self.statuses
+        return mine and any(fnmatch.fnmatchcase(cell.id, each) for each in self.cells)
+
+
+@cache
+def explanations() -> tuple[Explanation, ...]:
+    """Return what is known, in the order in which it is tried on a finding."""
+    text = Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")
+    return tuple(Explanation(**each) for each in tomllib.loads(text)["explanations"])
+
+
+def section(library: str, cell: Cell) -> str:
+    """Return the title of the section of the analysis that explains a finding; empty if there is none."""
+    return next((each.section for each in explanations() if each.covers(library, cell)), "")
+
+
+def is_explained(library: str, state: Exploration) -> bool:
+    """Return whether an exploration is complete, and each of its findings is explained."""
+    complete = bool(state.cells) and not any(each.status in _OPEN for each in state.cells)
+    return complete and all(section(library, each) for each in state.failed)
+
+
+def table(states: Mapping[str, Exploration]) -> str:
+    """Return the numbers of cells of each library, and its findings by their explanations, in Markdown."""
+    rows = [("library", "transactions", *_HEADS), ("---",) * 2 + ("--:",) * len(_HEADS)]
+    for name in NAMES:
+        if state := states.get(name):
+            counts = [sum(each.status == status for each in state.cells) for status in _COLUMNS]
+            left = len(state.cells) - sum(counts)
+            title = state.about.partition(" with ")[2].rstrip(".") + (f" (**{left} cells open**)" if left else "")
+            rows.append((title, f"version {state.transaction_version}", *map(str, counts)))
+        else:
+            rows.append((name, "not run", *[""] * len(_HEADS)))
+    found = [("library", "finding", "outcome", "cells"), ("---",) * 4]
+    found += [row for name in NAMES if name in states for row in _findings(name, states[name])]
+    return "\n".join("".join(f"| {' | '.join(row)} |\n" for row in each) for each in (rows, found))
+
+
+def _findings(library: str, state: Exploration) -> Iterator[tuple[str, ...]]:
+    groups: dict[str, list[Cell]] = {}
+    for each in state.failed:
+        groups.setdefault(section(library, each), []).append(each)
+    for title, cells in groups.items():
+        link = f"[{title}](#{anchor(title)})" if title else "**not explained**"
+        outcomes = sorted({word for each in cells for word in each.classes or [WORDS[each.status]]})
+        yield library, link, ", ".join(outcomes), ", ".join(f"`{each.id}`" for each in cells)
+    if state.unexplained:
+        headlines = ", ".join(sorted({each.headline for each in state.unexplained}))
+        yield library, f"shared runs that no cell repeated alone: {len(state.unexplained)}", headlines, ""
+
+
+def anchor(title: str) -> str:
+    """Return the anchor of a heading."""
+    return re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")

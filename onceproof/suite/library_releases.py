@@ -1,0 +1,63 @@
+"""Copy the copier of a client library, and move its pin to the newest release that the package registry has."""
+
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from onceproof.harness.artifacts import jars
+from onceproof.harness.base import files
+from onceproof.harness.base.errors import HarnessError
+
+_DEADLINE_S = 600
+_VERSION = r"\d+(?:\.\w+)+"
+
+
+def newest(source: Path, target: Path) -> str:
+    """Make `target` a copy of the folder `source` for the newest release, and return its version.
+
+    Raises HarnessError when the registry cannot be asked.
+    """
+    shutil.copytree(source, target, dirs_exist_ok=True)
+    text = (target / "app.toml").read_text(encoding="utf-8")
+    if pin := re.search(rf'requirements = \["([\w-]+)=={_VERSION}"\]', text):
+        name, uv = pin[1], [sys.executable, "-m", "uv", "pip", "compile", "--no-deps", "--quiet", "--refresh", "-"]
+        version = _found(rf"{name}==({_VERSION})", _output(uv, target, stdin=name))
+        text = text.replace(pin[0], f'requirements = ["{name}=={version}"]')
+    elif pin := re.search(rf"org\.apache\.kafka:kafka-clients:{_VERSION}", text):
+        name, version = "kafka-clients", jars.release("latest")
+        text = text.replace(pin[0], f"org.apache.kafka:{name}:{version}")
+    elif (target / "go.mod").exists():
+        module = _found(r"(?m)^(?:require |\t)(\S+) v\S+$", (target / "go.mod").read_text(encoding="utf-8"))
+        _output(["go", "get", f"{module}@latest"], target)
+        _output(["go", "mod", "tidy"], target)
+        name, version = source.name, _found(rf" v({_VERSION})", _output(["go", "list", "-m", module], target))
+    else:
+        name, flags = source.name, ("--package-lock-only", "--save-exact", "--ignore-scripts", "--no-audit")
+        _output(["npm", "install", *flags, f"{name}@latest"], target)
+        version = _found(rf'"{name}": "({_VERSION})"', (target / "package.json").read_text(encoding="utf-8"))
+    about = f'about = "A transactional copy with {name} {version}."'
+    files.write(target / "app.toml", re.sub(r"(?m)^about = .*$", about, text, count=1))
+    return version
+
+
+def _found(pattern: str, text: str) -> str:
+    if match := re.search(pattern, text):
+        return match[1]
+    raise HarnessError(f"no release is named in: {text[-300:]}")
+
+
+def _output(command: Sequence[str], folder: Path, stdin: str = "") -> str:
+    try:
+        done = subprocess.run(
+            command, cwd=folder, input=stdin, capture_output=True, text=True, timeout=_DEADLINE_S, check=False
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise HarnessError(f"{' '.join(command)}: {error}") from None
+    if done.returncode:
+        raise HarnessError(
+            f"{' '.join(command)}: exit status {done.returncode}: {' '.join(done.stderr.split())[-300:]}"
+        )
+    return done.stdout
