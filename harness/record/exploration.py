@@ -50,6 +50,7 @@ class Cell(_Model):
     - `id`: its name, such as `EndTxn:NOT_COORDINATOR:applied`; that of a pair has a `+` between two names.
     - `request`, `answer`: its place in the map. For a signal, a pause or a rebalance, `request` is the phase.
     - `faults`: the keys of its faults, as a scenario has them.
+    - `one_instance`: whether its runs have one instance of the application, in place of all that are described.
     - `says`: what was found, or why it was not reached.
     - `classes`: the classes of anomaly that it causes.
     - `issue`: the known hole of the protocol.
@@ -63,6 +64,7 @@ class Cell(_Model):
     request: str
     answer: str
     faults: list[dict[str, Any]]
+    one_instance: bool = False
     status: Status = "untried"
     says: str = ""
     classes: list[str] = Field(default_factory=list)

@@ -51,7 +51,7 @@ def main(arguments: Sequence[str]) -> int:
                 page.write(libraries.table({each: exploration.read(folder / each) for each in there}))
     except (BadInput, HarnessError) as error:
         sys.stderr.write(f"{error}\n")
-        return commands.BAD_INPUT if isinstance(error, BadInput) else commands.HARNESS_FAILED
+        return commands.BAD_INPUT if isinstance(error, BadInput) else commands.FAILED
     return commands.AS_EXPECTED if explained else commands.NOT_AS_EXPECTED
 
 

@@ -12,6 +12,7 @@ import tomllib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from onceproof.harness.base import files
 from onceproof.harness.base.encodings import decoded
@@ -146,20 +147,20 @@ def text(file: Path, plan: str) -> str:
     tables = PLANS[plan].replace("{output}", next(iter(loaded.pipeline.topics), ""))
     tables = tables.replace("{fenced}", 'fenced = "any"' if loaded.app is None else "")
     tables = tables.replace("{input}", next(iter(loaded.pipeline.input_topics), ""))
-    made = with_tables(file, f"{loaded.name}-{_plain(plan)}", f"{_recorded(loaded)}{tables}")
+    without_faults(file, brought_by="a battery")
+    named = _NAME.sub(f'name = "{loaded.name}-{_plain(plan)}"', decoded(file.read_bytes()), count=1)
+    made = f"{named.rstrip()}\n\n{_recorded(loaded)}{tables}".rstrip() + "\n"
     scenario.parse(tomllib.loads(made), where=f"{file}, with the plan {plan}")
     return made
 
 
-def with_tables(file: Path, name: str, tables: str, *, brought_by: str = "a battery") -> str:
-    """Return the text of a scenario under another name, with tables added. Raises BadInput if it has faults itself."""
-    whole = decoded(file.read_bytes())
-    own = tomllib.loads(whole)
+def without_faults(file: Path, *, brought_by: str) -> dict[str, Any]:
+    """Return the tables of a valid scenario file. Raises BadInput if it has faults or expectations."""
+    own = tomllib.loads(decoded(file.read_bytes()))
     for key in _BROUGHT:
         if key in own:
             raise BadInput(f"{file}: {key}: {brought_by} brings its own faults and expectations; leave this table out")
-    named = _NAME.sub(f'name = "{name}"', whole, count=1)
-    return f"{named.rstrip()}\n\n{tables}".rstrip() + "\n"
+    return own
 
 
 def _plain(plan: str) -> str:

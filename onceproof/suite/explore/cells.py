@@ -1,4 +1,8 @@
-"""The cells of an application: those that follow from the requests of a run without faults, and pairs of them."""
+"""The cells of an application: those that follow from the requests of a run without faults, and pairs of them.
+
+Answers are given to a single instance where that is possible. Many end it or need its restart, and with further
+instances each such cell would also be a rebalance, and be blamed for all that goes wrong in one.
+"""
 
 import itertools
 import random
@@ -81,13 +85,16 @@ def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[C
     transactional = scenario.pipeline.claim.transactional
     in_group = not sent.keys().isdisjoint({"JoinGroup", "ConsumerGroupHeartbeat", "StreamsGroupHeartbeat"})
     rebalanced = in_group and sum(map(scenario.pipeline.stage_of(worker).__eq__, _stages(scenario))) > 1
+    scalable = rebalanced and scenario.app is not None and not scenario.app.stages
     cells = []
     for api, what in sent.items():
-        provoke = "rebalance" if api in _AT_REBALANCE and rebalanced else "restart"
-        more = {"provoke": provoke} if api in (*_AT_START, *_AT_REBALANCE) else {}
         for keys in _answers(api, what, transactional=transactional):
+            of_group = keys["answer"] in ("unknown-member", "rebalancing")
+            if api in (*_AT_START, *_AT_REBALANCE):
+                keys["provoke"] = "rebalance" if api in _AT_REBALANCE and of_group and rebalanced else "restart"
             if _possible(api, keys["answer"], sent, rebalanced=rebalanced):
-                cells.append(_cell(api, _column(keys), {"name": "answer-with", "api": api, **keys, **more}, worker))
+                cells.append(_cell(api, _column(keys), {"name": "answer-with", "api": api, **keys}, worker))
+                cells[-1].one_instance = scalable and not of_group
     for phase in _phases(sent, transactional=transactional):
         for action in ACTIONS if rebalanced else ACTIONS[:-1]:
             cells.append(_cell(phase, action, {"name": "interrupt", "action": action, "phase": phase}, worker))
@@ -161,9 +168,8 @@ def pairs(cells: Sequence[Cell], seed: int) -> Iterator[Cell]:
     for first, second in found:
         if (name := f"{first.id}+{second.id}") not in known:
             keys = {key: value for key, value in second.faults[0].items() if key != "provoke"}
-            yield Cell(
-                id=name, request=first.id, answer=second.id, faults=[{**first.faults[0], "recover": False}, keys]
-            )
+            faults, single = [{**first.faults[0], "recover": False}, keys], first.one_instance and second.one_instance
+            yield Cell(id=name, request=first.id, answer=second.id, faults=faults, one_instance=single)
 
 
 def _follows(first: Cell, second: Cell) -> bool:

@@ -23,10 +23,10 @@ from onceproof.suite import batch
 from onceproof.suite.explore import cells
 from onceproof.suite.explore.trials import Met, Runner, Trial
 
-_FAULTS_IN_FIRST_RUN, _FAULTS_IN_RUN = 30, 80
+_FAULTS_IN_RUN, _FAULTS_UNTIL_FIRST = 80, 40
 _CELL_S, _RUN_S = 3.0, 25.0  # estimates, to fit the last run into the time that is left
 _ATTEMPTS_MAX = 3
-_REPEATS = 4  # of a cell that is valid alone once, since a finding may need a race
+_REPEATS = 3  # of a suspect among several instances, or one that is valid alone once: a finding may need a race
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -101,7 +101,7 @@ class Explorer:
     def _next(self) -> list[Cell]:
         """Return the cells of the next run: open ones in a drawn order, and then new pairs."""
         state = self._state
-        most = _FAULTS_IN_FIRST_RUN if state.runs == 1 or self._limits.first else _FAULTS_IN_RUN
+        most = _FAULTS_UNTIL_FIRST if self._limits.first else _FAULTS_IN_RUN
         room = int(min(most, (self._left_s() - _RUN_S) / _CELL_S))
         waiting = [each for each in state.cells if each.status == "untried" and self._limits.wants(each)]
         if not waiting and self._limits.minutes is not None:
@@ -110,12 +110,13 @@ class Explorer:
             )
             state.cells += waiting
         random.Random(f"{state.seed} {state.runs}").shuffle(waiting)
+        waiting = [each for each in waiting if each.one_instance == waiting[0].one_instance]
         faults = itertools.accumulate(len(each.faults) for each in waiting)
         return [each for each, count in zip(waiting, faults, strict=True) if count <= room]
 
     def _decide(self, chosen: Sequence[Cell]) -> None:
         if len(chosen) == 1:
-            self._alone(chosen[0], repeat=False)
+            self._alone(chosen[0], repeat=chosen[0].attempts > 0)
             return
         trial = self._run(chosen, shared=True)
         streaks = [] if trial.results.verdict == "valid" else trial.streaks()
@@ -174,8 +175,9 @@ class Explorer:
 
     def _alone(self, cell: Cell, *, repeat: bool, hung_in: Trial | None = None) -> bool:
         """Decide a cell by a run of its own, and return whether it is a finding."""
-        trial = self._run([cell], shared=False)
-        if repeat and trial.results.verdict == "valid":
+        racy = repeat and not cell.one_instance and self._runner.loaded.workload.workers > 1
+        trial = self._run([cell] * (_REPEATS if racy else 1), shared=False)
+        if repeat and not racy and trial.results.verdict == "valid":
             trial = self._run([cell] * _REPEATS, shared=False)
         if not trial.met:
             raise HarnessError(f"{trial.folder}: the run ended before its fault: {trial.says}")

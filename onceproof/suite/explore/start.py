@@ -24,7 +24,7 @@ def state_of(file: Path, loaded: Scenario, folder: Path, *, seed: int | None, re
     """
     if loaded.app is None:
         raise BadInput(f"{file}: app: missing; allowed: the description of an application, as `onceproof init` writes")
-    battery.with_tables(file, loaded.name, "", brought_by="explore")
+    battery.without_faults(file, brought_by="explore")
     preflight.machine(master)
     preflight.check(loaded, str(file), master)
     preflight.writable(folder)

@@ -84,11 +84,15 @@ class Runner:
             start = {"after": len(faults) - 1} if faults else {"at_s": _FIRST_AT_S}
             faults.append({**keys, **start, **({"optional": True} if shared else {})})
         slug = f"shared-{seed}" if shared else _slug(cells[0].id) if cells else "no-faults"
-        tables = "\n".join(f"[[faults]]\n{tomli_w.dumps(each)}" for each in faults)
-        name = f"{self.loaded.name[:_NAME_MAX]}-{slug}"
+        raw = battery.without_faults(self.file, brought_by="explore") | {
+            "name": f"{self.loaded.name[:_NAME_MAX]}-{slug}"
+        }
+        if cells and cells[0].one_instance:
+            raw["workload"] = raw.get("workload", {}) | {"workers": 1}
+        tables = [tomli_w.dumps(raw), *(f"[[faults]]\n{tomli_w.dumps(each)}" for each in faults)]
         path = self.options.folder / "scenarios" / f"{slug}.toml"
         path.parent.mkdir(exist_ok=True)
-        files.write(path, battery.with_tables(self.file, name, tables, brought_by="explore"))
+        files.write(path, "\n".join(tables))
         wanted = scenario.load(path).model_copy(update={"cluster": self.loaded.cluster})
         self.options.progress.seconds.clear()
         run = batch.prepared(wanted, seed, self.options, self.clusters)
