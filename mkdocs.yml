@@ -83,6 +83,7 @@ nav:
       - Examples: examples.md
   - Test it:
       - Battery: battery.md
+      - Explore: explore.md
       - Lints: lints.md
       - Writing a scenario: writing-a-scenario.md
       - Running scenarios: running.md
@@ -116,6 +117,7 @@ nav:
       - Extending: extending.md
       - A verdict on a Spark cluster: spark-cluster.md
   - See results:
+      - Client libraries: clients.md
       - Bugs: bugs.md
       - Contracts: contracts.md
       - The cost of transactions: claims.md

@@ -51,6 +51,7 @@ class Cell(_Model):
     - `request`, `answer`: its place in the map. For a signal, a pause or a rebalance, `request` is the phase.
     - `faults`: the keys of its faults, as a scenario has them.
     - `one_instance`: whether its runs have one instance of the application, in place of all that are described.
+    - `status`: its outcome.
     - `says`: what was found, or why it was not reached.
     - `classes`: the classes of anomaly that it causes.
     - `issue`: the known hole of the protocol.
@@ -89,6 +90,14 @@ class Unexplained(_Model):
 class Exploration(_Model):
     """The content of exploration.json.
 
+    - `schema_version`: the version of this document.
+    - `name`, `about`: those of the scenario.
+    - `seed`: decides the order of the cells, the pairs and the loads.
+    - `versions`: those of Kafka, the harness's clients and onceproof.
+    - `cells`: every cell, also those that were not tried.
+    - `unexplained`: runs that were not valid although no cell is so alone: `headline`, `says`, `run`, `command`.
+    - `lints`: those of all runs, each once.
+    - `runs`: the number of runs.
     - `digest`: that of the scenario, to tell whether it has changed.
     - `requests`: the versions of each API that the application sent without faults.
     - `headline`: the verdict of that run; nothing is explored unless it is valid.

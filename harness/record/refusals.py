@@ -30,6 +30,7 @@ NOT_APPENDED = frozenset({12, 14, 22, 25, 27, 29, 30, 47, 48, 51, 53, 82, 90, 11
 # Kafka's names, where librdkafka has another one, or none in a supported version.
 _NAMES = {
     -1: "UNKNOWN_SERVER_ERROR",
+    2: "CORRUPT_MESSAGE",
     3: "UNKNOWN_TOPIC_OR_PARTITION",
     6: "NOT_LEADER_OR_FOLLOWER",
     10: "MESSAGE_TOO_LARGE",

@@ -40,7 +40,7 @@ from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, FaultSpec, RandomSpec, When, WorkloadSpec
-from onceproof.harness.record import events, results, tables
+from onceproof.harness.record import events, exploration, results, tables
 from onceproof.report import documents
 from onceproof.suite.matrix import Cell
 from onceproof.verifiers.evidence.check import Check
@@ -79,6 +79,8 @@ _DOCUMENTS: Mapping[str, type] = {
     "`matrix` (a list)": Cell,
     "`soak`": documents.SoakDocument,
     "`audit`": documents.AuditDocument,
+    "`explore`": exploration.Exploration,
+    "A cell of `explore`": exploration.Cell,
 }
 _LIST_MAX = 5  # keys of a nested table that are named where the table is used
 _PATTERN_MAX = 26

@@ -131,3 +131,22 @@ def test_records_that_are_never_answered_are_not_kept(lane: Lane) -> None:
         assert producer.flush(30) == 0
     until("all records", lambda: lane.records() == 500, deadline_s=60)
     assert sum(event["api"] == 0 for event in lane.events("request")) == 500
+
+
+@pytest.mark.parametrize(
+    ("answer", "error", "records"),
+    [
+        ({"error": 10}, "MSG_SIZE_TOO_LARGE", 0),
+        ({"error": -1, "applied": True}, "UNKNOWN", 1),
+        pytest.param(
+            {"error": 7, "applied": True}, None, 1, marks=pytest.mark.long
+        ),  # the retry is a duplicate, which the broker knows
+        pytest.param({"error": 10, "versions": [99]}, None, 1, marks=pytest.mark.long),
+        pytest.param({"error": 10, "only": "transactional"}, None, 1, marks=pytest.mark.long),
+    ],
+)
+def test_an_error_is_given_before_or_after_the_effect(lane, answer, error, records):
+    lane.rule("answer", answer=answer)
+    assert (lane.produce(), lane.records()) == (error, records)
+    fits = answer.keys().isdisjoint({"versions", "only"})
+    assert [each["errors"] for each in lane.events("answered")] == [[answer["error"]]] * fits

@@ -622,3 +622,20 @@ def test_partitions_of_several_topics_have_their_indexes():
     client.commit_offset(30, "unread")
     client.end()
     assert client.last()["sources"] == {"3": (0, 10), "9": (0, 20)}
+
+
+@pytest.mark.parametrize("error", [NOT_COORDINATOR, None])
+def test_the_answer_to_an_abort_is_not_that_of_the_commit_before_it(error):
+    client = Client()
+    client.produce(0)
+    client.end(error=error)
+    client.end(committed=False)
+    assert client.kinds() == ["begin", "invoke", "info"]
+
+
+def test_a_commit_after_a_refused_abort_is_invoked():
+    client = Client()
+    client.produce(0)
+    client.end(committed=False, error=NOT_COORDINATOR)
+    client.end()
+    assert client.kinds() == ["begin", "invoke", "ok"]

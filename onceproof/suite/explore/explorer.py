@@ -2,7 +2,7 @@
 
 Many cells share a run. If it is valid, those that fired are safe. Otherwise the cell during which each streak of
 anomalies began is run alone, and is a finding if that run is not valid either. The other cells of a streak, and the one
-before it, share a later run. The remaining ones are safe only if every earlier streak of their run was explained so.
+before it, share a later run. The remaining ones are safe only if every later streak of their run was explained so.
 A run whose anomalies cannot be placed in time is halved.
 """
 

@@ -1,0 +1,137 @@
+"""The cells that follow from an application's requests, and the cell at which an anomaly is placed."""
+
+import itertools
+from types import SimpleNamespace
+
+import pytest
+
+from onceproof.harness.model import scenario
+from onceproof.harness.record.apis import KEYS
+from onceproof.harness.record.events import Began, Stalled
+from onceproof.harness.record.history import Events
+from onceproof.harness.record.requests import Request
+from onceproof.harness.record.results import Finding, Reason
+from onceproof.suite.explore import cells, suspects
+from tests.unit.test_answers import APP
+
+ID = {"transactionalId": "t"}
+BATCHES = [{"topic": "out", "partition": each} for each in (0, 1)]
+
+
+def request(api, version=3, body=None, response=None, at=0.0):
+    return Request(
+        at=at,
+        answered=at,
+        process=(0, 1),
+        link="",
+        api=KEYS[api],
+        version=version,
+        body=body or {},
+        response=response or {},
+    )
+
+
+def copier(produce=9, batches=BATCHES):
+    return [
+        request("InitProducerId", 4, ID),
+        request("Produce", produce, {**ID, "acks": -1, "batches": batches}),
+        request("TxnOffsetCommit", 3, ID),
+        request("EndTxn", 3, ID),
+        request("OffsetFetch", 7),
+        request("JoinGroup"),
+        request("Fetch", 11),
+    ]
+
+
+def singles(requests, raw=APP):
+    return {each.id: each for each in cells.singles(scenario.parse(raw, where=""), cells.learn(requests, 0), 0)}
+
+
+def test_cells_are_those_of_the_requests_and_versions_that_were_sent():
+    found = singles(copier())
+    assert {"Produce:UNKNOWN_TOPIC_OR_PARTITION:refused:one", "EndTxn:close:applied:given-up"} < found.keys()
+    assert {"EndTxn:close:late", "EndTxn:fenced", "offsets-sent:pause", "fetched:rebalance"} < found.keys()
+    absent = ("AddOffsetsToTxn", "Produce:UNKNOWN_TOPIC_ID", "OffsetFetch:UNSTABLE", "Fetch:FETCH_SESSION")
+    assert not [each for each in found if each.startswith(absent)]
+    assert "Produce:UNKNOWN_TOPIC_ID:refused" in singles(copier(produce=13))
+    assert not [each for each in singles(copier(batches=BATCHES[:1])) if each.endswith(":one")]
+
+
+def test_only_cells_of_the_group_need_several_instances():
+    found = singles(copier())
+    assert {each.answer for each in found.values() if not each.one_instance} == {
+        *cells.ACTIONS,
+        "unknown-member",
+        "rebalancing",
+    }
+    assert not [each for each in singles(copier(), APP | {"workload": {"workers": 1}}) if "rebalanc" in each]
+
+
+def test_every_cell_and_pair_is_a_scenario():
+    found = list(singles(copier()).values())
+    for each in found:
+        each.status = "safe"
+    pairs = list(itertools.islice(cells.pairs(found, 1), 100))
+    assert len({each.id for each in pairs}) == 100
+    assert next(cells.pairs([*found, pairs[0]], 1)).id == pairs[1].id
+    for cell in (*found, *pairs):
+        faults = scenario.parse(APP | {"faults": [{**each, "at_s": 1} for each in cell.faults]}, where=cell.id).faults
+        assert [each.recover for each in faults] == [False, True][-len(faults) :]
+
+
+def test_pairs_are_made_of_safe_cells_only():
+    found = singles(copier())
+    found["EndTxn:close:applied"].status, found["EndTxn:fenced"].status = "safe", "unsafe"
+    assert [each.id for each in cells.pairs(list(found.values()), 1)] == ["EndTxn:close:applied+EndTxn:close:applied"]
+
+
+def appended(at, offset):
+    place = {"index": 0, "errorCode": 0, "baseOffset": offset}
+    return request("Produce", at=at, response={"responses": [{"name": "out", "partitionResponses": [place]}]})
+
+
+def committed(at, offset):
+    topics = [{"name": "in", "partitions": [{"partitionIndex": 0, "committedOffset": offset}]}]
+    return request("TxnOffsetCommit", at=at, body={"topics": topics})
+
+
+def times(findings=(), reasons=(), events=()):
+    happened = Events([Began(at=7.0, source="worker-0", incarnation=1, transaction=3), *events])
+    requests = [appended(1, 0), committed(2, 10), appended(3, 11), committed(4, 20), appended(5, 22)]
+    results = SimpleNamespace(findings=findings, reasons=reasons)
+    return suspects.times(results, suspects.Clock(requests, happened, "in"), happened)
+
+
+def finding(cls, *samples, count=None):
+    return Finding(cls=cls, count=count or len(samples), says="", samples=[{"partition": 0, **s} for s in samples])
+
+
+@pytest.mark.parametrize(
+    ("found", "at"),
+    [
+        (finding("lost", {"topic": "in", "offset": 9}, {"topic": "in", "offset": 10}), [2, 4]),
+        (finding("duplicate", *({"topic": "out", "offset": each, "number": 1} for each in (23, 2))), [5]),
+        (finding("phantom", {"topic": "table", "offset": 0, "input": {"partition": 0, "offset": 12}}), [4]),
+        (
+            finding(
+                "offset-divergence", {"topic": "in", "offset": 1, "commit_offset": 5, "worker": 0, "transaction": 3}
+            ),
+            [7],
+        ),
+        (finding("hung-transaction", {"topic": "__consumer_offsets", "offset": 3}), None),
+        (finding("lost", {"topic": "in", "offset": 9}, count=2), None),
+    ],
+)
+def test_an_anomaly_is_placed_in_time_or_not_at_all(found, at):
+    assert times([found]) == at
+
+
+def test_only_a_halt_is_a_reason_with_a_time():
+    halt = [Stalled(at=9.0, reason="")]
+    assert times(reasons=[Reason(kind="stalled", says="")], events=halt) == [9]
+    assert times(reasons=[Reason(kind="indeterminate", says="")], events=halt) is None
+    assert times(reasons=[Reason(kind="vacuous", says="")]) is None
+
+
+def test_consecutive_cells_with_anomalies_are_one_streak():
+    assert suspects.streaks([10, 20, 30, 40, 50], [5, 31, 39, 45, 99]) == [range(1), range(2, 5)]

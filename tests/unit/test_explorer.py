@@ -1,0 +1,191 @@
+"""Which cells share a run, which are run alone, and what each is called in the end; for applications on paper."""
+
+from pathlib import Path
+from types import SimpleNamespace
+from xml.etree import ElementTree
+
+import pytest
+
+from onceproof.cli import main
+from onceproof.harness.base import paths
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model import scenario
+from onceproof.harness.record import exploration
+from onceproof.harness.record.events import FaultOutcome
+from onceproof.harness.record.exploration import Exploration
+from onceproof.harness.record.results import Finding, Reason
+from onceproof.report import coverage
+from onceproof.suite import libraries
+from onceproof.suite.explore import start, suspects
+from onceproof.suite.explore.explorer import Explorer, Limits
+from onceproof.suite.explore.trials import Met
+from tests.unit.test_answers import APP
+from tests.unit.test_explore_cells import copier
+
+BAD, OTHER = "Produce:MESSAGE_TOO_LARGE:refused", "EndTxn:NOT_COORDINATOR:applied"
+
+
+class Paper:
+    """`damage` maps the ids of a run's cells to the indexes of the cells during which inputs are lost."""
+
+    def __init__(self, folder, damage=lambda _: [], *, placed=True, outcomes=None):
+        self.damage, self.placed, self.outcomes = damage, placed, outcomes or {}
+        self.loaded, self.options = scenario.parse(APP, where=""), SimpleNamespace(folder=folder)
+        self.runs = []
+
+    def run(self, cells, *, seed, shared):
+        ids = [each.id for each in cells]
+        assert len({each.one_instance for each in cells}) <= 1
+        self.runs.append(ids)
+        outcomes = [FaultOutcome(fault="", says="", **{"missing": None, **self.outcomes.get(each, {})}) for each in ids]
+        lost = self.damage(ids)
+        reasons = [] if shared else [Reason(kind="stalled", says="") for each in outcomes if each.reason]
+        results = SimpleNamespace(
+            verdict="invalid" if lost else "unknown" if reasons else "valid",
+            headline="a headline",
+            findings=[Finding(cls="lost", count=1, says="")] if lost else [],
+            reasons=reasons,
+            lints=[],
+            versions={},
+            command="again",
+        )
+        return SimpleNamespace(
+            file=self.options.folder / "scenarios" / "a.toml",
+            folder=Path(f"run-{seed}"),
+            results=results,
+            says="<script>lost",
+            requests=copier(),
+            met=[
+                Met(cell=c, fault="", at=0, outcome=o, missing=o.missing) for c, o in zip(cells, outcomes, strict=True)
+            ],
+            streaks=lambda: suspects.streaks(range(len(ids)), lost) if self.placed else None,
+        )
+
+    def explore(self, state=None, **limits):
+        state = state or Exploration(name="<b>", about="A copy with paper 1.0.", seed=1, digest="")
+        return Explorer(self, state, Limits(**limits), lambda _: None).explore()
+
+
+def not_safe(state):
+    return {each.id: each.status for each in state.cells if each.status != "safe"}
+
+
+def during(bad, delay=0, lasts=1):
+    def damage(ids):
+        hit = [index + delay + more for index, each in enumerate(ids) if each in bad for more in range(lasts)]
+        return [min(each, len(ids) - 1) for each in hit]
+
+    return damage
+
+
+def test_a_correct_application_needs_few_runs(tmp_path):
+    paper = Paper(tmp_path)
+    state = paper.explore()
+    assert state.held
+    assert len(state.cells) > 100
+    assert not not_safe(state)
+    assert len(paper.runs) <= 4
+    assert exploration.read(tmp_path) == state
+
+
+@pytest.mark.parametrize("damage", [during([BAD]), during([BAD], delay=1), during([BAD], lasts=10)])
+@pytest.mark.parametrize("placed", [True, False])
+def test_only_the_cell_that_is_invalid_alone_is_unsafe(tmp_path, damage, placed):
+    paper = Paper(tmp_path, damage, placed=placed)
+    state = paper.explore()
+    assert not_safe(state) == {BAD: "unsafe"}
+    assert [BAD] in paper.runs
+    assert not state.held
+    assert not state.unexplained
+
+
+def test_a_cell_in_the_streak_of_another_is_found_too(tmp_path):
+    bad = [BAD, OTHER, "EndTxn:fenced", "begun:pause"]
+    assert not_safe(Paper(tmp_path, during(bad, lasts=100)).explore()) == dict.fromkeys(bad, "unsafe")
+
+
+def test_a_cell_whose_damage_shows_much_later_is_not_called_safe(tmp_path):
+    state = Paper(tmp_path, during([BAD], delay=7)).explore()
+    assert not_safe(state)[BAD] in ("unsafe", "undecided")
+
+
+def test_what_no_cell_causes_alone_is_kept(tmp_path):
+    state = Paper(tmp_path, lambda ids: [0] if len(set(ids)) > 70 else []).explore()
+    assert state.unexplained
+    assert not state.held
+
+
+def test_a_race_is_confirmed_by_repeats(tmp_path):
+    state = Paper(tmp_path, lambda ids: during([BAD])(ids) if len(ids) > 1 else []).explore()
+    assert not_safe(state) == {BAD: "unsafe"}
+
+
+def test_outcomes_of_faults(tmp_path):
+    outcomes = {BAD: {"missing": "it sent none"}, OTHER: {"crashes": 1}, "EndTxn:fenced": {"reason": "no commit"}}
+    state = Paper(tmp_path, outcomes=outcomes).explore()
+    assert not_safe(state) == {BAD: "not-reached", OTHER: "crashed", "EndTxn:fenced": "hung"}
+
+
+@pytest.mark.parametrize(("errors", "status"), [([], "hole"), ([48], "unsafe")])
+def test_a_late_request_is_a_hole_only_if_the_broker_took_it(tmp_path, errors, status):
+    late = "EndTxn:close:late"
+    state = Paper(tmp_path, during([late]), outcomes={late: {"errors": errors}}).explore()
+    assert not_safe(state) == {late: status}
+    assert libraries.is_explained("librdkafka", state) == (status == "hole")
+    assert ("**not explained**" in libraries.table({"librdkafka": state})) == (status == "unsafe")
+
+
+def test_it_resumes_with_what_is_left(tmp_path):
+    first = Paper(tmp_path)
+    assert {each.request for each in first.explore(only=["EndTxn"]).cells if each.status == "safe"} == {"EndTxn"}
+    second = Paper(tmp_path)
+    assert not not_safe(second.explore(exploration.read(tmp_path)))
+    assert all(ids and not any(each.startswith("EndTxn") for each in ids) for ids in second.runs)
+
+
+def test_first_ends_at_a_finding_and_a_pattern_must_match(tmp_path):
+    state = Paper(tmp_path, lambda ids: list(range(len(ids)))).explore(first=True)
+    assert len(state.failed) == 1
+    assert not [each for each in state.cells if each.status == "safe"]
+    with pytest.raises(BadInput, match="no cell is left"):
+        Paper(tmp_path).explore(only=["Endtxn"])
+
+
+def test_time_that_is_left_goes_to_pairs(tmp_path):
+    state = Paper(tmp_path).explore(only=[BAD, OTHER, f"{BAD}+{OTHER}"], skip=[f"{BAD}:*"], minutes=5)
+    assert {each.id: each.status for each in state.cells if "+" in each.id} == {f"{BAD}+{OTHER}": "safe"}
+
+
+def test_map_and_junit(tmp_path):
+    state = Paper(tmp_path, during([BAD]), outcomes={OTHER: {"missing": "it sent none"}}).explore()
+    page = (tmp_path / coverage.PAGE).read_text()
+    assert page.count('aria-label="') == len(state.cells)
+    assert "<script>" not in page
+    assert "<b>" not in page
+    suite = ElementTree.fromstring(coverage.junit(state))
+    assert [suite.get(each) for each in ("tests", "failures", "skipped")] == [str(len(state.cells)), "1", "1"]
+
+
+def test_another_description_is_not_resumed(tmp_path, monkeypatch):
+    monkeypatch.setattr(start.preflight, "machine", lambda _: None)
+    file = paths.applications_dir() / "confluent-kafka" / "app.toml"
+    loaded, how = scenario.load(file), {"resume": True, "master": "local[2]"}
+    state = start.state_of(file, loaded, tmp_path, seed=4, **how)
+    state.runs = 3
+    state.write(tmp_path)
+    assert start.state_of(file, loaded, tmp_path, seed=None, **how).runs == 3
+    with pytest.raises(BadInput, match="the seed 4"):
+        start.state_of(file, loaded, tmp_path, seed=5, **how)
+    with pytest.raises(BadInput, match="another description"):
+        start.state_of(file, loaded.model_copy(update={"about": "Other."}), tmp_path, seed=None, **how)
+
+
+@pytest.mark.parametrize(
+    ("file", "says"),
+    [("copy-under-fire", "app: missing"), (paths.applications_dir() / "aiokafka" / "zombie.toml", "its own faults")],
+)
+def test_what_cannot_be_explored_is_refused_in_one_line(tmp_path, capsys, file, says):
+    assert main.main(["explore", str(file), "--runs", str(tmp_path / "runs")]) == 2
+    (line,) = capsys.readouterr().err.splitlines()
+    assert says in line
+    assert not (tmp_path / "runs").exists()
