@@ -40,6 +40,11 @@ class Bait:
         self._thread = threading.Thread(target=self._run, name="bait", daemon=True)
         self.sent = 0
 
+    @property
+    def pending(self) -> bool:
+        """Whether its first transaction is still to be aborted, which takes seconds on a cluster that is new."""
+        return self._thread.is_alive() and not self.sent
+
     def start(self) -> None:
         """Begin to send."""
         self._thread.start()

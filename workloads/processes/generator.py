@@ -147,9 +147,9 @@ class Generator:
         config, first = self._config, self._streams[0]
         least, most = config["records"], config["records_max"]
         tail = round(first.rate * config["tail_s"])
-        for stream in self._streams:
-            if stream.bait is not None:
-                stream.bait.start()
+        baits = [each.bait for each in self._streams if each.bait is not None]
+        for each in baits:
+            each.start()
         started, began_ms = time.monotonic(), self._child.began_ms
         reported = 0.0
         end = most
@@ -159,7 +159,7 @@ class Generator:
             first.send_until(min(int((now - started) * first.rate) + 1, end, most, first.sent + first.rate), began_ms)
             for other in self._streams[1:]:
                 other.send_until(-(-first.sent * other.rate // first.rate), began_ms)
-            if end == most and self._child.stopping.is_set():
+            if end == most and self._child.stopping.is_set() and not any(each.pending for each in baits):
                 end = max(least, first.sent + tail)
             if self._ledger.acknowledged and now - reported >= 1:
                 self._child.emit("sent", records=self.sent, acknowledged=self._ledger.acknowledged)
