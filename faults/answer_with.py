@@ -32,6 +32,7 @@ from onceproof.harness.record.events import (
     AtPhase,
     Began,
     Exited,
+    Outcome,
     RequestAnswered,
     RequestDropped,
     RequestEvent,
@@ -42,6 +43,7 @@ from onceproof.harness.record.history import Events
 from onceproof.harness.record.refusals import error_name
 
 _CLOSES: dict[str, Action] = {"refused": "close", "applied": "drop-response", "late": "late"}
+_BACKGROUND = ("Fetch", "Heartbeat", "ConsumerGroupHeartbeat", "StreamsGroupHeartbeat")
 _QUIET_S = 4.0  # longer than the default interval of heartbeats
 _COMMITS = 5  # that go by without the request before it counts as not sent
 _ANSWER_S = 5.0
@@ -115,6 +117,9 @@ def _answer(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
         return _with_state(recovery, spec)
     if spec.effect == "late":
         return _deliver_late(recovery, spec)
+    if spec.api in _BACKGROUND:  # the application learns of the answer at its next poll
+        told = time.monotonic()
+        recovery.wait((Outcome, Exited), lambda each: each.source == spec.target and each.at > told, _QUIET_S)
     if spec.until_given_up:
         asks_s = min(recovery.context.workers.transaction_timeout_s + _GIVE_UP_MARGIN_S, _GIVE_UP_MAX_S)
         later = time.monotonic() + _IN_FLIGHT_S

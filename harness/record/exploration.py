@@ -99,8 +99,8 @@ class Exploration(_Model):
     - `lints`: those of all runs, each once.
     - `runs`: the number of runs.
     - `digest`: that of the scenario, to tell whether it has changed.
-    - `requests`: the versions of each API that the application sent without faults.
-    - `headline`: the verdict of that run; nothing is explored unless it is valid.
+    - `requests`: the versions of each API that the application sent.
+    - `headline`: the verdict of the run without faults; nothing is explored unless it is valid.
     - `seconds`: the time that all runs took.
     """
 

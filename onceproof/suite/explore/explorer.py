@@ -73,19 +73,26 @@ class Explorer:
         return state
 
     def _learn(self) -> None:
-        state, loaded = self._state, self._runner.loaded
+        state = self._state
         trial = self._run([], shared=False)
         state.headline, state.versions, state.unexplained = trial.results.headline, trial.results.versions, []
         if trial.results.verdict != "valid":
             self._unexplained(trial)
             return
-        recorded = trial.requests
-        for worker in _first_of_each_stage(loaded):
-            sent = cells.learn(recorded, worker)
-            state.cells += cells.singles(loaded, sent, worker)
-            state.requests |= {api: sorted(each.versions) for api, each in sent.items()}
+        self._add_cells(trial)
         self._say(f"without faults: {state.headline}; {len(state.cells)} cells for {', '.join(state.requests)}")
         self._save()
+
+    def _add_cells(self, trial: Trial) -> None:
+        """Add the cells for what a run has sent and no earlier one: one instance has more partitions in a request."""
+        state, loaded, recorded = self._state, self._runner.loaded, trial.requests
+        known = {each.id for each in state.cells}
+        for worker in _first_of_each_stage(loaded):
+            sent = cells.learn(recorded, worker)
+            state.cells += [each for each in cells.singles(loaded, sent, worker) if each.id not in known]
+            state.requests |= {
+                api: sorted({*each.versions, *state.requests.get(api, ())}) for api, each in sent.items()
+            }
 
     def _left_s(self) -> float:
         minutes = self._limits.minutes
@@ -124,6 +131,7 @@ class Explorer:
             self._halve(chosen, trial)
             return
         self._say(f"{len(trial.met)} cells in one run: {trial.results.headline}")
+        self._add_cells(trial)
         cleared, doubted = set(range(len(trial.met))), set[int]()
         for streak in streaks:
             cleared -= {streak.start - 1, *streak}

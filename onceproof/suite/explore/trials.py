@@ -4,6 +4,7 @@ import hashlib
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -49,7 +50,7 @@ class Trial:
     input_topic: str
     met: list[Met]
 
-    @property
+    @cached_property
     def requests(self) -> list[Request]:
         """The requests of the workers."""
         return requests.read(self.folder, self.events) or []
