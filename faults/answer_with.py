@@ -51,7 +51,7 @@ _GIVE_UP_MARGIN_S, _GIVE_UP_MAX_S = 5.0, 70.0
 _IN_FLIGHT_S = 1.0  # other producers of the worker begin transactions until their own requests fail
 _OPEN_S = 0.5  # for another request of the transaction to open it at its coordinator
 _REJOIN_S = 1.0
-_SETTLES_S = 0.1  # for the markers of a late EndTxn
+_SETTLES_S = 0.1  # for requests on other connections, and for the markers of a late EndTxn
 
 
 class AnswerWith:
@@ -195,15 +195,16 @@ def _time_out(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
 
 
 def _deliver_late(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
-    """Deliver the request when the next transaction has written its records, or for offsets, its offsets.
+    """Deliver the request when the next transaction has either its records or its offsets; offsets, after its own.
 
     A transaction that a late EndTxn has cut in two shows only if the rest is not committed, so its worker is killed.
     """
     proxy, stop = wire(recovery.context), f"{recovery.id}/late"
-    phase = "offsets-sent" if spec.api == "TxnOffsetCommit" else "produced"
+    phase = "offsets-sent" if spec.api == "TxnOffsetCommit" else "partly-written"
     proxy.stop(stop, lane=topology.lane_name(spec.worker), phase=phase, transaction=1)
     recovery.undos.append(lambda: proxy.go(stop))
     reached = recovery.wait(AtPhase, lambda each: each.fault == stop, recovery.patience_s)
+    recovery.idle(_SETTLES_S)
     proxy.release(recovery.id)
     answered = recovery.wait(RequestAnswered, lambda each: each.fault == recovery.id, _ANSWER_S)
     recovery.idle(_SETTLES_S)

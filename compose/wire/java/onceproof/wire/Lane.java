@@ -19,6 +19,7 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * <pre>
  * begun           the first request of a transaction: AddPartitionsToTxn, AddOffsetsToTxn, Produce or TxnOffsetCommit
  * produced        the next AddOffsetsToTxn, TxnOffsetCommit or EndTxn after a Produce
+ * partly-written  the first Produce after a TxnOffsetCommit, the first TxnOffsetCommit after a Produce, or else the EndTxn
  * offsets-sent    the EndTxn after a TxnOffsetCommit was answered
  * before-commit   the EndTxn that commits
  * after-commit    the first request of the next transaction; the stop begins when EndTxn was answered
@@ -40,6 +41,7 @@ final class Lane {
     private static final class Transaction {
         final int number;
         boolean produced;
+        boolean offsetsAsked;
         boolean offsets;
         boolean asked; // for its end
         boolean committed;
@@ -98,12 +100,17 @@ final class Lane {
                 reached("begun", current, found);
             }
             current.produced |= api == PRODUCE;
+            current.offsetsAsked |= api == TXN_OFFSETS;
+            if (current.produced && current.offsetsAsked) {
+                reached("partly-written", current, found);
+            }
             if (OFFSETS.contains(api) && current.produced) {
                 reached("produced", current, found);
             }
         } else if (current != null && !current.asked) {
             current.asked = true;
             current.committed = body.path("committed").asBoolean();
+            reached("partly-written", current, found);
             if (current.produced) {
                 reached("produced", current, found);
             }
