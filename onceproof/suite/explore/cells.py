@@ -155,6 +155,16 @@ def _cell(request: str, answer: str, keys: dict[str, Any], worker: int) -> Cell:
     return Cell(id=f"{place}:{answer}", request=place, answer=answer, faults=[{**keys, "target": f"worker-{worker}"}])
 
 
+def rank(cell: Cell) -> int:
+    """Return how late a cell is tried when only the first finding is wanted: what reaches the application is early."""
+    keys = cell.faults[0]
+    if keys.get("until_given_up") or keys.get("answer") == "MESSAGE_TOO_LARGE":
+        return 0
+    if keys.get("phase") in ("fetched", "after-commit"):
+        return 1
+    return 3 if "provoke" in keys or keys.get("effect") == "late" else 2
+
+
 def pairs(cells: Sequence[Cell], seed: int) -> Iterator[Cell]:
     """Yield the pairs of safe cells that are not among `cells`, in an order that the seed decides.
 

@@ -1,8 +1,8 @@
 """Decide the cells of an application in as few runs as possible.
 
 Many cells share a run. If it is valid, those that fired are safe. Otherwise the cell during which each streak of
-anomalies began is run alone, and is a finding if that run is not valid either. The other cells of a streak, and the one
-before it, share a later run. The remaining ones are safe only if every later streak of their run was explained so.
+anomalies began is run alone, and is a finding if that run is not valid either. The other cells of a streak, and its
+neighbours, share a later run. The remaining ones are safe only if every later streak of their run was explained so.
 A run whose anomalies cannot be placed in time is halved.
 """
 
@@ -117,6 +117,9 @@ class Explorer:
             )
             state.cells += waiting
         random.Random(f"{state.seed} {state.runs}").shuffle(waiting)
+        if waiting and self._limits.first:
+            best = min(map(cells.rank, waiting))
+            waiting = [each for each in waiting if cells.rank(each) == best]
         waiting = [each for each in waiting if each.one_instance == waiting[0].one_instance]
         faults = itertools.accumulate(len(each.faults) for each in waiting)
         return [each for each, count in zip(waiting, faults, strict=True) if count <= room]
@@ -134,8 +137,9 @@ class Explorer:
         self._add_cells(trial)
         cleared, doubted = set(range(len(trial.met))), set[int]()
         for streak in streaks:
-            cleared -= {streak.start - 1, *streak}
-            if not self._found_enough() and self._explain(trial.met[max(0, streak.start - 1) : streak.start + 1]):
+            cleared -= {streak.start - 1, *streak, streak.stop}
+            near = (streak.start, streak.start + 1, streak.start - 1)
+            if not self._found_enough() and self._explain([trial.met[i] for i in near if 0 <= i < len(trial.met)]):
                 continue
             doubted |= set(range(streak.stop))
             if not self._found_enough():
@@ -143,7 +147,7 @@ class Explorer:
         for index, met in enumerate(trial.met):
             if met.cell.status != "untried":
                 continue
-            if index in cleared - doubted and met.outcome is not None:
+            if met.outcome is not None and (index in cleared - doubted or met.outcome.reason):
                 self._cleared(met, met.outcome, trial)
             elif index in doubted and not self._found_enough():
                 self._left_open(met.cell, trial)
@@ -163,10 +167,10 @@ class Explorer:
             self._unexplained(trial)
 
     def _explain(self, candidates: Sequence[Met]) -> bool:
-        """Try the cell with which a streak began, and then the one before it; return whether one is a finding."""
+        """Try the cell with which a streak began, and then its neighbours; return whether one is a finding."""
         return any(
             self._alone(each.cell, repeat=True) if each.cell.status == "untried" else each.cell in self._state.failed
-            for each in reversed(candidates)
+            for each in candidates
         )
 
     def _cleared(self, met: Met, outcome: FaultOutcome, trial: Trial) -> None:

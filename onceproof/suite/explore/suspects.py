@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from onceproof.harness.record import apis
-from onceproof.harness.record.events import Began, Stalled, WorkloadFailed
+from onceproof.harness.record.events import Began, Outcome, Stalled, WorkloadFailed
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.requests import Partition, Request
 from onceproof.harness.record.results import Finding, Results
@@ -22,7 +22,8 @@ class Clock:
 
     def __init__(self, requests: Sequence[Request], events: Events, input_topic: str) -> None:
         self._input_topic = input_topic
-        self._began = {(each.worker, each.transaction): each.at for each in events.of(Began)}
+        told: tuple[Began | Outcome, ...] = (*events.of(Began), *events.of(Outcome))
+        self._ended = {(each.worker, each.transaction): each.at for each in told}
         self._appended: dict[Partition, list[tuple[int, float]]] = {}
         self._passed: dict[Partition, list[tuple[int, float]]] = {}
         for each in requests:
@@ -51,7 +52,7 @@ class Clock:
                 return batches[max(0, bisect_right(batches, (offset, float("inf"))) - 1)][1]
             if commits := self._passed.get(place):
                 return commits[min(len(commits) - 1, bisect_left(commits, (offset + 1, 0.0)))][1]
-        if at := self._began.get((sample.get("worker", -1), sample.get("transaction", -1))):
+        if at := self._ended.get((sample.get("worker", -1), sample.get("transaction", -1))):
             return at
         source = sample.get("input")
         return self.of({"topic": self._input_topic, **source}) if source else None
