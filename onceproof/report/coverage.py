@@ -86,8 +86,9 @@ def text(state: Exploration, folder: Path) -> str:
     for each in state.failed:
         lines += [f"{each.id}: {_verdict(each)}", f"  {each.says[:_SAYS_MAX]}"]
         lines += [f"  scenario: {folder / each.scenario}"] if each.scenario else []
+    which = "not by one cell alone" if state.cells else "without faults"
     for run in state.unexplained:
-        lines += [f"not by one cell alone: {run.headline}", f"  {run.says[:_SAYS_MAX]}", f"  repeat: {run.command}"]
+        lines += [f"{which}: {run.headline}", f"  {run.says[:_SAYS_MAX]}", f"  repeat: {run.command}"]
     lines += [f"lint {each.name}: {each.says}" for each in state.lints if not each.waived]
     lines += [f"{state.name}: {state.summary}; {state.runs} runs in {state.seconds:.0f} s", f"map: {folder / PAGE}"]
     return "\n".join(map(shown, lines))
