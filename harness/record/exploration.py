@@ -59,6 +59,7 @@ class Cell(_Model):
     - `run`, `fault`: the folder of the run that decided it, relative to this file, and the id of its fault there.
     - `scenario`, `command`: for a finding, the file with this cell alone, and the command that repeats its run.
     - `attempts`: the number of runs with other cells that have left it open.
+    - `suspected`: the number of runs with other cells that had an anomaly during it.
     """
 
     id: str
@@ -76,6 +77,7 @@ class Cell(_Model):
     scenario: str = ""
     command: str = ""
     attempts: int = 0
+    suspected: int = 0
 
 
 class Unexplained(_Model):

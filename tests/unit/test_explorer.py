@@ -104,6 +104,13 @@ def test_a_cell_in_the_streak_of_another_is_found_too(tmp_path):
     assert not_safe(Paper(tmp_path, during(bad, lasts=100)).explore()) == dict.fromkeys(bad, "unsafe")
 
 
+def test_cells_that_are_all_unsafe_stop_sharing_runs(tmp_path):
+    paper = Paper(tmp_path, lambda ids: list(range(len(ids))))
+    state = paper.explore(only=["EndTxn"], skip=["*:late"])
+    assert {each.status for each in state.cells if each.run} == {"unsafe"}
+    assert sum(len(set(ids)) > 1 for ids in paper.runs) == 2
+
+
 def test_a_cell_whose_damage_shows_much_later_is_not_called_safe(tmp_path):
     state = Paper(tmp_path, during([BAD], delay=7)).explore()
     assert not_safe(state)[BAD] in ("unsafe", "undecided")

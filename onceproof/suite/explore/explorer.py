@@ -26,6 +26,7 @@ from onceproof.suite.explore.trials import Met, Runner, Trial
 _FAULTS_IN_RUN, _FAULTS_UNTIL_FIRST = 80, 40
 _CELL_S, _RUN_S = 3.0, 25.0  # estimates, to fit the last run into the time that is left
 _ATTEMPTS_MAX = 3
+_SUSPECTED_MAX = 2  # streaks that a cell is in before it is run alone: where most are unsafe, sharing saves nothing
 _REPEATS = 3  # of a suspect among several instances, or one that is valid alone once: a finding may need a race
 
 
@@ -117,6 +118,8 @@ class Explorer:
             )
             state.cells += waiting
         random.Random(f"{state.seed} {state.runs}").shuffle(waiting)
+        if suspect := next((each for each in waiting if each.suspected >= _SUSPECTED_MAX), None):
+            return [suspect]
         if waiting and self._limits.first:
             best = min(map(cells.rank, waiting))
             waiting = [each for each in waiting if cells.rank(each) == best]
@@ -126,7 +129,7 @@ class Explorer:
 
     def _decide(self, chosen: Sequence[Cell]) -> None:
         if len(chosen) == 1:
-            self._alone(chosen[0], repeat=chosen[0].attempts > 0)
+            self._alone(chosen[0], repeat=bool(chosen[0].attempts or chosen[0].suspected))
             return
         trial = self._run(chosen, shared=True)
         streaks = [] if trial.results.verdict == "valid" else trial.streaks()
@@ -138,6 +141,8 @@ class Explorer:
         cleared, doubted = set(range(len(trial.met))), set[int]()
         for streak in streaks:
             cleared -= {streak.start - 1, *streak, streak.stop}
+            for index in streak:
+                trial.met[index].cell.suspected += 1
             near = (streak.start, streak.start + 1, streak.start - 1)
             if not self._found_enough() and self._explain([trial.met[i] for i in near if 0 <= i < len(trial.met)]):
                 continue
