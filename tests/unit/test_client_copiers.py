@@ -1,12 +1,15 @@
 """The copiers of the client libraries differ only in their programs, and each names the release that it pins."""
 
 import re
+import shutil
 import tomllib
+from pathlib import Path
 
 import pytest
 
 from onceproof.harness.base import paths
 from onceproof.harness.model import scenario
+from onceproof.suite import libraries, library_releases
 
 CLIENTS = paths.applications_dir() / "clients"
 PINS = {
@@ -42,3 +45,21 @@ def test_all_copiers_have_the_same_load_and_expectation(name):
         return {key: each for key, each in tables.items() if key not in ("name", "about", "app")}
 
     assert shared(name) == shared("java")
+
+
+def test_the_table_has_every_copier_and_the_analysis_every_explanation():
+    page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text()
+    assert sorted(libraries.NAMES) == NAMES
+    assert {each.section for each in libraries.explanations()} == set(re.findall(r"(?m)^### (.*)$", page))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", ["aiokafka", "java"])
+def test_the_newest_release_replaces_an_old_pin(tmp_path, name):
+    old = shutil.copytree(CLIENTS / name, tmp_path / "old") / "app.toml"
+    (pinned,) = re.findall(PINS[name][1], old.read_text())
+    old.write_text(old.read_text().replace(pinned, "0.1.0"))
+    version = library_releases.newest(old.parent, tmp_path / "new")
+    text = (tmp_path / "new" / "app.toml").read_text()
+    assert re.findall(PINS[name][1], text) == [version]
+    assert "0.1.0" not in text
