@@ -1,11 +1,13 @@
 """What cannot be decoded makes a verdict unknown, with API and version, and is never taken for an anomaly."""
 
 import json
+from pathlib import Path
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
+from onceproof.harness.artifacts import decoders, pins, versions
 from onceproof.harness.base.errors import UndecodableRecord
 from onceproof.harness.record import manifest, undecodable
 from onceproof.harness.record.tables import REQUESTS
@@ -77,3 +79,10 @@ def test_a_record_of_a_newer_version_is_not_skipped(tmp_path, release, kind, par
     with pytest.raises(UndecodableRecord, match=f"offset 5 could not be decoded: {says}") as error:
         list(internal.records(tmp_path, kind, release=release))
     assert failed.reason(error.value, (), str).kind == "indeterminate"
+
+
+def test_the_decoders_compile_with_the_newest_pinned_release():
+    pinned = [each.removeprefix("kafka-") for each in pins.kept()["releases"] if each.startswith("kafka-")]
+    newest, root = max(pinned, key=versions.order), Path(__file__).parents[2]
+    for name, folder in (("internal-log", "verifiers/collect/java/log"), ("wire", "compose/wire/java")):
+        assert decoders.compile_for(newest, name, sorted((root / folder).rglob("*.java"))).release == newest

@@ -124,7 +124,7 @@ public final class InternalLog {
 
     /** FileRecords.close() would try to cut off what a broker has appended since the segment was opened, and throw. */
     private static void release(FileRecords segment) throws IOException {
-        segment.closeHandlers();
+        segment.channel().close();
     }
 
     private static Predicate<String> among(String[] names) {
