@@ -42,8 +42,8 @@ def test_a_broken_line_is_refused(path: Path) -> None:
 
 
 def test_another_schema_is_refused(path: Path) -> None:
-    path.write_text(path.read_text().replace('"schema_version":3', '"schema_version":2'))
-    with pytest.raises(BadInput, match="schema_version: 2; allowed: 1, 3"):
+    path.write_text(path.read_text().replace('"schema_version":4', '"schema_version":2'))
+    with pytest.raises(BadInput, match="schema_version: 2; allowed: 1, 3, 4"):
         history.read(path)
 
 
@@ -127,3 +127,10 @@ def test_an_outcome_shares_what_the_call_of_commit_read(written: History, tmp_pa
     _, call, same, other, differs = history.read(tmp_path / "history.jsonl")
     assert isinstance(call, Invoked) and isinstance(same, Outcome) and same.sources is call.sources
     assert isinstance(other, Invoked) and isinstance(differs, Outcome) and differs.sources == {"0": (2, 3)}
+
+
+def test_a_history_of_version_3_is_read(path):
+    whole = history.read(path)
+    path.write_text(path.read_text().replace('"schema_version":4', '"schema_version":3'))
+    assert history.read(path)[0].schema_version == 3
+    assert history.read(path)[1:] == whole[1:]
