@@ -1,5 +1,6 @@
 """The coverage map of an exploration, as a page, as text and as JUnit."""
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -50,6 +51,7 @@ def write(state: Exploration, folder: Path) -> None:
         marks=_MARKS,
         failed=FAILED,
         cause=cause,
+        words_of=re.compile("(?=[A-Z])").split,
     )
     files.write(folder / PAGE, made)
 

@@ -135,3 +135,9 @@ def test_only_a_halt_is_a_reason_with_a_time():
 
 def test_consecutive_cells_with_anomalies_are_one_streak():
     assert suspects.streaks([10, 20, 30, 40, 50], [5, 31, 39, 45, 99]) == [range(1), range(2, 5)]
+
+
+def test_cells_between_the_outputs_of_a_duplicate_were_read_again():
+    twice = finding("duplicate", *({"topic": "out", "offset": each, "number": 1} for each in (23, 12)))
+    clock = suspects.Clock([appended(1, 0), appended(3, 11), appended(9, 22)], Events(), "in")
+    assert suspects.read_again([0, 2, 4, 6, 8, 10], SimpleNamespace(findings=[twice]), clock) == {1, 2, 3}

@@ -31,7 +31,7 @@ class Paper:
     def __init__(self, folder, damage=lambda _: [], *, placed=True, outcomes=None):
         self.damage, self.placed, self.outcomes = damage, placed, outcomes or {}
         self.loaded, self.options = scenario.parse(APP, where=""), SimpleNamespace(folder=folder)
-        self.runs = []
+        self.runs, self.rereads = [], ""
 
     def run(self, cells, *, seed, shared):
         ids = [each.id for each in cells]
@@ -58,6 +58,7 @@ class Paper:
             met=[
                 Met(cell=c, fault="", at=0, outcome=o, missing=o.missing) for c, o in zip(cells, outcomes, strict=True)
             ],
+            read_again=lambda: set(range(ids.index(self.rereads))) if self.rereads in ids else set(),
             streaks=lambda: suspects.streaks(range(len(ids)), lost) if self.placed else None,
         )
 
@@ -109,6 +110,18 @@ def test_cells_that_are_all_unsafe_stop_sharing_runs(tmp_path):
     state = paper.explore(only=["EndTxn"], skip=["*:late"])
     assert {each.status for each in state.cells if each.run} == {"unsafe"}
     assert sum(len(set(ids)) > 1 for ids in paper.runs) == 2
+
+
+def test_a_loss_that_a_later_cell_makes_good_is_found(tmp_path):
+    def damage(ids):
+        if OTHER in ids:
+            return [index for index, each in enumerate(ids) if each in bad and index >= ids.index(OTHER)]
+        return during(bad)(ids)
+
+    bad = [OTHER, BAD, "EndTxn:fenced", "Produce:close:refused", "Fetch:close:refused", "EndTxn:timed-out"]
+    paper = Paper(tmp_path, damage)
+    paper.rereads = OTHER
+    assert not_safe(paper.explore()) == dict.fromkeys(bad, "unsafe")
 
 
 def test_a_cell_whose_damage_shows_much_later_is_not_called_safe(tmp_path):

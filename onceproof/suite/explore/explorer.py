@@ -2,8 +2,9 @@
 
 Many cells share a run. If it is valid, those that fired are safe. Otherwise the cell during which each streak of
 anomalies began is run alone, and is a finding if that run is not valid either. The other cells of a streak, and its
-neighbours, share a later run. The remaining ones are safe only if every later streak of their run was explained so.
-A run whose anomalies cannot be placed in time is halved.
+neighbours, share a later run, as do those whose inputs were processed again, which would hide a loss. The remaining
+ones are safe only if every later streak of their run was explained so. A run whose anomalies cannot be placed in time
+is halved.
 """
 
 import fnmatch
@@ -138,7 +139,7 @@ class Explorer:
             return
         self._say(f"{len(trial.met)} cells in one run: {trial.results.headline}")
         self._add_cells(trial)
-        cleared, doubted = set(range(len(trial.met))), set[int]()
+        cleared, doubted = set(range(len(trial.met))) - trial.read_again(), set[int]()
         for streak in streaks:
             cleared -= {streak.start - 1, *streak, streak.stop}
             for index in streak:

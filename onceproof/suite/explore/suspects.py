@@ -75,16 +75,36 @@ def _of_finding(finding: Finding, clock: Clock) -> Iterator[float | None]:
     if finding.cls != "duplicate":
         yield from map(clock.of, finding.samples)
         return
+    for each in _copies(finding, clock):  # the first output of an input was right
+        yield from each[len(each) > 1 :]
+
+
+def _copies(finding: Finding, clock: Clock) -> list[list[float | None]]:
+    """Return the times of the outputs of each input of a `duplicate`, in order."""
     copies: dict[object, list[float | None]] = {}
     for each in finding.samples:
         copies.setdefault((each.get("topic"), each.get("number")), []).append(clock.of(each))
-    for each_input in copies.values():  # its first output was right
-        yield from sorted(each_input, key=lambda at: float("inf") if at is None else at)[len(each_input) > 1 :]
+    return [sorted(each, key=lambda at: float("inf") if at is None else at) for each in copies.values()]
+
+
+def read_again(begins: Sequence[float], results: Results, clock: Clock) -> set[int]:
+    """Return the cells whose inputs may have been processed again later, which would have hidden a loss among them."""
+    duplicates = (each for each in results.findings if each.cls == "duplicate")
+    spans = {
+        (_cell_at(begins, each[0] or 0.0), _cell_at(begins, each[-1] or float("inf")))
+        for finding in duplicates
+        for each in _copies(finding, clock)
+    }
+    return {index for first, last in spans for index in range(first, last)}
+
+
+def _cell_at(begins: Sequence[float], at: float) -> int:
+    return max(0, bisect_right(begins, at) - 1)
 
 
 def streaks(begins: Sequence[float], anomalies: Sequence[float]) -> list[range]:
     """Return the ranges of consecutive cells whose stretches have an anomaly. `begins` has the time of each cell."""
-    touched = sorted({max(0, bisect_right(begins, at) - 1) for at in anomalies})
+    touched = sorted({_cell_at(begins, at) for at in anomalies})
     found: list[range] = []
     for index in touched:
         if found and found[-1].stop == index:

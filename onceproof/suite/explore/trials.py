@@ -63,10 +63,16 @@ class Trial:
 
     def streaks(self) -> list[range] | None:
         """Return the ranges of `met` during which something went wrong; None if that cannot be told."""
-        anomalies = suspects.times(
-            self.results, suspects.Clock(self.requests, self.events, self.input_topic), self.events
-        )
+        anomalies = suspects.times(self.results, self._clock, self.events)
         return None if anomalies is None or not self.met else suspects.streaks([e.at for e in self.met], anomalies)
+
+    def read_again(self) -> set[int]:
+        """Return the indexes of `met` of which a loss may have been made good by a later duplicate."""
+        return suspects.read_again([each.at for each in self.met], self.results, self._clock)
+
+    @cached_property
+    def _clock(self) -> suspects.Clock:
+        return suspects.Clock(self.requests, self.events, self.input_topic)
 
 
 @dataclass(frozen=True, kw_only=True)
