@@ -60,7 +60,7 @@ def table(states: Mapping[str, Exploration]) -> str:
             rows.append((title, f"version {state.transaction_version}", *map(str, counts)))
         else:
             rows.append((name, "not run", *[""] * len(_HEADS)))
-    found = [("library", "finding", "outcome", "cells"), ("---",) * 4]
+    found: list[tuple[str, ...]] = [("library", "finding", "outcome", "cells"), ("---",) * 4]
     found += [row for name in NAMES if name in states for row in _findings(name, states[name])]
     return "\n".join("".join(f"| {' | '.join(row)} |\n" for row in each) for each in (rows, found))
 
