@@ -138,9 +138,7 @@ def test_records_that_are_never_answered_are_not_kept(lane: Lane) -> None:
     [
         ({"error": 10}, "MSG_SIZE_TOO_LARGE", 0),
         ({"error": -1, "applied": True}, "UNKNOWN", 1),
-        pytest.param(
-            {"error": 7, "applied": True}, None, 1, marks=pytest.mark.long
-        ),  # the retry is a duplicate, which the broker knows
+        pytest.param({"error": 7, "applied": True}, None, 1, marks=pytest.mark.long),  # its retry is a duplicate
         pytest.param({"error": 10, "versions": [99]}, None, 1, marks=pytest.mark.long),
         pytest.param({"error": 10, "only": "transactional"}, None, 1, marks=pytest.mark.long),
     ],
@@ -149,4 +147,6 @@ def test_an_error_is_given_before_or_after_the_effect(lane, answer, error, recor
     lane.rule("answer", answer=answer)
     assert (lane.produce(), lane.records()) == (error, records)
     fits = answer.keys().isdisjoint({"versions", "only"})
+    if fits:  # the client is answered before the proxy tells of it
+        until("the proxy to tell its answer", lambda: lane.events("answered"), deadline_s=5)
     assert [each["errors"] for each in lane.events("answered")] == [[answer["error"]]] * fits
