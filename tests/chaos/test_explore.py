@@ -30,6 +30,7 @@ def test_our_own_workers_come_through_injected_answers_and_created_states(chaos)
         answer("OffsetCommit", "close", optional=True),
     )
     work = {"name": "copy", "client": "java", "group_protocol": "consumer", "records": 5000, "records_per_s": 1000}
+    work["partitions"] = 12  # so that a worker has several on one broker
     raw = {"name": "answers", "about": "Answers.", "workload": work, "collect": {"requests": True}, "faults": faults}
     assert chaos.check(scenario.parse(raw, where="test")).verdict == "valid"
     events = history.read(chaos.folder / "history.jsonl")
