@@ -30,8 +30,9 @@ def test_our_own_workers_come_through_injected_answers_and_created_states(chaos)
         answer("OffsetCommit", "close", optional=True),
     )
     work = {"name": "copy", "client": "java", "group_protocol": "consumer", "records": 5000, "records_per_s": 1000}
-    work["partitions"] = 12  # so that a worker has several on one broker
+    work["partitions"] = 12  # so that, with linger.ms, a Produce has several
     raw = {"name": "answers", "about": "Answers.", "workload": work, "collect": {"requests": True}, "faults": faults}
+    raw["client"] = {"config": {"linger.ms": 100}}
     assert chaos.check(scenario.parse(raw, where="test")).verdict == "valid"
     events = history.read(chaos.folder / "history.jsonl")
     outcomes = events.of(FaultOutcome)

@@ -30,6 +30,7 @@ final class Injection {
     private final RequestHeader header;
     private final AbstractResponse refusal;
     private final boolean delivered;
+    private final boolean shortened; // the broker does not see one partition, so the client must get the error for it
 
     Injection(Frame frame, Rule rule) {
         this.rule = rule;
@@ -41,7 +42,8 @@ final class Injection {
         refusal = request.getErrorResponse(0, rule.error.exception());
         boolean inPart = rule.onePartition && header.apiKey() != ApiKeys.ADD_PARTITIONS_TO_TXN;
         delivered = rule.applied || inPart || editsResponse();
-        if (inPart && !rule.applied && !editsResponse()) {
+        shortened = inPart && !rule.applied && !editsResponse();
+        if (shortened) {
             Partitions.Entry refused = Partitions.of(refusal.data()).get(0);
             Partitions.of(data).stream().filter(refused::same).forEach(Partitions.Entry::remove);
             sent = framed(RequestUtils.serialize(header.data(), header.headerVersion(), data, header.apiVersion()));
@@ -95,7 +97,7 @@ final class Injection {
     }
 
     private ApiMessage edited(AbstractResponse response) {
-        if (response.errorCounts().keySet().stream().anyMatch(each -> each != Errors.NONE)) {
+        if (!shortened && response.errorCounts().keySet().stream().anyMatch(each -> each != Errors.NONE)) {
             return null;
         }
         ApiMessage data = response.data();
