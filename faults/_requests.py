@@ -17,6 +17,8 @@ from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.record.apis import Api
 from onceproof.harness.record.events import FaultTarget, RequestEvent
 
+GIVE_UP_MARGIN_S, GIVE_UP_MAX_S = 5.0, 70.0
+IN_FLIGHT_S = 1.0  # other producers of a worker begin transactions until their own requests fail
 _MATCH_DEADLINE_S = 60.0
 _NO_BROKER = ("controller", "database", "ring", "minority")
 
@@ -77,6 +79,11 @@ def wire(context: FaultContext) -> Wire:
     """Return the cluster's request proxy, which is there for every fault that has `wired`."""
     assert context.cluster.wire is not None  # started because the fault has `wired`
     return context.cluster.wire
+
+
+def give_up_s(context: FaultContext) -> float:
+    """Return how long a fault with `until_given_up` waits for a worker to stop repeating a request."""
+    return min(context.workers.transaction_timeout_s + GIVE_UP_MARGIN_S, GIVE_UP_MAX_S)
 
 
 def await_one(context: FaultContext, fault: PlannedFault[RequestSpec], kind: type[RequestEvent]) -> None:

@@ -21,7 +21,7 @@ from typing import ClassVar
 from onceproof.faults import _recovery
 from onceproof.faults._answers import CLOSE, AnswerWithSpec
 from onceproof.faults._recovery import Recovery
-from onceproof.faults._requests import wire
+from onceproof.faults._requests import GIVE_UP_MARGIN_S, GIVE_UP_MAX_S, IN_FLIGHT_S, give_up_s, wire
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.request_proxy import Action
@@ -47,8 +47,6 @@ _BACKGROUND = ("Fetch", "Heartbeat", "ConsumerGroupHeartbeat", "StreamsGroupHear
 _QUIET_S = 4.0  # longer than the default interval of heartbeats
 _COMMITS = 5  # that go by without the request before it counts as not sent
 _ANSWER_S = 5.0
-_GIVE_UP_MARGIN_S, _GIVE_UP_MAX_S = 5.0, 70.0
-_IN_FLIGHT_S = 1.0  # other producers of the worker begin transactions until their own requests fail
 _OPEN_S = 0.5  # for another request of the transaction to open it at its coordinator
 _REJOIN_S = 1.0
 _SETTLES_S = 0.1  # for requests on other connections, and for the markers of a late EndTxn
@@ -121,8 +119,8 @@ def _answer(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
         told = time.monotonic()
         recovery.wait((Outcome, Exited), lambda each: each.source == spec.target and each.at > told, _QUIET_S)
     if spec.until_given_up:
-        asks_s = min(recovery.context.workers.transaction_timeout_s + _GIVE_UP_MARGIN_S, _GIVE_UP_MAX_S)
-        later = time.monotonic() + _IN_FLIGHT_S
+        asks_s = give_up_s(recovery.context)
+        later = time.monotonic() + IN_FLIGHT_S
         recovery.wait((Began, Exited), lambda each: each.source == spec.target and each.at > later, asks_s)
     elif spec.requests == 0:
         recovery.idle(spec.lasts_s)
@@ -184,13 +182,13 @@ def _time_out(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
             recovery.idle(0.1)
         return False
 
-    if workers.transaction_timeout_s > _GIVE_UP_MAX_S:
+    if workers.transaction_timeout_s > GIVE_UP_MAX_S:
         return f"its transactions time out only after {workers.transaction_timeout_s:g} s"
     if not state_within(_OPEN_S, ongoing=True):
         return f"no transaction was open at the coordinator when {spec.api} came"
     workers.pause(spec.worker)
     recovery.undos.append(lambda: workers.resume(spec.worker))
-    aborted = state_within(workers.transaction_timeout_s + _GIVE_UP_MARGIN_S, ongoing=False)
+    aborted = state_within(workers.transaction_timeout_s + GIVE_UP_MARGIN_S, ongoing=False)
     return None if aborted else "the transaction did not time out"
 
 

@@ -20,7 +20,7 @@ from typing import Any, ClassVar
 
 from pydantic import model_validator
 
-from onceproof.faults._requests import RequestSpec, await_one, links, make_rule, wire
+from onceproof.faults._requests import IN_FLIGHT_S, RequestSpec, await_one, give_up_s, links, make_rule, wire
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
@@ -28,9 +28,6 @@ from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.record.events import Began, Exited, RequestDropped
 from onceproof.harness.record.history import Events
-
-_MARGIN_S, _ASKS_MAX_S = 5.0, 70.0
-_IN_FLIGHT_S = 1.0  # other producers of the worker begin transactions until their own commits are not answered
 
 
 class DropResponseSpec(RequestSpec):
@@ -77,13 +74,12 @@ class DropResponse:
         if fault.spec.requests != 1:
             context.aborted.wait(fault.spec.lasts_s)
         if fault.spec.until_given_up:
-            asks_s = min(context.workers.transaction_timeout_s + _MARGIN_S, _ASKS_MAX_S)
             with suppress(DeadlineError):  # it asks until it is answered
                 context.wait(
                     f"{fault.spec.target} to give up",
                     (Began, Exited),
-                    lambda event: event.source == fault.spec.target and event.at > first + _IN_FLIGHT_S,
-                    deadline_s=max(0.0, first + asks_s - time.monotonic()),
+                    lambda event: event.source == fault.spec.target and event.at > first + IN_FLIGHT_S,
+                    deadline_s=max(0.0, first + give_up_s(context) - time.monotonic()),
                 )
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
