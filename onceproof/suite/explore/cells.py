@@ -82,9 +82,11 @@ def _partitions(request: Request) -> int:
 
 def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[Cell]:
     """Return the cells of one fault for a worker that has sent these requests."""
-    transactional = scenario.pipeline.claim.transactional
+    pipeline = scenario.pipeline  # compiled at each access
+    transactional = pipeline.claim.transactional
     in_group = not sent.keys().isdisjoint({"JoinGroup", "ConsumerGroupHeartbeat", "StreamsGroupHeartbeat"})
-    rebalanced = in_group and sum(map(scenario.pipeline.stage_of(worker).__eq__, _stages(scenario))) > 1
+    stages = [pipeline.stage_of(each) for each in range(scenario.workload.workers)]
+    rebalanced = in_group and stages.count(stages[worker]) > 1
     scalable = rebalanced and scenario.app is not None and not scenario.app.stages
     cells = []
     for api, what in sent.items():
@@ -99,10 +101,6 @@ def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[C
         for action in ACTIONS if rebalanced else ACTIONS[:-1]:
             cells.append(_cell(phase, action, {"name": "interrupt", "action": action, "phase": phase}, worker))
     return cells
-
-
-def _stages(scenario: Scenario) -> list[object]:
-    return [scenario.pipeline.stage_of(each) for each in range(scenario.workload.workers)]
 
 
 def _answers(api: str, sent: Sent, *, transactional: bool) -> Iterator[dict[str, Any]]:
