@@ -27,7 +27,7 @@ def produced(
 ) -> dict[str, Any]:
     """A Produce and its response, as the table `requests` has it."""
     batch = {"topic": PLACE[0], "partition": PLACE[1], "producerId": producer, "producerEpoch": 2, "records": 5}
-    asked = {"acks": acks, "batches": [{**batch, "baseSequence": sequence, "crc": crc}]}
+    asked = {"acks": acks, "batches": [{**batch, "baseSequence": sequence, "crc": crc, "content": crc % 100}]}
     place = {"index": PLACE[1], "errorCode": error, "baseOffset": 812}
     told = {"responses": [{"name": PLACE[0], "partitionResponses": [place]}]}
     return {"api": 0, "worker": 1, "request": json.dumps(asked), "response": json.dumps(told)}
@@ -100,14 +100,14 @@ def judged(
     """The findings of a run whose client was told that sequence 40 was written twice, with two CRCs.
 
     The replica on broker1 is that of the leader, and the one on broker2 has the other batch. A marker of the same
-    producer has no sequence number.
+    producer has no sequence number. The batch with the CRC 117 has the same records as that with 17.
     """
     empty = dict.fromkeys(BATCHES.columns) | {"topic": PLACE[0], "partition": PLACE[1], "producer_id": 4000}
     first = empty | {"broker": "broker1", "producer_epoch": 2, "sequence": 35, "crc": 1}
     batch = first | {"sequence": 40, "crc": 17}
     marker = batch | {"control": "commit", "crc": 3}
     other = batch | {"broker": "broker2", "crc": 99}
-    asked = [produced(1, 35), produced(17), produced(99), produced(3)]
+    asked = [produced(1, 35), produced(17), produced(117), produced(99), produced(3)]
     (folder / "tables").mkdir()
     for table, rows in ((BATCHES, [first, batch, marker, other]), (REQUESTS, asked)):
         filled = [dict.fromkeys(table.columns) | row for row in rows]

@@ -12,6 +12,9 @@ client that gives a batch up and uses its sequence number again for another one 
 where it is not (franz-go 1217). Nothing that outputs say of themselves is used here, so an application can be judged by
 it of which nothing else is known.
 
+A client may encode a batch anew when it repeats it, with other timestamps and so another CRC, as kafkajs does. It is in
+the log if an attempt with the same keys, values and headers is.
+
 A broker may write a batch anew. Where no batch of a partition has the CRC with which it was sent, none of it is judged.
 If the brokers have a compression of their own, they write those batches anew that have another one, so a batch is lost
 only if there is none with its sequence number. Batches of producers without an id are not judged.
@@ -79,6 +82,12 @@ def acknowledged(rows: Iterable[Mapping[str, Any]]) -> Iterator[Sent]:
                 )
 
 
+def contents(rows: Iterable[Mapping[str, Any]]) -> dict[int, int]:
+    """Return the checksum of the keys, values and headers of every batch that was sent, by its CRC."""
+    batches = (each for row in rows if row["api"] == _PRODUCE for each in json.loads(row["request"]).get("batches", ()))
+    return {each["crc"]: each["content"] for each in batches if each.get("content") is not None}
+
+
 def wrong(
     sent: Iterable[Sent], log: Mapping[Partition, Mapping[Key, int]], *, as_sent: bool = True
 ) -> Iterator[tuple[Sent, int | None]]:
@@ -116,10 +125,18 @@ def _log(tables: Tables) -> dict[Partition, dict[Key, int]]:
 def _judge(tables: Tables) -> Judged:
     path = tables.folder / "tables" / "requests.parquet"
     REQUESTS.check([path])
-    sent = list(acknowledged(pq.read_table(path).to_pylist()))
+    requests = pq.read_table(path).to_pylist()
+    sent = list(acknowledged(requests))
     settings = [tables.plan.scenario.cluster.settings, *(each.config for each in tables.pipeline.on_cluster.values())]
     as_sent = all(each.get(_COMPRESSION, _OF_THE_PRODUCER) == _OF_THE_PRODUCER for each in settings)
     differ = list(wrong(sent, _log(tables), as_sent=as_sent))
+    if differ:  # speed
+        known = contents(requests)
+        differ = [
+            (each, there)
+            for each, there in differ
+            if each.crc not in known or known.get(there or -1) != known[each.crc]
+        ]
     samples = [_sample(each, there) for each, there in differ[: tables.samples_max]]
     findings = []
     if differ:

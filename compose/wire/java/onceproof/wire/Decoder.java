@@ -1,9 +1,11 @@
 package onceproof.wire;
 
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.Stream;
+import java.util.zip.CRC32C;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ArrayNode;
@@ -11,11 +13,13 @@ import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
 import org.apache.kafka.common.errors.UnsupportedVersionException;
+import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.ProduceRequestDataJsonConverter;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ByteBufferAccessor;
 import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.Record;
 import org.apache.kafka.common.record.internal.RecordBatch;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AbstractResponse;
@@ -100,11 +104,37 @@ final class Decoder {
                     one.put("producerEpoch", batch.producerEpoch()).put("baseSequence", batch.baseSequence());
                     one.put("records", batch.lastOffset() - batch.baseOffset() + 1);
                     one.put("transactional", batch.isTransactional()).put("crc", batch.checksum());
+                    one.put("content", content(batch));
                 }
             }
         }));
         told.remove("topicData");
         return told;
+    }
+
+    /** Return a checksum of the keys, values and headers of a batch, without its timestamps; null if it is damaged. */
+    private static Long content(RecordBatch batch) {
+        CRC32C sum = new CRC32C();
+        try {
+            for (Record record : batch) {
+                add(sum, record.key());
+                add(sum, record.value());
+                for (Header header : record.headers()) {
+                    add(sum, StandardCharsets.UTF_8.encode(header.key()));
+                    add(sum, header.value() == null ? null : ByteBuffer.wrap(header.value()));
+                }
+            }
+        } catch (RuntimeException damaged) {
+            return null;
+        }
+        return sum.getValue();
+    }
+
+    private static void add(CRC32C sum, ByteBuffer bytes) {
+        sum.update(ByteBuffer.allocate(Integer.BYTES).putInt(0, bytes == null ? -1 : bytes.remaining()));
+        if (bytes != null) {
+            sum.update(bytes);
+        }
     }
 
     private static JsonNode unreadable(RuntimeException error) {
