@@ -2,7 +2,7 @@
 
     python -m onceproof.cli.libraries docs/clients.md [NAME ...] [--newest] [--runs FOLDER] [--resume] [--keep]
 
-The table has every exploration in the folder of the runs, so it can be filled a few libraries at a time. Exit status: 0
+The rows of libraries that are not explored stay, so the table can be filled a few libraries at a time. Exit status: 0
 if the analysis explains every finding of this call, 1 otherwise, 2 for bad input, 3 if the harness failed.
 """
 
@@ -19,7 +19,6 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import scenario
-from onceproof.harness.record import exploration
 from onceproof.harness.record.exploration import Exploration
 from onceproof.suite import libraries, library_releases, preflight
 from onceproof.suite.explore import start
@@ -46,9 +45,9 @@ def main(arguments: Sequence[str]) -> int:
         explained = True
         with closing(Clusters(keep=options.keep)) as clusters:
             for name in options.names or NAMES:
-                explained &= libraries.is_explained(name, _explore(name, folder / name, clusters, options))
-                there = (each for each in NAMES if (folder / each / exploration.FILE).exists())
-                page.write(libraries.table({each: exploration.read(folder / each) for each in there}))
+                state = _explore(name, folder / name, clusters, options)
+                explained &= libraries.is_explained(name, state)
+                page.write(libraries.table({name: state}, page.read()))
     except (BadInput, HarnessError) as error:
         sys.stderr.write(f"{error}\n")
         return commands.BAD_INPUT if isinstance(error, BadInput) else commands.FAILED

@@ -16,6 +16,10 @@ class MarkedTable:
         if not (page.is_file() and self._table.search(page.read_text())):
             raise BadInput(f"{page}: allowed: a file with the lines {begin} and {end}")
 
+    def read(self) -> str:
+        """Return the table."""
+        return "".join(self._table.findall(self._page.read_text()))
+
     def write(self, table: str) -> None:
         """Replace the table."""
         files.write(self._page, self._table.sub(lambda _: f"\n{table}\n", self._page.read_text()))

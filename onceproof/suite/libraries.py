@@ -49,8 +49,16 @@ def is_explained(library: str, state: Exploration) -> bool:
     return complete and all(section(library, each) for each in state.failed)
 
 
-def table(states: Mapping[str, Exploration]) -> str:
-    """Return the numbers of cells of each library, and its findings by their explanations, in Markdown."""
+def table(states: Mapping[str, Exploration], before: str = "") -> str:
+    """Return the numbers of cells of each library, and its findings by their explanations, in Markdown.
+
+    A library that is not among `states` keeps the rows that it has in the tables `before`.
+    """
+    old_counts, old_findings = (
+        [tuple(row[2:-2].split(" | ")) for row in each.splitlines()[2:]]
+        for each in before.strip().partition("\n\n")[::2]
+    )
+    kept = dict(zip(NAMES, old_counts, strict=False))
     rows = [("library", "transactions", *_HEADS), ("---",) * 2 + ("--:",) * len(_HEADS)]
     for name in NAMES:
         if state := states.get(name):
@@ -59,9 +67,10 @@ def table(states: Mapping[str, Exploration]) -> str:
             title = state.about.partition(" with ")[2].rstrip(".") + (f" (**{left} cells open**)" if left else "")
             rows.append((title, f"version {state.transaction_version}", *map(str, counts)))
         else:
-            rows.append((name, "not run", *[""] * len(_HEADS)))
+            rows.append(kept.get(name, (name, "not run", *[""] * len(_HEADS))))
     found: list[tuple[str, ...]] = [("library", "finding", "outcome", "cells"), ("---",) * 4]
-    found += [row for name in NAMES if name in states for row in _findings(name, states[name])]
+    for name in NAMES:
+        found += _findings(name, states[name]) if name in states else [row for row in old_findings if row[0] == name]
     return "\n".join("".join(f"| {' | '.join(row)} |\n" for row in each) for each in (rows, found))
 
 

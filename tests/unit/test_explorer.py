@@ -155,6 +155,12 @@ def test_a_late_request_is_a_hole_only_if_the_broker_took_it(tmp_path, errors, s
     assert ("**not explained**" in libraries.table({"librdkafka": state})) == (status == "unsafe")
 
 
+def test_the_table_keeps_the_rows_of_libraries_that_were_not_explored(tmp_path):
+    state = Paper(tmp_path, during(["EndTxn:close:late"])).explore()
+    one = libraries.table({"sarama": state})
+    assert libraries.table({"java": state}, f"\n{one}\n") == libraries.table({"java": state, "sarama": state}) != one
+
+
 def test_it_resumes_with_what_is_left(tmp_path):
     first = Paper(tmp_path)
     assert {each.request for each in first.explore(only=["EndTxn"]).cells if each.status == "safe"} == {"EndTxn"}
