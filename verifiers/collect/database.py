@@ -14,6 +14,7 @@ from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.harness.base.errors import HarnessError, WorkloadError
+from onceproof.harness.base.redaction import without_passwords
 from onceproof.harness.model.databases import SQLITE_URL, address
 from onceproof.harness.record.payload import NUMBER_DIGITS
 from onceproof.verifiers.spark.frames import rows
@@ -76,11 +77,11 @@ def positions(spark: SparkSession, url: str, table: str) -> dict[int, int]:
 
 
 def _table(spark: SparkSession, url: str, table: str) -> DataFrame:
-    options = _SQLITE if url.startswith(SQLITE_URL) else _POSTGRESQL
+    options = _SQLITE if address(url).startswith(SQLITE_URL) else _POSTGRESQL
     try:
         return spark.read.format("jdbc").options(url=address(url), dbtable=f'"{table}"', **options).load()
     except (AnalysisException, Py4JJavaError) as error:
-        says = str(error).splitlines()[0][:300]
+        says = without_passwords(str(error).splitlines()[0])[:300]
         if "does not exist" in says or "no such table" in says:
             raise WorkloadError(f"table {table} does not exist") from None
         raise HarnessError(f"the database of the table {table} does not answer: {says}") from None

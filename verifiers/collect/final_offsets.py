@@ -10,6 +10,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import OPEN_STATES, Partition
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.settled import own_offsets_partitions
 from onceproof.verifiers.collect import records
 
 _TOLD_DEADLINE_S = 20.0
@@ -34,7 +35,8 @@ def standing(spark: SparkSession, context: FaultContext, folder: Path, partition
         ]
     if "transaction-state" not in context.cluster.system.capabilities:
         return {"positions": commits, "open_transactions": None}
-    known = _known(admin)
+    producers = admin.open_producers([*partitions, *own_offsets_partitions(context)])
+    known = _known(admin) if producers else {}
     open_transactions = [
         {
             "topic": each.partition[0],
@@ -44,7 +46,7 @@ def standing(spark: SparkSession, context: FaultContext, folder: Path, partition
             "start_offset": each.start_offset,
             "known_as": known.get((each.producer_id, each.partition)),
         }
-        for each in admin.open_producers([*partitions, *map(admin.offsets_partition, context.names.groups)])
+        for each in producers
     ]
     if any(each["known_as"] is None for each in open_transactions):
         context.cluster.used_up = True  # a later run on this cluster would report the hung transaction as its own

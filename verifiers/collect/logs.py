@@ -12,7 +12,7 @@ from pyspark.sql import SparkSession
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.record.tables import COMMITS, STATES
-from onceproof.verifiers.collect import commits, internal, owners, segments, states
+from onceproof.verifiers.collect import commits, copied_logs, internal, owners, segments, states
 from onceproof.verifiers.collect.parquet import write, write_rows
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.segments import Replica
@@ -36,9 +36,10 @@ def steps(
     application's run is left out: an earlier run may have had the same names.
     """
     admin, logs, names = context.cluster.patient_admin, context.cluster.log_dirs(), context.names
-    offsets = sorted({admin.offsets_partition(group) for group in names.groups})
-    coordinators = [(_STATES, number) for number in admin.partitions(_STATES)] if _STATES in admin.topics() else []
-    facts["internal"] = pin(admin, [*offsets, *coordinators])
+    offsets, coordinators = _internal(context)
+    facts["internal"], shared = pin(admin, [*offsets, *coordinators]), context.cluster.creations is not None
+    if shared:
+        copied_logs.fetch(spark, context, facts["partitions"], facts["internal"])
     leaders = {(each["leader"], (each["topic"], each["partition"])) for each in facts["partitions"]}
     pipeline, starts = names.pipeline, context.created.log_starts
 
@@ -64,6 +65,12 @@ def steps(
         place = each["topic"], each["partition"]
         read[place] = logs[each["leader"] or each["replicas"][0]] / f"{place[0]}-{place[1]}"
         each["compacted"] = internal.compacted(read[place], release=release)
+        if shared:  # only what is gone since the run began counts, and others' transactions may be open
+            each |= {
+                "start": 0,
+                "end": each["high_watermark"],
+                "compacted": max(0, each["compacted"] - starts.get(place, 0)),
+            }
 
     @_once
     def commits_of() -> int:
@@ -90,6 +97,16 @@ def steps(
         ("commits", commits_of),
         ("states", states_of),
     ]
+
+
+def _internal(context: FaultContext) -> tuple[list[Partition], list[Partition]]:
+    """Return the groups' partitions of __consumer_offsets, and all of __transaction_state, if both can be read."""
+    admin = context.cluster.patient_admin
+    offsets, coordinators = admin.describe([_OFFSETS])[_OFFSETS], admin.describe([_STATES])[_STATES]
+    readable = offsets.readable and (coordinators.readable or not coordinators.exists)
+    if context.cluster.creations is not None and not readable:
+        return [], []
+    return sorted({admin.offsets_partition(group) for group in context.names.groups}), list(coordinators.partitions)
 
 
 def _once(step: Callable[[], int]) -> Callable[[], int]:

@@ -25,8 +25,8 @@ def pin(admin: Admin, partitions: list[Partition]) -> list[dict[str, Any]]:
             "end": stable[topic, partition],
             "high_watermark": high[topic, partition],
             "leader": _leader(of_topic[topic][partition].leader),
-            "replicas": sorted(map(topology.node_of, of_topic[topic][partition].replicas)),
-            "isr": sorted(map(topology.node_of, of_topic[topic][partition].isr)),
+            "replicas": sorted(map(topology.broker, of_topic[topic][partition].replicas)),
+            "isr": sorted(map(topology.broker, of_topic[topic][partition].isr)),
         }
         for topic, partition in partitions
     ]
@@ -46,4 +46,4 @@ def _ends(admin: Admin, partitions: list[Partition]) -> tuple[dict[Partition, in
 
 
 def _leader(node: int | None) -> str | None:
-    return None if node is None else topology.node_of(node)
+    return None if node is None else topology.broker(node)

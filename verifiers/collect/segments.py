@@ -46,16 +46,12 @@ def read(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
     A segment ends at the first batch that is not complete, or that has another message format than 2. Raises BadInput
     for a folder with a tab or a line break in its path.
     """
-    return _scan(spark, replicas).select(*BATCHES.columns)
+    return spark.read.format("onceproof.SegmentSource").options(**options(replicas)).load().select(*BATCHES.columns)
 
 
-def read_with_ends(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
-    """Return the batches of these replicas, as `read` does, with the columns `segment` and `rest`, which are null.
-
-    In addition, there is a row for each segment that ends in bytes that are no complete batch: topic, partition,
-    broker, the path of the segment, and the number of these bytes. All other columns are null.
-    """
-    return _scan(spark, replicas, ends="true")
+def options(replicas: Iterable[Replica]) -> dict[str, str]:
+    """Return the options with which a data source reads these replicas. Raises BadInput as `read` does."""
+    return {"replicas": "\n".join(map(_line, replicas)), "task_bytes": str(_TASK_BYTES)}
 
 
 def _line(replica: Replica) -> str:
@@ -64,9 +60,3 @@ def _line(replica: Replica) -> str:
     if line.count("\t") >= len(told) or len(line.splitlines()) > 1:
         raise BadInput(f"{replica.folder}: allowed: a path without tabs and line breaks")
     return line
-
-
-def _scan(spark: SparkSession, replicas: Iterable[Replica], **options: str) -> DataFrame:
-    lines = list(map(_line, replicas))
-    told = {"replicas": "\n".join(lines), "task_bytes": str(_TASK_BYTES), **options}
-    return spark.read.format("onceproof.SegmentSource").options(**told).load()

@@ -22,6 +22,7 @@ from onceproof.harness.record.provenance import HEADER
 # waits for new records, half a second by default, and closing the consumer waits for that fetch. The system sizes the
 # receive buffer: a fixed buffer of 2 MiB took a tenth to a third longer for records of one kilobyte.
 _SETTINGS = {
+    "allow.auto.create.topics": "false",
     "max.partition.fetch.bytes": str(8 << 20),
     "fetch.max.bytes": str(32 << 20),
     "fetch.max.wait.ms": "10",
@@ -39,6 +40,7 @@ def read(
     *,
     intermediate: bool = False,
     named: str = "",
+    expiring: bool = False,
     deadline_s: int = 60,
 ) -> DataFrame:
     """Return the records of a topic in each partition's range, from `start` up to but not including `end`.
@@ -46,11 +48,11 @@ def read(
     `pinned` has entries with the keys topic, partition, start and end. The columns are partition, offset, key, value,
     number (of the input, as the value gives it), digest (of key and value, see `payload`), and told_0 to told_2: the
     provenance header as integers, in its longer form with `intermediate`; they are null if there is no such header or
-    more than one; and `header`, the value of the last header with the name `named`. Markers have no row; under
-    read_committed, aborted records have none either.
+    more than one; timestamp_ms; and `header`, the value of the last header with the name `named`. Markers have no row;
+    under read_committed, aborted records have none either.
 
-    A query over the frame fails if the log no longer holds the start of a range, or if no record arrives for
-    `deadline_s` seconds before the end of the range is reached.
+    A query over the frame fails if the log no longer holds the start of a range, unless it is `expiring`, or if no
+    record arrives for `deadline_s` seconds before the end of the range is reached.
     """
     ranges = (f"{each['partition']}:{each['start']}:{each['end']}" for each in pinned if each["topic"] == topic)
     options = {
@@ -60,6 +62,7 @@ def read(
         "number": str(NUMBER_DIGITS),
         "header": HEADER,
         "named": named,
+        "expiring": str(expiring).lower(),
         "widths": ",".join(map(str, provenance.widths(intermediate=intermediate))),
     }
     settings = {**_SETTINGS, **Connection.of(bootstrap).java(), "isolation.level": isolation}

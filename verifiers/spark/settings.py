@@ -15,6 +15,7 @@ from contextlib import contextmanager
 import pyspark
 
 from onceproof.harness.artifacts import jars
+from onceproof.harness.base import paths
 from onceproof.verifiers.spark import jvm, sources, values
 from onceproof.verifiers.spark import master as masters
 
@@ -60,8 +61,9 @@ def _addresses(master: str) -> dict[str, str]:
 
 
 def _everywhere(few: bool) -> dict[str, str]:
+    own = *sources.jars(), *values.jars(), *values.module_jars()
     return {
-        "spark.jars": ",".join(map(str, [*sources.jars(), *values.jars(), *values.module_jars(), *jars.jdbc()])),
+        "spark.jars": ",".join(map(str, [*own, *jars.jdbc(), *paths.client_jars()])),
         "spark.driver.memory": _MEMORY,
         "spark.driver.extraJavaOptions": jvm.options(few=few),
         "spark.local.dir": str(jvm.folder()),

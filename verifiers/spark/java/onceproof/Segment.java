@@ -12,21 +12,21 @@ import java.util.zip.CRC32C;
 import org.apache.kafka.common.utils.ByteUtils;
 
 /**
- * The record batches of a segment file, one after the other, by their headers: message format 2, "Record Batch" in
- * Kafka's documentation of the message format.
+ * The record batches of a segment file or of a Fetch response, one after the other, by their headers: message format 2,
+ * "Record Batch" in Kafka's documentation of the message format.
  *
  * Only the header of a batch is read, unless its CRC is asked for, and the record of a control batch. The segment ends
  * at the first batch that is not complete, or of another format: `rest` is the number of bytes from there.
  */
 final class Segment implements Closeable {
     private static final int PREFIX = 12; // base offset and length, which the length does not count
-    private static final int LENGTH = 8, MAGIC = 16, CRC = 17, ATTRIBUTES = 21, LAST = 23;
+    private static final int LENGTH = 8, LEADER_EPOCH = 12, MAGIC = 16, CRC = 17, ATTRIBUTES = 21, LAST = 23, TIME = 35;
     private static final int PRODUCER = 43, EPOCH = 51, SEQUENCE = 53, RECORDS = 57, HEADER = 61;
-    private static final int TRANSACTIONAL = 0x10, CONTROL = 0x20;
+    private static final int TRANSACTIONAL = 0x10, CONTROL = 0x20, DELETE_HORIZON = 0x40;
     private static final byte FORMAT = 2;
     private static final int WINDOW = 4 << 10, WHOLE_WINDOW = 1 << 20; // bytes that are read at a time
 
-    private final FileChannel file;
+    private final FileChannel file; // null: the window has everything
     private final long size;
     private final boolean whole;
     private ByteBuffer window;
@@ -41,6 +41,14 @@ final class Segment implements Closeable {
         size = file.size();
         this.whole = whole;
         window = ByteBuffer.allocate(whole ? WHOLE_WINDOW : WINDOW).limit(0);
+    }
+
+    /** The batches in the remaining bytes of a buffer. */
+    Segment(ByteBuffer batches) {
+        file = null;
+        window = batches.slice();
+        size = window.limit();
+        whole = true;
     }
 
     /** Moves to the next batch; false if there is no complete one. */
@@ -61,6 +69,12 @@ final class Segment implements Closeable {
     /** The number of bytes behind the present batch; after the last one, those that are no complete batch. */
     long rest() {
         return size - following;
+    }
+
+    /** Whether the rest begins with zeros, as in a segment that the broker has preallocated (`log.preallocate`). */
+    boolean restIsUnused() throws IOException {
+        int bytes = (int) Math.min(rest(), WINDOW);
+        return window.slice(load(following, bytes), bytes).equals(ByteBuffer.allocate(bytes));
     }
 
     /** Goes on behind the present batch of another cursor over the same file, unless it is further already. */
@@ -90,6 +104,20 @@ final class Segment implements Closeable {
 
     int sequence() {
         return window.getInt(header + SEQUENCE);
+    }
+
+    int leaderEpoch() {
+        return window.getInt(header + LEADER_EPOCH);
+    }
+
+    /** The highest timestamp of its records, in milliseconds. */
+    long timestamp() {
+        return window.getLong(header + TIME);
+    }
+
+    /** Whether the cleaner has rewritten it, to note when its tombstones or its marker may be removed (KIP-534). */
+    boolean rewritten() {
+        return (window.getShort(header + ATTRIBUTES) & DELETE_HORIZON) != 0;
     }
 
     long crc() {
@@ -143,7 +171,8 @@ final class Segment implements Closeable {
         return found;
     }
 
-    private ByteBuffer bytes() throws IOException {
+    /** The present batch. */
+    ByteBuffer bytes() throws IOException {
         header = load(following - length, length);
         return window.duplicate().limit(header + length).position(header);
     }
@@ -168,7 +197,9 @@ final class Segment implements Closeable {
 
     @Override
     public void close() throws IOException {
-        file.close();
+        if (file != null) {
+            file.close();
+        }
     }
 
     /** What a control record says: its type, and the coordinator epoch if it has one. */

@@ -15,22 +15,19 @@ import org.apache.spark.unsafe.types.UTF8String;
 final class SegmentReader implements PartitionReader<InternalRow> {
     private static final List<String> COLUMNS = List.of("topic", "partition", "broker", "first", "last", "records",
         "producer_id", "producer_epoch", "sequence", "transactional", "control", "crc", "coordinator_epoch", "marker",
-        "intact", "fate", "segment", "rest");
+        "intact", "fate");
     private static final int ROW_BYTES = 512; // the initial size of the buffer, which grows
 
     private final Iterator<SegmentSource.Piece> pieces;
-    private final boolean ends;
     private final int[] fields; // the place of each of COLUMNS in a row; -1 for one that is not asked for
     private final UnsafeRowWriter row;
     private SegmentSource.Piece piece;
     private UTF8String topic, broker;
     private Segment segment;
     private Markers markers;
-    private boolean atEnd;
 
-    SegmentReader(List<SegmentSource.Piece> pieces, boolean ends, String[] columns) {
+    SegmentReader(List<SegmentSource.Piece> pieces, String[] columns) {
         this.pieces = pieces.iterator();
-        this.ends = ends;
         List<String> asked = Arrays.asList(columns);
         fields = COLUMNS.stream().mapToInt(asked::indexOf).toArray();
         row = new UnsafeRowWriter(columns.length, ROW_BYTES);
@@ -39,14 +36,8 @@ final class SegmentReader implements PartitionReader<InternalRow> {
     @Override
     public boolean next() throws IOException {
         while (true) {
-            if (segment != null && !atEnd) {
-                if (segment.next()) {
-                    return true;
-                }
-                atEnd = true;
-                if (ends && segment.rest() > 0) {
-                    return true;
-                }
+            if (segment != null && segment.next()) {
+                return true;
             }
             close();
             if (!pieces.hasNext()) {
@@ -57,7 +48,6 @@ final class SegmentReader implements PartitionReader<InternalRow> {
             broker = UTF8String.fromString(piece.replica().broker());
             segment = new Segment(piece.path(), piece.replica().crcs());
             markers = new Markers(piece, segment);
-            atEnd = false;
         }
     }
 
@@ -77,14 +67,6 @@ final class SegmentReader implements PartitionReader<InternalRow> {
         put(0, topic);
         put(1, piece.replica().partition());
         put(2, broker);
-        if (atEnd) {
-            for (int column = 3; column < 16; column++) {
-                putNull(column);
-            }
-            put(16, UTF8String.fromString(piece.path().toString()));
-            put(17, segment.rest());
-            return;
-        }
         put(3, segment.first());
         put(4, segment.last());
         put(5, segment.records());
@@ -99,8 +81,6 @@ final class SegmentReader implements PartitionReader<InternalRow> {
         } else {
             putNull(14);
         }
-        putNull(16);
-        putNull(17);
     }
 
     /** Writes what ended the transaction of a batch, or what a control batch ends. */

@@ -23,18 +23,15 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
  * <pre>
  *     replicas   a line for each: topic, partition, broker, 1 if the CRCs are to be checked and else 0, folder; with tabs
  *     task_bytes a task reads segments of so many bytes together, or a single larger one
- *     ends       true: a segment that ends in bytes that are no complete batch has one more row, see `rest`
  * </pre>
  *
- * The columns are those of the table `batches` (harness/record/tables.py), and `segment` and `rest`: null, but in a row
- * that `ends` asks for. Such a row has no other columns than topic, partition and broker: the path of the segment and
- * the number of bytes behind its last complete batch.
+ * The columns are those of the table `batches` (harness/record/tables.py).
  */
 public final class SegmentSource extends Source {
     public SegmentSource() {
         super("topic STRING, partition INT, broker STRING, first BIGINT, last BIGINT, records INT, producer_id BIGINT, "
             + "producer_epoch SMALLINT, sequence INT, transactional BOOLEAN, control STRING, crc BIGINT, "
-            + "coordinator_epoch INT, marker BIGINT, intact BOOLEAN, fate STRING, segment STRING, rest BIGINT");
+            + "coordinator_epoch INT, marker BIGINT, intact BOOLEAN, fate STRING");
     }
 
     /** Whether an executor can read a folder. */
@@ -44,6 +41,11 @@ public final class SegmentSource extends Source {
 
     @Override
     InputPartition[] parts(Map<String, String> options) {
+        return tasks(options);
+    }
+
+    /** The segments of the option `replicas`, divided into tasks. */
+    static InputPartition[] tasks(Map<String, String> options) {
         long most = Long.parseLong(options.get("task_bytes"));
         List<InputPartition> parts = new ArrayList<>();
         List<Piece> pieces = new ArrayList<>();
@@ -76,7 +78,7 @@ public final class SegmentSource extends Source {
 
     @Override
     PartitionReaderFactory readers(HashMap<String, String> options, String[] columns) {
-        return new Readers(Boolean.parseBoolean(options.get("ends")), columns);
+        return new Readers(columns);
     }
 
     /** A replica of a partition; `segments` are its files in the order of their offsets. It may have no folder. */
@@ -105,12 +107,12 @@ public final class SegmentSource extends Source {
         }
     }
 
-    private record Part(List<Piece> pieces) implements InputPartition { }
+    record Part(List<Piece> pieces) implements InputPartition { }
 
-    private record Readers(boolean ends, String[] columns) implements PartitionReaderFactory {
+    private record Readers(String[] columns) implements PartitionReaderFactory {
         @Override
         public PartitionReader<InternalRow> createReader(InputPartition part) {
-            return new SegmentReader(((Part) part).pieces(), ends, columns);
+            return new SegmentReader(((Part) part).pieces(), columns);
         }
     }
 }

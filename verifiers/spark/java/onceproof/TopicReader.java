@@ -5,7 +5,6 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Collections;
-import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
@@ -28,7 +27,7 @@ import org.apache.spark.unsafe.Platform;
  * Reads the records of one range, one row each. Markers have no row; under read_committed, aborted records have none.
  *
  * It ends when the consumer's position reaches the end of the range. It fails if the log no longer holds the start of
- * the range (there is no offset reset), or if the position does not advance until the deadline, as it does not behind an
+ * the range, unless it is `expiring`, or if the position does not advance until the deadline, as it does not behind an
  * open transaction.
  */
 final class TopicReader implements PartitionReader<InternalRow> {
@@ -45,7 +44,7 @@ final class TopicReader implements PartitionReader<InternalRow> {
     private final int[] widths;
     private final int headerBytes;
     private final long deadlineSeconds;
-    private final int partitionField, offsetField, keyField, valueField, numberField, digestField;
+    private final int partitionField, offsetField, keyField, valueField, numberField, digestField, timestampField;
     private final int[] toldFields;
     private final long[] told = new long[3];
     private final boolean headerAsked;
@@ -69,6 +68,7 @@ final class TopicReader implements PartitionReader<InternalRow> {
         valueField = names.indexOf("value");
         numberField = names.indexOf("number");
         digestField = names.indexOf("digest");
+        timestampField = names.indexOf("timestamp_ms");
         toldFields = IntStream.range(0, told.length).map(index -> names.indexOf("told_" + index)).toArray();
         namedField = names.indexOf("header");
         named = options.get("named");
@@ -87,14 +87,9 @@ final class TopicReader implements PartitionReader<InternalRow> {
     }
 
     private static Map<String, Object> settings(Map<String, String> options) {
-        Map<String, Object> settings = new HashMap<>();
-        options.forEach((name, value) -> {
-            if (name.startsWith("kafka.")) {
-                settings.put(name.substring("kafka.".length()), value);
-            }
-        });
+        Map<String, Object> settings = Fetcher.settings(options);
         settings.put(ConsumerConfig.ENABLE_AUTO_COMMIT_CONFIG, "false");
-        settings.put(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "none");
+        settings.put(ConsumerConfig.AUTO_OFFSET_RESET_CONFIG, "true".equals(options.get("expiring")) ? "earliest" : "none");
         return settings;
     }
 
@@ -137,6 +132,9 @@ final class TopicReader implements PartitionReader<InternalRow> {
         }
         if (offsetField >= 0) {
             row.write(offsetField, record.offset());
+        }
+        if (timestampField >= 0) {
+            row.write(timestampField, record.timestamp());
         }
         if (keyField >= 0) {
             write(keyField, record.key());

@@ -19,6 +19,7 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
  *     header     the name of the header that is read
  *     widths     18,18: the number of digits of the header that make told_0, told_1, told_2
  *     named      the name of the header whose value is the column `header`; null if a record has none
+ *     expiring   true: records that the brokers have deleted meanwhile are skipped
  *     deadline_s the number of seconds without a record, before the end of a range, after which the query fails
  *     kafka.*    the consumer's settings
  * </pre>
@@ -34,12 +35,14 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
 public final class TopicSource extends Source {
     public TopicSource() {
         super("partition INT NOT NULL, offset BIGINT NOT NULL, key BINARY, value BINARY, number BIGINT, "
-            + "digest BIGINT NOT NULL, told_0 BIGINT, told_1 BIGINT, told_2 BIGINT, header BINARY");
+            + "digest BIGINT NOT NULL, told_0 BIGINT, told_1 BIGINT, told_2 BIGINT, header BINARY, "
+            + "timestamp_ms BIGINT NOT NULL");
     }
 
     @Override
     InputPartition[] parts(Map<String, String> options) {
-        return Arrays.stream(options.get("ranges").split(",")).map(Range::of).toArray(InputPartition[]::new);
+        return Arrays.stream(options.get("ranges").split(",")).filter(each -> !each.isEmpty()).map(Range::of)
+            .toArray(InputPartition[]::new);
     }
 
     @Override

@@ -1,0 +1,54 @@
+"""Read batches over Kafka's protocol, with headers and markers (`spark/java/onceproof/Fetcher.java`)."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from pyspark.sql import SparkSession
+
+from onceproof.harness.base.connection import Connection
+
+LEADER = -1
+BROKER = "the leader"  # the column `broker` of what LogSource.java fetches
+_DEADLINE_S = 60
+
+
+@dataclass(frozen=True, kw_only=True)
+class Range:
+    """Offsets of a partition, the end not included, on the broker with the id `replica`."""
+
+    topic: str
+    partition: int
+    start: int
+    end: int
+    replica: int = LEADER
+
+    @property
+    def line(self) -> str:
+        """The range as the fetcher reads it."""
+        return "\t".join(map(str, (self.topic, self.partition, self.replica, self.start, self.end)))
+
+
+def options(
+    spark: SparkSession, connection: Connection, ranges: Iterable[Range], *, bytes_per_s: int = 0
+) -> dict[str, str]:
+    """Return the options with which `LogSource.java` fetches ranges, in their order, at a rate for all tasks."""
+    lines = [each.line for each in ranges if each.start < each.end]
+    tasks = max(1, min(len(lines), spark.sparkContext.defaultParallelism))
+    limit = max(1, bytes_per_s // tasks) if bytes_per_s else 0
+    return {"ranges": "\n".join(lines), "tasks": str(tasks), "bytes_per_s": str(limit), **_client(connection)}
+
+
+def copy(spark: SparkSession, connection: Connection, folders: Mapping[Range, Path]) -> None:
+    """Write each range into its folder as one segment, in Spark's driver. Raises Py4JError when a broker fails."""
+    for folder in folders.values():
+        folder.mkdir(parents=True)
+    lines = (f"{each.line}\t{folder / f'{each.start:020}.log'}" for each, folder in folders.items())
+    jvm: Any = spark._jvm
+    jvm.onceproof.Fetcher.copy(_client(connection), "\n".join(lines))
+
+
+def _client(connection: Connection) -> dict[str, str]:
+    settings = {**connection.java(), "client.id": "onceproof", "receive.buffer.bytes": "-1"}
+    return {"deadline_s": str(_DEADLINE_S), **{f"kafka.{name}": value for name, value in settings.items()}}

@@ -1,0 +1,234 @@
+package onceproof;
+
+import java.io.Closeable;
+import java.io.IOException;
+import java.io.Serializable;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+
+import org.apache.kafka.clients.ApiVersions;
+import org.apache.kafka.clients.ClientRequest;
+import org.apache.kafka.clients.ClientUtils;
+import org.apache.kafka.clients.DefaultHostResolver;
+import org.apache.kafka.clients.ManualMetadataUpdater;
+import org.apache.kafka.clients.NetworkClient;
+import org.apache.kafka.clients.NetworkClientUtils;
+import org.apache.kafka.clients.admin.AdminClientConfig;
+import org.apache.kafka.common.Cluster;
+import org.apache.kafka.common.IsolationLevel;
+import org.apache.kafka.common.Node;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.errors.RetriableException;
+import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
+import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
+import org.apache.kafka.common.metrics.Metrics;
+import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.requests.AbstractResponse;
+import org.apache.kafka.common.requests.FetchRequest;
+import org.apache.kafka.common.requests.FetchResponse;
+import org.apache.kafka.common.requests.ListOffsetsRequest;
+import org.apache.kafka.common.requests.ListOffsetsResponse;
+import org.apache.kafka.common.requests.MetadataRequest;
+import org.apache.kafka.common.requests.MetadataResponse;
+import org.apache.kafka.common.utils.LogContext;
+import org.apache.kafka.common.utils.Time;
+
+/**
+ * Reads ranges of partitions as the bytes of their batches, which a consumer does not show: with headers, markers and
+ * aborted records. It sends Metadata, Fetch and ListOffsets, and nothing else.
+ *
+ * <pre>
+ *     kafka.*      the settings of Kafka's Java client, with any of its security mechanisms
+ *     deadline_s   the number of seconds without a batch, before the end of a range, after which it fails
+ *     bytes_per_s  the most that it reads; 0: no limit
+ * </pre>
+ *
+ * What retention or compaction removes meanwhile is skipped, and shows as missing offsets.
+ */
+public final class Fetcher implements Closeable {
+    private static final short VERSION = 12; // the last one that names topics, and not their ids
+    private static final int BYTES = 4 << 20, WAIT_MS = 100, REQUEST_MS = 20_000, PAUSE_MS = 200;
+
+    private final Metrics metrics = new Metrics();
+    private final NetworkClient client;
+    private final List<Node> bootstrap = new ArrayList<>();
+    private final long deadlineMs, bytesPerSecond, beganMs = now();
+    private long bytes;
+    private Range range;
+    private long position;
+    private Node broker;
+
+    Fetcher(Map<String, String> options) {
+        AdminClientConfig config = new AdminClientConfig(settings(options));
+        ClientUtils.parseAndValidateAddresses(config)
+            .forEach(each -> bootstrap.add(new Node(-1 - bootstrap.size(), each.getHostString(), each.getPort())));
+        deadlineMs = 1000 * Long.parseLong(options.get("deadline_s"));
+        bytesPerSecond = Long.parseLong(options.getOrDefault("bytes_per_s", "0"));
+        client = ClientUtils.createNetworkClient(config, config.getString(AdminClientConfig.CLIENT_ID_CONFIG), metrics,
+            "onceproof", new LogContext(), new ApiVersions(), Time.SYSTEM, 1, REQUEST_MS, null,
+            new ManualMetadataUpdater(), new DefaultHostResolver(), null, null);
+    }
+
+    /** Writes ranges into files, as segments. Each line has a range, a tab and the path. */
+    public static void copy(Map<String, String> options, String lines) throws IOException {
+        try (Fetcher fetcher = new Fetcher(options)) {
+            for (String line : lines.lines().toList()) {
+                fetcher.begin(Range.of(line));
+                try (FileChannel file = FileChannel.open(Path.of(line.split("\t", 6)[5]), StandardOpenOption.CREATE_NEW,
+                    StandardOpenOption.WRITE)) {
+                    for (ByteBuffer batches = fetcher.next(); batches != null; batches = fetcher.next()) {
+                        while (batches.hasRemaining()) {
+                            file.write(batches);
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /** The options that begin with `kafka.`, without that prefix. */
+    static Map<String, Object> settings(Map<String, String> options) {
+        Map<String, Object> settings = new HashMap<>();
+        options.forEach((name, value) -> {
+            if (name.startsWith("kafka.")) {
+                settings.put(name.substring("kafka.".length()), value);
+            }
+        });
+        return settings;
+    }
+
+    void begin(Range wanted) {
+        range = wanted;
+        position = wanted.start();
+        broker = null;
+    }
+
+    /** The next complete batches that begin before the end of the range; null at its end. */
+    ByteBuffer next() throws IOException {
+        long movedMs = now();
+        while (position < range.end()) {
+            long before = position;
+            String seen = "no batch";
+            try {
+                ByteBuffer batches = fetch();
+                if (batches.hasRemaining()) {
+                    Time.SYSTEM.sleep(bytesPerSecond == 0 ? 0 : Math.max(0, beganMs + 1000 * bytes / bytesPerSecond - now()));
+                    return batches;
+                }
+            } catch (IOException | RetriableException error) {
+                seen = error.getMessage();
+                broker = null;
+                Collections.rotate(bootstrap, 1);
+                Time.SYSTEM.sleep(PAUSE_MS);
+            }
+            if (position > before) {
+                movedMs = now();
+            } else if (now() - movedMs > deadlineMs) {
+                throw new IOException(range.place() + ": nothing came in " + deadlineMs / 1000 + " s from offset " + position
+                    + " on, and the range ends at " + range.end() + "; last seen: " + seen);
+            }
+        }
+        return null;
+    }
+
+    private ByteBuffer fetch() throws IOException {
+        if (broker == null) {
+            broker = find();
+        }
+        int most = (int) (bytesPerSecond == 0 ? BYTES : Math.min(BYTES, bytesPerSecond));
+        var wanted = new FetchRequest.PartitionData(Uuid.ZERO_UUID, position, -1, most, Optional.empty());
+        var request = FetchRequest.Builder.forConsumer(VERSION, WAIT_MS, 1, Map.of(range.place(), wanted)).setMaxBytes(most);
+        FetchResponse response = (FetchResponse) send(broker, request);
+        response.error().maybeThrow();
+        if (response.data().responses().isEmpty()) { // as when a quota throttles this client
+            return ByteBuffer.allocate(0);
+        }
+        FetchResponseData.PartitionData data = response.data().responses().get(0).partitions().get(0);
+        if (data.errorCode() == Errors.OFFSET_OUT_OF_RANGE.code()) {
+            position = Math.max(position, logStart());
+            throw new IOException(Errors.OFFSET_OUT_OF_RANGE.name());
+        }
+        Errors.forCode(data.errorCode()).maybeThrow();
+        ByteBuffer batches = ((MemoryRecords) FetchResponse.recordsOrFail(data)).buffer();
+        bytes += batches.remaining();
+        return complete(batches);
+    }
+
+    /** Cuts off the batch that a response ends in, and those behind the range; moves the position behind the others. */
+    private ByteBuffer complete(ByteBuffer batches) throws IOException {
+        Segment segment = new Segment(batches);
+        long rest = batches.remaining();
+        while (position < range.end() && segment.next()) {
+            position = segment.last() + 1;
+            rest = segment.first() < range.end() ? segment.rest() : rest;
+        }
+        return batches.limit(batches.limit() - (int) rest);
+    }
+
+    private long logStart() throws IOException {
+        var partition = new ListOffsetsPartition().setPartitionIndex(range.partition())
+            .setTimestamp(ListOffsetsRequest.EARLIEST_TIMESTAMP);
+        var request = ListOffsetsRequest.Builder.forConsumer(false, IsolationLevel.READ_UNCOMMITTED)
+            .setTargetTimes(List.of(new ListOffsetsTopic().setName(range.topic()).setPartitions(List.of(partition))));
+        var answer = ((ListOffsetsResponse) send(metadata().leaderFor(range.place()), request)).topics().get(0).partitions().get(0);
+        Errors.forCode(answer.errorCode()).maybeThrow();
+        return answer.offset();
+    }
+
+    private Node find() throws IOException {
+        Cluster cluster = metadata();
+        return range.replica() < 0 ? cluster.leaderFor(range.place()) : cluster.nodeById(range.replica());
+    }
+
+    private Cluster metadata() throws IOException {
+        var request = new MetadataRequest.Builder(List.of(range.topic()), false);
+        return ((MetadataResponse) send(bootstrap.get(0), request)).buildCluster();
+    }
+
+    private AbstractResponse send(Node node, AbstractRequest.Builder<?> request) throws IOException {
+        if (node == null) {
+            throw new IOException("no broker has the partition");
+        }
+        if (!NetworkClientUtils.awaitReady(client, node, Time.SYSTEM, REQUEST_MS)) {
+            throw new IOException(node.host() + ":" + node.port() + " does not answer");
+        }
+        ClientRequest sent = client.newClientRequest(node.idString(), request, Time.SYSTEM.milliseconds(), true);
+        return NetworkClientUtils.sendAndReceive(client, sent, Time.SYSTEM).responseBody();
+    }
+
+    private static long now() {
+        return Time.SYSTEM.hiResClockMs();
+    }
+
+    @Override
+    public void close() {
+        client.close();
+        metrics.close();
+    }
+
+    /** Offsets of a partition, the end not included, on the broker with the id `replica`; -1 stands for the leader. */
+    record Range(String topic, int partition, int replica, long start, long end) implements Serializable {
+        /** The range of a line that has its fields, with tabs. */
+        static Range of(String line) {
+            String[] fields = line.split("\t");
+            return new Range(fields[0], Integer.parseInt(fields[1]), Integer.parseInt(fields[2]), Long.parseLong(fields[3]),
+                Long.parseLong(fields[4]));
+        }
+
+        TopicPartition place() {
+            return new TopicPartition(topic, partition);
+        }
+    }
+}

@@ -1,0 +1,105 @@
+package onceproof;
+
+import java.io.IOException;
+import java.util.ArrayDeque;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Queue;
+
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.Record;
+import org.apache.spark.sql.catalyst.InternalRow;
+import org.apache.spark.sql.catalyst.expressions.GenericInternalRow;
+import org.apache.spark.sql.connector.read.PartitionReader;
+import org.apache.spark.sql.types.StructType;
+import org.apache.spark.unsafe.types.UTF8String;
+
+/** Makes the rows of LogSource. */
+final class LogReader implements PartitionReader<InternalRow> {
+    private static final List<String> NAMES = List.of(StructType.fromDDL(LogSource.COLUMNS).fieldNames());
+    private static final int BATCH = NAMES.indexOf("first"), STATE = NAMES.indexOf("offset"), DAMAGE = NAMES.indexOf("segment");
+    private static final UTF8String CUT_OFF = UTF8String.fromString("cut-off");
+
+    private final LogSource.Chunks chunks;
+    private final int[] asked;
+    private final Queue<Object[]> rows = new ArrayDeque<>();
+    private LogSource.Chunk chunk;
+    private Object[] place;
+
+    LogReader(LogSource.Chunks chunks, String[] columns) {
+        this.chunks = chunks;
+        asked = Arrays.stream(columns).mapToInt(NAMES::indexOf).toArray();
+    }
+
+    @Override
+    public boolean next() throws IOException {
+        rows.poll();
+        while (rows.isEmpty()) {
+            if (chunk == null) {
+                chunk = chunks.next();
+                if (chunk == null) {
+                    return false;
+                }
+                place = new Object[] {UTF8String.fromString(chunk.topic()), chunk.partition(), UTF8String.fromString(chunk.broker())};
+            }
+            Segment batches = chunk.batches();
+            if (batches.next()) {
+                add(batches);
+                continue;
+            }
+            if (batches.rest() > 0 && !batches.restIsUnused()) {
+                put(row(), DAMAGE, UTF8String.fromString(chunk.name()), batches.rest(), CUT_OFF);
+            }
+            batches.close();
+            chunk = null;
+        }
+        return true;
+    }
+
+    private void add(Segment batch) throws IOException {
+        boolean intact = batch.intact();
+        Segment.Control control = batch.control() ? batch.controlRecord() : null;
+        Object[] row = row();
+        put(row, BATCH, batch.first(), batch.last(), batch.records(), batch.producer(), batch.epoch(), batch.sequence(),
+            batch.transactional(), control == null ? null : UTF8String.fromString(control.name()), batch.crc(),
+            control == null ? null : control.epoch(), intact, batch.timestamp(), batch.leaderEpoch(), batch.rewritten());
+        if (!intact || control != null || !chunk.topic().equals(TransactionState.TOPIC)) {
+            return;
+        }
+        try {
+            for (Record record : MemoryRecords.readableRecords(batch.bytes().slice()).records()) {
+                put(row[STATE] == null ? row : row(), STATE, TransactionState.fields(record));
+            }
+        } catch (RuntimeException error) {
+            String why = "the record at offset " + batch.first() + " could not be decoded: " + error.getMessage();
+            put(row(), DAMAGE, UTF8String.fromString(chunk.name()), null, UTF8String.fromString(why));
+        }
+    }
+
+    private Object[] row() {
+        Object[] row = Arrays.copyOf(place, NAMES.size());
+        rows.add(row);
+        return row;
+    }
+
+    private static void put(Object[] row, int from, Object... values) {
+        System.arraycopy(values, 0, row, from, values.length);
+    }
+
+    @Override
+    public InternalRow get() {
+        Object[] row = rows.element(), values = new Object[asked.length];
+        for (int index = 0; index < asked.length; index++) {
+            values[index] = row[asked[index]];
+        }
+        return new GenericInternalRow(values);
+    }
+
+    @Override
+    public void close() throws IOException {
+        if (chunk != null) {
+            chunk.batches().close();
+        }
+        chunks.close();
+    }
+}
