@@ -79,3 +79,11 @@ def spark_dir() -> Path:
 def verdicts_dir() -> Path:
     """Return the folder with one folder for each verdict that is not reached yet."""
     return home() / "verdicts"
+
+
+def client_jars() -> list[Path]:
+    """Return the jars that `ONCEPROOF_CLIENT_JARS` adds to Kafka's Java client. Raises BadInput for a missing one."""
+    found = [Path(each).absolute() for each in os.environ.get("ONCEPROOF_CLIENT_JARS", "").split(os.pathsep) if each]
+    if missing := [each for each in found if not each.is_file()]:
+        raise BadInput(f"ONCEPROOF_CLIENT_JARS: {missing[0]}: no such file; allowed: jars, with {os.pathsep} between")
+    return found

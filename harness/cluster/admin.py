@@ -17,7 +17,7 @@ import jpype
 
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
-from onceproof.harness.base import coordinators
+from onceproof.harness.base import coordinators, paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
@@ -27,6 +27,7 @@ from onceproof.harness.cluster.described import (
     OpenProducer,
     Partition,
     PartitionState,
+    Topic,
     Transaction,
 )
 
@@ -56,7 +57,7 @@ def start_jvm() -> None:
                 "-Xrs",
                 "-Dlog4j2.level=OFF",
                 "-Dlog4j2.StatusLogger.level=OFF",
-                classpath=[str(jars.kafka(DEFAULT_KAFKA) / "*")],
+                classpath=[str(jars.kafka(DEFAULT_KAFKA) / "*"), *map(str, paths.client_jars())],
                 convertStrings=False,
             )
 
@@ -179,6 +180,31 @@ class Admin:
             for info in described.partitions()
         }
 
+    def describe(self, names: Iterable[str]) -> dict[str, Topic]:
+        """Return these topics, whether they exist and may be read or not."""
+        options = self._admin_package.DescribeTopicsOptions().includeAuthorizedOperations(True)
+        futures = self._client.describeTopics(_strings(set(names)), options).topicNameValues()
+        return {str(each.getKey()): self._topic(each.getValue()) for each in futures.entrySet()}
+
+    def _topic(self, future: Any) -> Topic:
+        try:
+            found = self._get(future)
+        except AdminError as error:
+            if not str(error).startswith(("TopicAuthorization", "UnknownTopic", "InvalidTopic")):
+                raise
+            return Topic(exists=str(error).startswith("TopicAuthorization"))
+        allowed = {str(each.name()) for each in found.authorizedOperations() or ()}  # not every broker tells them
+        partitions = tuple((str(found.name()), int(each.partition())) for each in found.partitions())
+        return Topic(
+            id=str(found.topicId().toString()), partitions=partitions, readable=not allowed or "READ" in allowed
+        )
+
+    def topic_setting(self, topic: str, name: str) -> str:
+        """Return the value of a setting of a topic."""
+        resource = self._common.config.ConfigResource(self._common.config.ConfigResource.Type.TOPIC, topic)
+        entry = self._get(self._client.describeConfigs(jpype.java.util.List.of(resource)).all()).get(resource).get(name)
+        return "" if entry is None else str(entry.value())
+
     def reassign(self, topic: str, replicas: Mapping[int, Sequence[int]]) -> None:
         """Begin to reassign partitions of a topic to these replicas, the preferred leader first (KIP-455)."""
         wanted = jpype.java.util.HashMap()
@@ -201,7 +227,14 @@ class Admin:
         `earliest` is the log start offset. `latest` is the high watermark under read_uncommitted and the last stable
         offset (LSO) under read_committed.
         """
-        spec = getattr(self._admin_package.OffsetSpec, which)()
+        return self._offsets(partitions, getattr(self._admin_package.OffsetSpec, which)(), isolation)
+
+    def offsets_at(self, partitions: Iterable[Partition], timestamp_ms: int) -> dict[Partition, int]:
+        """Return the offset of the first record with this timestamp or a later one, in the partitions that have one."""
+        found = self._offsets(partitions, self._admin_package.OffsetSpec.forTimestamp(timestamp_ms), "read_uncommitted")
+        return {partition: offset for partition, offset in found.items() if offset >= 0}
+
+    def _offsets(self, partitions: Iterable[Partition], spec: Any, isolation: Isolation) -> dict[Partition, int]:
         wanted = jpype.java.util.HashMap()
         for partition in partitions:
             wanted.put(self._tp(partition), spec)
@@ -233,10 +266,10 @@ class Admin:
         """Return the ids of all groups."""
         return {str(each.groupId()) for each in self._get(self._client.listGroups().all())}
 
-    def delete_group(self, group: str) -> None:
-        """Remove the members of a group, which may have died without leaving it, and delete it."""
+    def delete_group(self, group: str, *, with_members: bool = True) -> None:
+        """Delete a group; `with_members` removes its members first, which may have died without leaving it."""
         with suppress(AdminError):  # members can be removed from consumer groups only
-            if self.members(group):
+            if with_members and self.members(group):
                 everyone = self._admin_package.RemoveMembersFromConsumerGroupOptions()
                 self._get(self._client.removeMembersFromConsumerGroup(group, everyone).all())
         self._get(self._client.deleteConsumerGroups(_strings([group])).all())

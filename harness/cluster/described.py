@@ -10,6 +10,16 @@ OPEN_STATES = ("Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence")
 
 
 @dataclass(frozen=True, kw_only=True)
+class Topic:
+    """A topic's id and partitions, and whether the client may read it. One that it may not describe may exist."""
+
+    id: str = ""
+    partitions: tuple[Partition, ...] = ()
+    exists: bool = True
+    readable: bool = False
+
+
+@dataclass(frozen=True, kw_only=True)
 class PartitionState:
     """A partition's leader (None while it has none), replicas and in-sync replicas, as Kafka node ids."""
 
