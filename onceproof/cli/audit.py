@@ -1,5 +1,6 @@
 """The command `onceproof audit`: judge transactions from logs alone.
 
+    onceproof audit --bootstrap …  a cluster that is running, over Kafka's protocol
     onceproof audit PATH…          copied log directories of the brokers of one cluster
     onceproof audit --run RUN      the logs of a run, without its history, ledger and manifest
 
@@ -16,30 +17,41 @@ from typing import TYPE_CHECKING, Any
 from rich.markup import escape
 from rich.table import Table
 
-from onceproof.cli import machine, terminal, values
-from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.cli import clusters, commands, machine, terminal, values
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
 if TYPE_CHECKING:
     from onceproof.verifiers.audit.audit import Audit
 
-_SHOWN = 10
+_IDS_SHOWN = 50
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    audit = subcommands.add_parser("audit", help="judge transactions from copied log directories, or from a run's logs")
+    audit = subcommands.add_parser("audit", help="judge transactions of a running cluster, or in copies of its logs")
     audit.add_argument(
         "paths", type=Path, nargs="*", metavar="PATH", help="a broker's log directory, or a folder of them"
     )
+    clusters.add_access(audit, "a cluster, which is only read")
     audit.add_argument("--run", type=Path, metavar="RUN", help="a run's folder, of which only the logs are used")
     audit.add_argument(
         "--stopped", action="store_true", help="no broker of the cluster ran while any of the directories was copied"
     )
+    topics = "the topics to judge, with commas; * and ? are wildcards (default: all)"
+    audit.add_argument("--topics", type=values.listed(str), default=[], metavar="NAMES", help=topics)
     audit.add_argument(
-        "--kafka", metavar="VERSION", help=f"what wrote the directories, if newer than {DEFAULT_KAFKA}: {values.KAFKA}"
+        "--since", type=clusters.time_ms, default=0, metavar="TIME", help=f"with --bootstrap: {clusters.TIME}"
     )
+    audit.add_argument(
+        "--rate",
+        type=clusters.rate,
+        default=0,
+        metavar="BYTES",
+        help="with --bootstrap: read at most so much a second, such as 20M",
+    )
+    audit.add_argument("--kafka", metavar="VERSION", help=argparse.SUPPRESS)  # it has no effect
+    audit.add_argument("--runs", type=Path, help="parent of the folder with the report (default: runs)")
     machine.add_json(audit, "findings, reasons and transactional ids")
     values.add_spark_master(audit, "whose executors read the logs, at the same paths")
     audit.add_argument("--quiet", action="store_true", help="print the verdict only")
@@ -48,46 +60,61 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Audit log directories or a run, print the result, and return the exit status."""
+    from onceproof.harness.cluster import access
     from onceproof.report.documents import AuditDocument
     from onceproof.suite import auditing, preflight
 
-    if bool(options.paths) == bool(options.run):
-        raise BadInput("audit: expected either log directories or --run RUN")
+    _check(options)
     machine.check(options)
     preflight.machine(options.spark_master)
+    if options.runs:
+        preflight.writable(options.runs)
     with Progress(quiet=options.quiet or machine.alone(options)) as progress:
         done = auditing.execute(
             options.paths,
             run=options.run,
             stopped=options.stopped,
-            kafka=options.kafka,
             master=options.spark_master,
+            connection=access.connection(options.bootstrap, options.command_config) if options.bootstrap else None,
+            topics=options.topics,
+            since_ms=options.since,
+            bytes_per_s=options.rate,
             say=progress.far,
         )
     told = AuditDocument(verdict=done.verdict, **{each.name: getattr(done, each.name) for each in fields(done)})
     machine.write_json(options, asdict(told))
+    subject = options.bootstrap or ", ".join(map(str, options.paths or [options.run]))
+    try:
+        report = str(auditing.save(done, options.runs or Path("runs"), subject=subject, command=options.line))
+    except OSError as error:  # the verdict does not depend on it
+        report = f"not written: {error}"
     if not machine.alone(options):
-        _print(done, quiet=options.quiet)
+        _print(done, report, quiet=options.quiet)
     return 0 if done.verdict == "valid" else 1
 
 
-def _print(done: Audit, *, quiet: bool) -> None:
-    console = terminal.console(soft_wrap=True)
+def _check(options: argparse.Namespace) -> None:
+    if sum(map(bool, (options.paths, options.run, options.bootstrap))) != 1:
+        raise BadInput("audit: expected either log directories or --run RUN, or --bootstrap HOST:PORT")
+    for name in ("command_config", "since", "rate"):
+        if getattr(options, name) and not options.bootstrap:
+            raise BadInput(f"audit: --{name.replace('_', '-')}: allowed with --bootstrap")
+    if options.topics and options.run:
+        raise BadInput("audit: --topics: allowed with log directories and with --bootstrap")
+
+
+def _print(done: Audit, report: str, *, quiet: bool) -> None:
     classes = ", ".join(sorted({each.cls for each in done.findings}))
-    console.print(f"audit: {done.verdict}{': ' + classes if classes else ''}")
+    commands.say(f"audit: {done.verdict}{': ' + classes if classes else ''}")
     if quiet:
         return
-    console.print(", ".join(f"{count:,} {unit}" for unit, count in done.compared.items()))
-    for finding in done.findings:
-        console.print(escape(finding.line))
-        for sample in finding.samples[:_SHOWN]:
-            place = f"{sample['topic']}/{sample['partition']} offset {sample['offset']}"
-            rest = {key: value for key, value in sample.items() if key not in ("topic", "partition", "offset")}
-            console.print(escape(f"  {place}: " + ", ".join(f"{key} {value}" for key, value in rest.items())))
-    for reason in done.reasons:
-        console.print(escape(f"not known: {reason.says}"))
+    commands.say(", ".join(f"{count:,} {unit}" for unit, count in done.compared.items()))
+    clusters.print_outcome(done.findings, done.reasons, done.limits, done.window)
     if done.ids:
-        console.print(_table(done.ids))
+        terminal.console(soft_wrap=True).print(_table(done.ids[:_IDS_SHOWN]))
+    if len(done.ids) > _IDS_SHOWN:
+        commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more, which the report has")
+    commands.say(f"report: {report}")
 
 
 def _table(ids: list[dict[str, Any]]) -> Table:
@@ -97,5 +124,7 @@ def _table(ids: list[dict[str, Any]]) -> Table:
     for each in ids:
         producers = ", ".join(map(str, each["producer_ids"]))
         told = (each[key] for key in ("epoch", "commits", "aborts", "state", "transaction_version"))
-        table.add_row(escape(each["transactional_id"]), producers, *map(str, told))
+        table.add_row(
+            escape(commands.line(each["transactional_id"])), producers, *("" if it is None else str(it) for it in told)
+        )
     return table

@@ -5,6 +5,7 @@ onceproof verify RUN --json -           one JudgedRun, on standard output
 onceproof soak … --json soak.json       SoakDocument
 onceproof matrix … --json cells.json    a list of Cell (`onceproof/suite/matrix.py`)
 onceproof audit … --json audit.json     AuditDocument
+onceproof reconcile … --json found.json ReconciliationDocument
 """
 
 from collections.abc import Sequence
@@ -13,7 +14,8 @@ from typing import Any
 
 from pydantic import ConfigDict
 
-from onceproof.harness.record.results import Finding, Reason, Results, Verdict
+from onceproof.harness.record.examination import Window
+from onceproof.harness.record.results import Finding, Limit, Reason, Results, Verdict
 
 SCHEMA_VERSION = 1
 _CONFIG = ConfigDict(extra="forbid")
@@ -73,6 +75,8 @@ class AuditDocument:
     - `reasons`: why the audit is not valid although nothing was found.
     - `compared`: what was compared, by unit.
     - `ids`: a table for each transactional id.
+    - `limits`: what is outside of the window, or undecided.
+    - `window`: what the verdict is about.
     - `schema_version`: the version of this document.
     """
 
@@ -82,4 +86,25 @@ class AuditDocument:
     reasons: Sequence[Reason]
     compared: dict[str, int]
     ids: Sequence[dict[str, Any]]
+    limits: Sequence[Limit] = ()
+    window: Window = field(default_factory=Window)
+    schema_version: int = 2
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReconciliationDocument:
+    """A reconciliation.
+
+    - `folder`: its folder, which has a table of Parquet for each class that was found.
+    - `report`: the path of its report.
+    - `results`: the content of its results.json.
+    - `window`: the inputs that the verdict is about.
+    - `schema_version`: the version of this document.
+    """
+
+    __pydantic_config__ = _CONFIG
+    folder: str
+    report: str
+    results: Results
+    window: Window
     schema_version: int = SCHEMA_VERSION

@@ -14,7 +14,7 @@ from pydantic import TypeAdapter
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan
-from onceproof.harness.record import history, manifest, own_errors, results
+from onceproof.harness.record import examination, history, manifest, own_errors, results
 from onceproof.harness.record.events import (
     Began,
     ClientFailed,
@@ -33,6 +33,7 @@ from onceproof.report.timeline import FaultSpan
 _PHASES = TypeAdapter(dict[str, float])
 _PHASES_BYTES_MAX = 1_000_000
 _SCRIPTS = ("base.js", "lanes.js", "curves.js", "follow.js", "main.js")
+_ROWS_OPEN = 30  # a longer table is folded
 _SAID_BYTES, _SAID_LINES = 4_000, 8  # of each process of an application
 
 
@@ -45,6 +46,10 @@ def write(folder: Path) -> Path:
     files.replaceable(target, cases)
     judged = results.read(folder / "results.json")
     manifest.check_results(folder)
+    if (folder / examination.FILE).exists():
+        files.write(target, _of_examination(folder, judged))
+        files.write(cases, junit("onceproof", [_case(judged)]))
+        return target
     scenario = plan.read(folder / "plan.json").scenario
     events = history.read(folder / "history.jsonl")
     told, spans = timeline.transactions(events), timeline.faults(events)
@@ -75,6 +80,13 @@ def write(folder: Path) -> Path:
     files.write(target, page)
     files.write(cases, junit("onceproof", [_case(judged)]))
     return target
+
+
+def _of_examination(folder: Path, judged: Results) -> str:
+    """Return the page of an audit or a reconciliation."""
+    template, tables = pages.environment().get_template("examination.html.j2"), folder.glob("*.parquet")
+    found = {"examination": examination.read(folder), "tables": {each.stem for each in tables}}
+    return template.render(results=judged, style=pages.text("style.css"), rows_open=_ROWS_OPEN, **found)
 
 
 def _classes(results: Results) -> dict[str, list[str]]:

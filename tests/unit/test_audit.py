@@ -53,6 +53,8 @@ def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tm
         each.cls: {(s["topic"].removeprefix(run.prefix), s["partition"], s["offset"]) for s in each.samples}
         for each in done.findings
     }
+    if name == "marker-of-a-stranger-that-nobody-decided":  # outside of a run, somebody may have aborted it
+        expected = {"hung-transaction": {(*place[:2], place[2] - 1) for place in expected["torn-transaction"]}}
     assert found == expected
 
 
@@ -227,7 +229,7 @@ def test_offsets_that_are_missing_or_there_twice(tmp_path: Path, again: int) -> 
     """A batch that is there twice does not make up for one that is missing."""
     kept = b"".join(batch(10 * number, records(10), "none", sequence=10 * number) for number in ([0] * again + [0, 2]))
     places, reasons = judged(directory(tmp_path / "b1", out=kept, states=decided()))
-    assert places == [] and "1 partitions were not judged, since offsets are missing: out/0" in reasons[0]
+    assert places == [] and "1 partitions were judged only in part, since offsets are missing" in reasons[-1]
 
 
 def test_folders_that_are_no_partitions(tmp_path: Path) -> None:
@@ -262,15 +264,16 @@ def test_a_foreign_file_is_named(tmp_path: Path) -> None:
     assert any("00000000000000000000.log" in each for each in reasons)
 
 
-def test_compacted_states_are_a_reason(tmp_path: Path) -> None:
+def test_compacted_states_are_before_the_window(tmp_path: Path) -> None:
     """The states of the first two transactions were removed by compaction."""
     kept = b"".join(
         state(6 + number, status, partitions=() if status == COMPLETE_COMMIT else (0,))
         for number, status in enumerate(DECIDED)
     )
-    places, reasons = judged(directory(tmp_path / "b1", out=committed(3), states=kept))
-    assert places == []
-    assert any("states of transactional ids are missing" in each for each in reasons)
+    done = audit.audit(
+        copies.of_directories([directory(tmp_path / "b1", out=committed(3), states=kept)], session, stopped=True)
+    )
+    assert done.verdict == "valid" and done.limits[0].says.startswith("2 transactions ended before the window")
 
 
 @pytest.mark.parametrize("only_the_first", [True, False])

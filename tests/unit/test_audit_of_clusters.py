@@ -25,9 +25,7 @@ def test_each_broker_cleans_a_compacted_log_by_itself(tmp_path: Path) -> None:
     other = directory(tmp_path / "b2", node=2, out=committed(2), states=written(0, 3, 4, 5), cleaned=cleaned)
     assert judged(one, other) == ([], [])
     (other / "cleaner-offset-checkpoint").unlink()
-    places, [reason] = judged(one, other)
-    assert places == []
-    assert reason.startswith("replicas of 1 partitions were not compared") and reason.endswith("__transaction_state/0")
+    assert judged(one, other) == ([], []), "its cleaner is still running"
 
 
 def test_states_are_those_of_the_replica_that_has_the_latest(tmp_path: Path) -> None:
@@ -63,8 +61,7 @@ def test_brokers_that_were_stopped_and_copied_one_after_the_other(tmp_path: Path
     other = directory(tmp_path / "b2", node=2, out=b"", states=decided(2))
     for path in (one, other):
         (path / ".kafka_cleanshutdown").touch()
-    places, reasons = judged(one, other, stopped=False)
-    assert places == [] and any("the ends of the logs may be missing" in each for each in reasons)
+    assert judged(one, other, stopped=False) == ([], [])
 
 
 def test_a_partition_whose_records_have_expired(tmp_path: Path) -> None:

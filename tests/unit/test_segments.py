@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from pyspark.sql import SparkSession
 
+from onceproof.verifiers.audit import copies
 from onceproof.verifiers.collect import segments
 from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.spark.frames import rows
@@ -62,7 +63,8 @@ def read(spark: SparkSession, tmp_path: Path) -> Any:
 def ends(spark: SparkSession, tmp_path: Path) -> Any:
     def of(written: bytes) -> list[tuple[str, int]]:
         (tmp_path / "0.log").write_bytes(written)
-        told = segments.read_with_ends(spark, [replica(tmp_path)]).where("rest IS NOT NULL")
+        told = copies.frames(spark, segments.options([replica(tmp_path)]))["damage"]
+        spark.catalog.clearCache()
         return [(row["segment"], row["rest"]) for row in rows(told)]
 
     return of
@@ -125,7 +127,8 @@ def test_what_is_no_complete_batch_ends_the_segment(tmp_path: Path, read: Any, e
 def test_a_whole_segment_has_no_rest(read: Any, ends: Any) -> None:
     assert ends(_WHOLE + batch(3, 2)) == []
     assert ends(b"") == []
-    assert ends(b"\0") != []
+    assert ends(_WHOLE + bytes(5000)) == [], "a preallocated segment"
+    assert ends(b"\0\1") != []
 
 
 def test_segments_without_a_batch(spark: SparkSession, tmp_path: Path, read: Any) -> None:

@@ -21,12 +21,13 @@ class Noted:
 
     `hw` is its high watermark, and `cleaned` the offset below which its cleaner has removed and rewritten batches; None
     if that is not known. `base` is the base offset of its last segment, and `epochs` the leader epochs with their first
-    offsets.
+    offsets. No transaction is open below `stable`.
     """
 
     hw: int | None = None
     cleaned: int | None = None
     base: int = 0
+    stable: int = 0
     epochs: Sequence[tuple[int, int]] = ()
 
     def epoch(self, last: int) -> int:

@@ -7,57 +7,60 @@ A partition has one log for each broker that holds a replica. Batches are read b
 see the directories at the same paths. `start` starts Spark, once it is known that there is something to read.
 """
 
-import re
-from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Protocol
 
 from pyspark.sql import DataFrame, SparkSession
 
-from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
-from onceproof.harness.base import coordinators, files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import collected
+from onceproof.harness.record.results import Limit, Reason
 from onceproof.harness.record.tables import BATCHES, STATES
-from onceproof.verifiers.audit.checkpoints import Noted, Notes, Place
-from onceproof.verifiers.collect import segments, states
-from onceproof.verifiers.collect.segments import Replica
-from onceproof.verifiers.evidence import decisions
+from onceproof.verifiers.audit import directories
+from onceproof.verifiers.audit.checkpoints import Noted, Place
+from onceproof.verifiers.collect import segments
 
-_BATCH_BYTES = 1_000  # there may be as many batches as the logs have of these, rarely more
-_DEPTH = 4  # folders between a path and a log directory in it
-_META = "meta.properties"
-_STATES = "__transaction_state"
-_PARTITION = re.compile(r"([a-zA-Z0-9._-]{1,249})-([0-9]{1,10})")  # Kafka accepts no other names of topics
-_PARTITION_MAX = (1 << 31) - 1
+_BATCH_BYTES = 200  # there may be as many batches as the logs have of these, rarely more
+_OF_BATCH = [name for name in BATCHES.columns if name not in ("marker", "fate")]
+_OF_STATE = ("offset", "transactional_id", "state", "partitions", "version", "timeout_ms", "timestamp_ms")
 
 
 @dataclass(kw_only=True)
 class Copies:
-    """What was read: the batches of all replicas (the columns of that table), and the rows of the table `states`.
+    """What was read.
 
-    `ends` has a row for each segment with bytes behind its last complete batch (`segments.read_with_ends`), and `size`
-    is the number of bytes of the files with the batches. `noted` has what each broker notes of each replica, which may
-    have no batch, and `coordinators` the folders of the replicas of __transaction_state, whose states `read_states`
-    reads. `stopped` says that no broker ran while any of them was copied, so that nothing is missing at the end of a
-    log. `damaged` are lines about what could not be read. `partial` says that states of transactional ids may be
-    missing. `own` says that only the states of one run's transactional ids were read, so that other producers'
-    transactions in the internal topics are not judged. `release` is the newest Kafka release that wrote the logs.
+    `batches`    the batches of all replicas: the columns of that table, timestamp_ms, leader_epoch and rewritten
+    `states`     the records of __transaction_state: the columns of that table, broker, timestamp_ms, timeout_ms
+    `damage`     what could not be read, as `LogSource.java` gives it
+    `size`       the number of bytes that are read, about
+    `noted`      what is known of each replica, which may have no batch
+    `stopped`    whether the logs end at one moment, so that nothing is missing at an end
+    `unsettled`  the topics for which that does not hold all the same
+    `done_below` for each partition of __transaction_state, its end before the other partitions' ends were taken;
+                 None unless the logs were fetched from a cluster
+    `own`        whether only the states of one run's transactional ids were read, so that other producers' transactions
+                 in the internal topics are not judged
+    `bootstrap`  the address of the cluster, if it is known
+    `now_ms`     the time at which the logs end, if it is known
+    `of_topics`  gives the reasons that follow from the names of the topics in transactions, if there can be any
     """
 
     batches: DataFrame
+    states: DataFrame
     size: int
-    ends: DataFrame | None = None
+    damage: DataFrame | None = None
     noted: Mapping[tuple[Place, str], Noted] = field(default_factory=dict)
-    coordinators: Mapping[Place, Mapping[str, Path]] = field(default_factory=dict)
-    states: list[dict[str, Any]] = field(default_factory=list)
     stopped: bool = False
-    partial: bool = False
+    unsettled: Collection[str] = ()
+    done_below: Mapping[int, int] | None = None
     own: bool = False
-    release: str = DEFAULT_KAFKA
-    damaged: list[str] = field(default_factory=list)
+    bootstrap: str = ""
+    now_ms: int = 0
+    of_topics: Callable[[Set[str]], Iterable[Reason]] | None = None
+    reasons: list[Reason] = field(default_factory=list)
+    limits: list[Limit] = field(default_factory=list)
 
 
 class Start(Protocol):
@@ -65,6 +68,17 @@ class Start(Protocol):
 
     def __call__(self, *, records: int) -> SparkSession:
         """Return the session, to read so many records or headers of batches."""
+
+
+def frames(spark: SparkSession, options: Mapping[str, str]) -> dict[str, Any]:
+    """Return the frames of `Copies` for options of `LogSource.java`. The logs are read once, by the first query."""
+    read = spark.read.format("onceproof.LogSource").options(**options).load().persist()
+    renamed = "partition AS log", "state_producer_id AS producer_id", "state_epoch AS producer_epoch"
+    return {
+        "batches": read.where("first IS NOT NULL").select(*_OF_BATCH, "timestamp_ms", "leader_epoch", "rewritten"),
+        "states": read.where("state IS NOT NULL").selectExpr("broker", *renamed, *_OF_STATE),
+        "damage": read.where("damage IS NOT NULL").select("topic", "partition", "broker", "segment", "rest", "damage"),
+    }
 
 
 def of_run(folder: Path, start: Start) -> Copies:
@@ -77,9 +91,16 @@ def of_run(folder: Path, start: Start) -> Copies:
     footers = BATCHES.check([batches])
     count = sum(footer.num_rows for footer in footers.values())
     _check_rows(folder, count)
-    frame = start(records=count).read.schema(BATCHES.spark).parquet(str(batches.absolute()))
-    size = sum(path.stat().st_size for path in footers)
-    return Copies(batches=frame, size=size, states=list(decisions.rows(known)), stopped=True, own=True)
+    spark = start(records=count)
+    frame = spark.read.schema(BATCHES.spark).parquet(str(batches.absolute()))
+    states = spark.read.schema(STATES.spark).parquet(str(known.absolute()))
+    return Copies(
+        batches=frame.selectExpr("*", "0L AS timestamp_ms", "-1 AS leader_epoch", "false AS rewritten"),
+        states=states.selectExpr("*", "'' AS broker", "0L AS timestamp_ms", "0 AS timeout_ms"),
+        size=sum(path.stat().st_size for path in footers),
+        stopped=True,
+        own=True,
+    )
 
 
 def _check_rows(folder: Path, found: int) -> None:
@@ -91,108 +112,28 @@ def _check_rows(folder: Path, found: int) -> None:
         raise BadInput(f"{folder / 'tables' / 'batches.parquet'}: {found} rows; expected {told}, as collect.json says")
 
 
-def of_directories(paths: Sequence[Path], start: Start, *, stopped: bool, release: str = DEFAULT_KAFKA) -> Copies:
-    """Read copied log directories of one cluster.
+def of_directories(
+    paths: Sequence[Path],
+    start: Start,
+    *,
+    stopped: bool,
+    topics: Sequence[str] = (),
+) -> Copies:
+    """Read copied log directories of one cluster: all topics, or those that fit the patterns `topics`.
 
     `stopped` says that no broker ran while any of them was copied. A clean shutdown that a broker has noted does not
-    show that, since brokers are often stopped and copied one after the other. Raises BadInput when a path holds no log
-    directory or cannot be read, or when the directories are of several clusters.
+    show that, since brokers are often stopped and copied one after the other. Raises BadInput as
+    `directories.read` does.
     """
-    try:
-        directories = [each for path in paths for each in _directories(path)]
-        _one_cluster(directories)
-        held, noted, size = _replicas(directories)
-    except OSError as error:
-        raise BadInput(f"{error.filename}: cannot be read: {error.strerror}") from None
-    batches = segments.read_with_ends(start(records=size // _BATCH_BYTES), held.values()).persist()
-    folders: dict[Place, dict[str, Path]] = defaultdict(dict)
-    for (place, broker), replica in held.items():
-        if place[0] == _STATES:
-            folders[place][broker] = replica.folder
-    return Copies(
-        batches=batches.where("rest IS NULL").select(*BATCHES.columns),
-        size=size,
-        ends=batches.where("rest IS NOT NULL"),
-        noted=noted,
-        coordinators=folders,
-        stopped=stopped,
-        release=release,
+    found = directories.read(paths, topics)
+    says = (
+        "were deleted and made again; the replicas of the other incarnation, and the ends of the logs, are not judged"
     )
-
-
-def _replicas(
-    directories: Sequence[Path],
-) -> tuple[dict[tuple[Place, str], Replica], dict[tuple[Place, str], Noted], int]:
-    """Return the replicas in log directories, what is noted of them there, and the bytes of segments."""
-    held: dict[tuple[Place, str], Replica] = {}
-    noted: dict[tuple[Place, str], Noted] = {}
-    size = 0
-    for directory in directories:
-        broker = f"broker {_meta(directory).get('node.id') or _meta(directory).get('broker.id', '?')}"
-        notes = Notes(directory)
-        for folder in sorted(path for path in directory.iterdir() if path.is_dir()):
-            place = _place(folder)
-            if place is None:
-                continue
-            if (place, broker) in held:
-                raise BadInput(f"{folder}: {broker} has this partition twice")
-            size += sum(files.regular(segment) for segment in folder.glob("*.log"))
-            held[place, broker] = Replica(topic=place[0], partition=place[1], broker=broker, folder=folder)
-            noted[place, broker] = notes.of(place, folder)
-    return held, noted, size
-
-
-def _directories(path: Path) -> list[Path]:
-    """Return the log directories at or below a path."""
-    if not path.is_dir():
-        raise BadInput(f"{path}: no such directory; expected a broker's log directory, which has a {_META}")
-    level, found = [path], list[Path]()
-    for _ in range(_DEPTH):
-        found += [each for each in level if (each / _META).is_file()]
-        others = [each for each in level if not (each / _META).is_file()]
-        level = [child for each in others for child in each.iterdir() if child.is_dir()]
-    if found:
-        return sorted(found)
-    raise BadInput(f"{path}: no broker's log directory at or below it: no {_META}")
-
-
-def _meta(directory: Path) -> dict[str, str]:
-    lines = (directory / _META).read_text(errors="replace").splitlines()
-    pairs = (line.partition("=") for line in lines if "=" in line and not line.startswith("#"))
-    return {key.strip(): value.strip() for key, _, value in pairs}
-
-
-def _one_cluster(directories: Iterable[Path]) -> None:
-    clusters = {_meta(each).get("cluster.id", ""): each for each in directories}
-    if len(clusters) > 1:
-        named = ", ".join(f"{path} of {cluster or 'an unnamed cluster'}" for cluster, path in sorted(clusters.items()))
-        raise BadInput(f"log directories of several clusters: {named}; allowed: those of one cluster")
-
-
-def _place(folder: Path) -> Place | None:
-    """Return the partition that a folder is of; None if it is no partition's (`-delete`, `-future`, `-stray`)."""
-    named = _PARTITION.fullmatch(folder.name)
-    return (named[1], int(named[2])) if named and int(named[2]) <= _PARTITION_MAX else None
-
-
-def read_states(found: Copies, preferred: Callable[[Place], Sequence[str]]) -> None:
-    """Add the states of each coordinator's log, from the first intact replica in the order of `preferred`.
-
-    `preferred` returns the brokers that hold a replica of a partition.
-    """
-    if found.own:
-        return  # the run's table has them
-    places = sorted(found.coordinators)
-    found.partial = [number for _, number in places] != list(range(len(places))) or not places
-    for place in places:
-        for broker in preferred(place):
-            try:
-                found.states += list(states.read(found.coordinators[place][broker], place[1], release=found.release))
-            except ValueError as error:
-                found.damaged.append(str(error))
-                found.partial = True
-                continue
-            break
-    # If the last partitions are in no copy, their number is not known, and ids are in others than it would follow.
-    numbers = {each["transactional_id"]: each["log"] for each in found.states}
-    found.partial |= any(coordinators.partition(name, len(places)) != number for name, number in numbers.items())
+    return Copies(
+        **frames(start(records=found.size // _BATCH_BYTES), segments.options(found.replicas)),
+        size=found.size,
+        noted=found.noted,
+        stopped=stopped,
+        unsettled=found.made_again,
+        limits=[Limit(says=f"the topics {', '.join(found.made_again)} {says}")] if found.made_again else [],
+    )

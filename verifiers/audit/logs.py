@@ -4,14 +4,14 @@
     chosen(logs)                the broker whose replica has the latest leader epoch; of several, the one that reaches
                                 furthest, without a damaged batch if possible
 
-Nothing is judged by a log in which offsets are missing between the first and the last one, as after compaction, or in
-which a batch does not have its CRC.
+A log is judged behind its last missing offset, and not at all if a batch does not have its CRC.
 """
 
 from collections import defaultdict
-from collections.abc import Container, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from pyspark.sql import Row
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
@@ -20,23 +20,25 @@ from onceproof.verifiers.audit.copies import Copies
 from onceproof.verifiers.evidence import fingerprints, replica_divergence
 from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.fingerprints import NOTHING, Fingerprint
+from onceproof.verifiers.evidence.tables import over_earlier
 from onceproof.verifiers.spark.frames import rows, small
-
-METADATA = "__cluster_metadata"  # the log of the controllers
 
 
 @dataclass(frozen=True, kw_only=True)
 class Log:
     """A replica's log: its first and last offset (an empty one ends before it begins), and how many batches it has.
 
-    `holed` says that offsets are missing in between, and `damaged` is the offset of the first batch that does not have
-    its CRC. `epoch` is the leader epoch of its end; −1 if it is not known.
+    From `whole_from` on no offset is missing or there twice, and from `untouched_from` on the cleaner has not rewritten
+    a batch either. `damaged` is the offset of the first batch that does not have its CRC. `epoch` is the leader epoch
+    of its end, −1 if it is not known, and `last_ms` the timestamp of its last batch.
     """
 
     first: int = 0
     last: int = -1
     batches: int = 0
-    holed: bool = False
+    whole_from: int = 0
+    untouched_from: int = 0
+    last_ms: int = 0
     damaged: int | None = None
     epoch: int = -1
 
@@ -49,40 +51,58 @@ class Log:
         return self.epoch, self.last, self.damaged is None, self.batches
 
     @property
-    def whole(self) -> bool:
-        """Whether transactions can be judged by it."""
-        return not self.holed and self.damaged is None
+    def holed(self) -> bool:
+        """Whether offsets are missing between its first and its last one."""
+        return self.whole_from > self.first
 
 
 def logs(copies: Copies) -> dict[Place, dict[str, Log]]:
     """Return the log of each replica."""
     found: dict[Place, dict[str, Log]] = defaultdict(dict)
     for (place, broker), noted in copies.noted.items():
-        found[place][broker] = Log(first=noted.base, last=noted.base - 1)
-    lane = "OVER (PARTITION BY topic, partition, broker ORDER BY first)"
-    following = copies.batches.selectExpr("*", f"coalesce(lag(last) {lane} + 1, first) AS due")
-    made = following.groupBy("topic", "partition", "broker").agg(
-        *fingerprints.aggregates(
-            "min(first) AS first",
-            "max(last) AS last",
-            "count(*) AS batches",
-            "bool_or(first != due OR records != last - first + 1) AS holed",
-            "min(IF(intact = false, first, NULL)) AS damaged",
-        )
+        at = noted.base
+        found[place][broker] = Log(first=at, last=at - 1, whole_from=at, untouched_from=at, epoch=noted.epoch(at))
+    earlier = over_earlier(("topic", "partition", "broker"), "first")
+    following = copies.batches.selectExpr("*", f"coalesce(max(last) {earlier} + 1, first) AS due")
+    broken = "records != last - first + 1 OR first < due"
+    whole_from = f"CASE WHEN {broken} THEN greatest(last + 1, due) WHEN first > due THEN first END"
+    columns = (
+        "min(first) AS first",
+        "max(last) AS last",
+        "max(first) AS last_batch",
+        "count(*) AS batches",
+        f"coalesce(max({whole_from}), min(first)) AS whole_from",
+        "coalesce(max(IF(rewritten, last + 1, NULL)), 0) AS rewritten",
+        "max_by(timestamp_ms, first) AS last_ms",
+        "min(IF(intact = false, first, NULL)) AS damaged",
     )
-    for row in rows(made):
-        found[row["topic"], row["partition"]][row["broker"]] = Log(
-            first=row["first"],
-            last=row["last"],
-            batches=row["batches"],
-            holed=row["holed"],
-            damaged=row["damaged"],
-            epoch=noted_of(copies, (row["topic"], row["partition"]), row["broker"]).epoch(row["last"]),
-        )
+    for row in rows(following.groupBy("topic", "partition", "broker").agg(*map(F.expr, columns))):
+        place = row["topic"], row["partition"]
+        found[place][row["broker"]] = _log(row, noted_of(copies, place, row["broker"]), stopped=copies.stopped)
     for of in found.values():
         if any(log.batches and log.epoch < 0 for log in of.values()):  # they cannot be compared then
             of.update({broker: replace(log, epoch=-1) for broker, log in of.items()})
+        begins = max(log.first for log in of.values())  # a replica that ends before another one begins is stale
+        of.update({broker: replace(log, epoch=-2) for broker, log in of.items() if log.last + 1 < begins})
     return found
+
+
+def _log(row: Row, noted: Noted, *, stopped: bool) -> Log:
+    last, whole_from, damaged = row["last"], row["whole_from"], row["damaged"]
+    if not stopped and damaged == row["last_batch"] >= max(noted.base, noted.hw or 0):  # it was being written
+        last, damaged = damaged - 1, None
+    if noted.base > last + 1:  # the end of a segment is missing
+        last, whole_from = noted.base - 1, noted.base
+    return Log(
+        first=row["first"],
+        last=last,
+        batches=row["batches"],
+        whole_from=min(whole_from, last + 1),
+        untouched_from=max(whole_from, row["rewritten"]),
+        last_ms=0 if row["damaged"] is not None else max(0, row["last_ms"]),
+        damaged=damaged,
+        epoch=noted.epoch(last),
+    )
 
 
 def noted_of(copies: Copies, place: Place, broker: str) -> Noted:
@@ -113,18 +133,15 @@ class Range:
 def compared(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> Iterator[Range]:
     """Yield what can be compared: each replica below the high watermark that its broker noted.
 
-    Each broker cleans a compacted log by itself. So replicas are compared from where no cleaner has been, and one with
-    missing offsets is left out if that is not known. The controllers' log has no high watermark that is noted.
+    Each broker cleans a compacted log by itself, so replicas are compared from where no cleaner has been.
     """
     for place, of in held.items():
-        if place[0] == METADATA:
-            continue
         limits = {broker: _limit(copies, place, broker, log) for broker, log in of.items()}
         known = {broker: limit for broker, limit in limits.items() if limit is not None}
         before = 0
         for end in sorted(set(known.values())):
             among = tuple(broker for broker, limit in known.items() if limit >= end)
-            begins = [max(of[each].first, noted_of(copies, place, each).cleaned or 0) for each in among]
+            begins = [max(of[each].untouched_from, noted_of(copies, place, each).cleaned or 0) for each in among]
             if len(among) > 1 and max(before, *begins) < end:
                 yield Range(place=place, start=max(before, *begins), end=end, brokers=among)
             before = end
@@ -133,13 +150,15 @@ def compared(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> Iterato
 def _limit(copies: Copies, place: Place, broker: str, log: Log) -> int | None:
     """Return the offset up to which a replica can be compared with others; None if that is not known."""
     noted = noted_of(copies, place, broker)
-    if (log.holed and noted.cleaned is None) or (noted.hw is None and not copies.stopped):
+    if noted.hw is None and not copies.stopped:
         return None
     return log.last + 1 if noted.hw is None else min(noted.hw, log.last + 1)
 
 
 def divergence(copies: Copies, ranges: Sequence[Range], most: int) -> tuple[int, list[Sample]]:
     """Return the number of batches that not all replicas in a range hold, and the first of them, at `most`."""
+    if not ranges:  # speed
+        return 0, []
     found = [
         (*each.place, broker, each.start, each.end, len(each.brokers)) for each in ranges for broker in each.brokers
     ]
@@ -168,8 +187,6 @@ def uncompared(copies: Copies, held: Mapping[Place, Mapping[str, Log]], ranges: 
     """Yield why replicas are not, or not wholly, compared: what is not known of them, or what they have lost."""
     silent = []
     for place, of in sorted(held.items()):
-        if place[0] == METADATA:
-            continue
         if len(of) > 1 and any(_limit(copies, place, broker, log) is None for broker, log in of.items()):
             silent.append(f"{place[0]}/{place[1]}")
         for broker, log in sorted(of.items()):
@@ -181,28 +198,37 @@ def uncompared(copies: Copies, held: Mapping[Place, Mapping[str, Log]], ranges: 
                 yield unknown(f"{where} offset {log.damaged}: the bytes do not have their CRC")
     if silent:
         says = f"replicas of {len(silent)} partitions were not compared, since it is not known how far"
-        yield unknown(f"{says}: {_first_of(silent)}")
+        yield unknown(f"{says}: {first_of(silent)}")
 
 
 def _inside(ranges: Sequence[Range], place: Place, broker: str, offset: int) -> bool:
     return any(each.place == place and broker in each.brokers and each.start <= offset < each.end for each in ranges)
 
 
-def reasons(held: Mapping[Place, Mapping[str, Log]], judged: Container[Place]) -> Iterator[Reason]:
-    """Yield why partitions cannot be judged: the best replica of each has damaged batches, or offsets are missing.
+def with_losses(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> list[Place]:
+    """Return the partitions with missing offsets that neither a running broker nor a cleaner explains."""
 
-    Offsets may be missing in partitions that are not in `judged`.
-    """
-    best = {place: of[chosen(of)] for place, of in sorted(held.items())}
-    for (topic, partition), log in best.items():
-        if log.damaged is not None:
-            yield unknown(f"{topic}/{partition} offset {log.damaged}: the bytes do not have their CRC")
-    holed = [f"{place[0]}/{place[1]}" for place, log in best.items() if log.holed and place in judged]
-    if holed:
-        yield unknown(f"{len(holed)} partitions were not judged, since offsets are missing: {_first_of(holed)}")
+    def cleaned(place: Place) -> bool:
+        return place[0].startswith("__") or any(
+            noted_of(copies, place, each).cleaned is not None for each in held[place]
+        )
+
+    holed = (place for place, of in sorted(held.items()) if any(log.holed for log in of.values()))
+    return [place for place in holed if copies.stopped and not cleaned(place)]
 
 
-def _first_of(places: Sequence[str]) -> str:
+def reasons(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> Iterator[Reason]:
+    """Yield why partitions cannot be judged: the best replica of each has damaged batches, or offsets are missing."""
+    for (topic, partition), of in sorted(held.items()):
+        if (damaged := of[chosen(of)].damaged) is not None:
+            yield unknown(f"{topic}/{partition} offset {damaged}: the bytes do not have their CRC")
+    if holed := [f"{topic}/{partition}" for topic, partition in with_losses(copies, held)]:
+        says = "offsets are missing, and no cleaner-offset-checkpoint has them"
+        yield unknown(f"{len(holed)} partitions were judged only in part, since {says}: {first_of(holed)}")
+
+
+def first_of(places: Sequence[str]) -> str:
+    """Return the first three of some names."""
     return ", ".join(places[:3]) + (", …" if len(places) > 3 else "")
 
 

@@ -1,0 +1,89 @@
+"""What an audit or a reconciliation has judged of a cluster that onceproof did not run: the file examination.json.
+
+Its folder has the verdict as results.json, as that of a run does, and neither a plan nor a history.
+"""
+
+import json
+from collections.abc import Sequence
+from dataclasses import asdict, dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, Literal
+
+from pydantic import ConfigDict, TypeAdapter
+
+from onceproof.harness.base import files
+from onceproof.harness.record import documents
+
+FILE = "examination.json"
+SCHEMA_VERSION = 1
+_CONFIG = ConfigDict(extra="forbid")
+_MS_MAX = 253_402_300_799_000  # the end of the year 9999
+
+
+@dataclass(frozen=True, kw_only=True)
+class OffsetRange:
+    """The offsets of a partition that were judged.
+
+    - `topic`: its topic.
+    - `partition`: its number.
+    - `start`: the first offset.
+    - `end`: the offset behind the last one.
+    """
+
+    __pydantic_config__ = _CONFIG
+    topic: str
+    partition: int
+    start: int
+    end: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class Window:
+    """The part of a cluster's past that a verdict is about.
+
+    - `since`: the time of the first marker or input that was judged, in ISO 8601; empty if it is not known.
+    - `until`: the time of the last one.
+    - `partitions`: the offsets of each partition.
+    """
+
+    __pydantic_config__ = _CONFIG
+    since: str = ""
+    until: str = ""
+    partitions: Sequence[OffsetRange] = ()
+
+    @property
+    def line(self) -> str:
+        """The window in one line."""
+        times = f"{self.since} to {self.until}, " if self.since else ""
+        offsets = sum(each.end - each.start for each in self.partitions)
+        return f"{times}{offsets:,} offsets of {len(self.partitions):,} partitions"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Examination:
+    """The content of examination.json. `subject` says what was read, and `ids` has a row for each transactional id."""
+
+    __pydantic_config__ = _CONFIG
+    kind: Literal["audit", "reconciliation"]
+    subject: str
+    window: Window
+    ids: Sequence[dict[str, Any]] = ()
+    schema_version: int = SCHEMA_VERSION
+
+    def write(self, folder: Path) -> None:
+        """Write the file into a folder."""
+        files.write(folder / FILE, json.dumps(asdict(self), indent=1) + "\n")
+
+
+def read(folder: Path) -> Examination:
+    """Read the file of a folder. Raises BadInput when it is missing, damaged or of an unknown schema version."""
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="`audit` and `reconcile` write it")
+    return documents.parse(folder / FILE, raw, TypeAdapter(Examination))
+
+
+def iso(timestamp_ms: int | None) -> str:
+    """Return a timestamp of Kafka in ISO 8601, to the second; empty if it is none."""
+    if timestamp_ms is None or not 0 < timestamp_ms <= _MS_MAX:
+        return ""
+    return datetime.fromtimestamp(timestamp_ms / 1000, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

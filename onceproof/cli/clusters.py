@@ -1,0 +1,74 @@
+"""The options with which a command reaches a cluster that exists, and what such a command prints of its verdict."""
+
+from __future__ import annotations
+
+import argparse
+import re
+import time
+from collections.abc import Iterable
+from datetime import datetime
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from onceproof.cli import commands
+
+if TYPE_CHECKING:
+    from onceproof.harness.record.examination import Window
+    from onceproof.harness.record.results import Finding, Limit, Reason
+
+TIME = "2026-01-31T08:00Z (local time without a zone), or an age such as 30m, 12h, 2d"
+_SECONDS = {"s": 1, "m": 60, "h": 3_600, "d": 86_400}
+_BYTES = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000}
+_PLACE = ("topic", "partition", "offset")
+
+
+def add_access(parser: argparse.ArgumentParser, what: str, prefix: str = "") -> None:
+    """Add `--bootstrap` and `--command-config`, with a prefix before their names; `what` names the cluster."""
+    parser.add_argument(f"--{prefix}bootstrap", metavar="HOST:PORT", help=f"the bootstrap servers of {what}")
+    parser.add_argument(
+        f"--{prefix}command-config",
+        type=Path,
+        metavar="FILE",
+        help="its client.properties, as Kafka's own tools take it",
+    )
+
+
+def add_allow_writes(parser: argparse.ArgumentParser) -> None:
+    """Add `--allow-writes` to a command that runs scenarios."""
+    allowed = "let runs create and delete their topics and groups on the cluster that `cluster.bootstrap` names"
+    parser.add_argument("--allow-writes", action="store_true", help=allowed)
+
+
+def time_ms(text: str) -> int:
+    """A time, or an age, as milliseconds since 1970."""
+    try:
+        age = re.fullmatch(r"([0-9]{1,6})([smhd])", text)
+        found = time.time() - int(age[1]) * _SECONDS[age[2]] if age else datetime.fromisoformat(text).timestamp()
+    except (ValueError, OverflowError):
+        raise argparse.ArgumentTypeError(f"{text!r:.60}: allowed: {TIME}") from None
+    return max(1, round(found * 1000))
+
+
+def rate(text: str) -> int:
+    """Bytes a second."""
+    if not (found := re.fullmatch(r"([1-9][0-9]{0,9})([kmg]?)(b(/s)?)?", text.lower())):
+        raise argparse.ArgumentTypeError(f"{text!r:.60}: allowed: bytes a second, such as 500k or 20M")
+    return int(found[1]) * _BYTES[found[2]]
+
+
+def print_outcome(
+    findings: Iterable[Finding], reasons: Iterable[Reason], limits: Iterable[Limit], window: Window
+) -> None:
+    """Print the window of a verdict, its findings with their samples, its reasons and its limits."""
+    commands.say(f"window: {window.line}")
+    for finding in findings:
+        commands.say(finding.line)
+        for sample in finding.samples:
+            rest = ", ".join(f"{key} {value}" for key, value in sample.items() if key not in (*_PLACE, "abort"))
+            commands.say(f"  {sample['topic']}/{sample['partition']} offset {sample['offset']}: {commands.line(rest)}")
+            if "abort" in sample:
+                commands.say(f"    to abort it: {sample['abort']}")
+    for reason in reasons:
+        commands.say(f"not known: {reason.says}")
+    for limit in limits:
+        commands.say(f"note: {limit.says}")

@@ -1,0 +1,79 @@
+"""Find gaps and repetitions in the sequence numbers of an audit's batches, and batches of older epochs."""
+
+from typing import Any
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.harness.record.results import SAMPLES_MAX, Finding
+from onceproof.verifiers.audit.lanes import LANE
+from onceproof.verifiers.evidence import sequence_numbers
+from onceproof.verifiers.evidence.rules import Sample
+from onceproof.verifiers.evidence.spans import OFFSETS
+from onceproof.verifiers.evidence.tables import over_earlier
+from onceproof.verifiers.spark.frames import rows
+
+_OLDER = "batches without a transaction come after a batch of a higher epoch of the same producer id"
+_ORDER = ["topic", "partition", "offset"]
+_IDLE_MS = 1_000
+
+
+def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding]:
+    """Return the findings in the whole parts of logs, whose batches have the `start` of that part.
+
+    The first batch of an epoch must have the number 0 if the log shows an earlier epoch; `own` says that the logs are
+    those of a run, where it always must. A group coordinator does not number its batches. A zombie's batch of an older
+    epoch need not have the next sequence number of that epoch, and has one class only, which `lanes` has.
+    """
+    earlier = over_earlier(LANE, "first")
+    known = "coalesce(least(highest, written) < producer_epoch, false)"
+    known = f"highest IS NOT NULL OR {sequence_numbers.FROM_THE_FIRST}" if own else known
+    of_producers = (
+        batches.where(f"producer_id >= 0 AND topic != '{OFFSETS}'")
+        .selectExpr(
+            "*",
+            f"max(producer_epoch) {earlier} AS highest",
+            f"max(IF(control IS NULL, producer_epoch, NULL)) {earlier} AS written",
+            f"max(IF(control IS NULL, timestamp_ms, NULL)) {earlier} AS latest_ms",
+        )
+        .where("control IS NULL")
+        .selectExpr(
+            "*", f"{known} AS known", "NOT transactional AND coalesce(producer_epoch < highest, false) AS older"
+        )
+    )
+    older = of_producers.where("older").selectExpr(
+        "*", "cast(NULL AS bigint) AS expected", "'zombie-write' AS cls", "first AS offset"
+    )
+    # A producer may begin at 0 again once the broker has forgotten it. A repeated batch keeps its timestamp.
+    anew = f"sequence = 0 AND latest_ms > 0 AND timestamp_ms > latest_ms + {_IDLE_MS}"
+    wrong = sequence_numbers.out_of_sequence(of_producers.where("NOT older")).where(f"NOT coalesce({anew}, false)")
+    wrong = _but_zombies(wrong, lanes).unionByName(older).persist()
+    return [
+        Finding(
+            cls=row["cls"],
+            count=row["count"],
+            says=sequence_numbers.SEQUENCES.get(row["cls"], _OLDER),
+            samples=list(
+                map(_sample, rows(wrong.where(F.col("cls") == row["cls"]).orderBy(*_ORDER).limit(SAMPLES_MAX)))
+            ),
+        )
+        for row in rows(wrong.groupBy("cls").count())
+    ]
+
+
+def _but_zombies(wrong: DataFrame, lanes: DataFrame) -> DataFrame:
+    """Return the batches in `wrong` that are not in transactions with batches of an older epoch."""
+    late = lanes.where("kind = 'zombie'").selectExpr(
+        *LANE, "offset", "bigint(get_json_object(sample, '$.last')) AS last"
+    )
+    same = [F.col(f"wrong.{name}") == F.col(f"late.{name}") for name in LANE]
+    inside = F.expr("wrong.first >= late.offset AND wrong.first < late.last")
+    return wrong.alias("wrong").join(late.alias("late"), [*same, inside], "left_anti")
+
+
+def _sample(row: Any) -> Sample:
+    where = {name: row[name] for name in _ORDER}
+    if row["cls"] != "zombie-write":
+        return {**where, **sequence_numbers.of_sequence(row)}
+    told = {"producer_id": row["producer_id"], "producer_epoch": row["producer_epoch"]}
+    return {**where, **told, "highest_epoch_before": row["highest"]}

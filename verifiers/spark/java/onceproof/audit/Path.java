@@ -1,0 +1,55 @@
+package onceproof.audit;
+
+/**
+ * A matching of the first spans of a lane with its first `next` decisions.
+ *
+ * @param cost     what speaks against it, in the units below
+ * @param faults   what is wrong in it, the last one first; null if nothing is
+ * @param inTime   the number of markers that were written while their decision was being carried out
+ * @param offTime  the number of steps that are wrong, or that contradict the clocks
+ * @param before   the number of spans at the beginning whose decisions are not known
+ * @param after    the number of such spans at the end
+ */
+record Path(int next, long cost, Fault faults, int inTime, int offTime, int before, int after) {
+    // An error is worse than any number of spans of which nothing is known. A marker at the wrong time is worse than one
+    // error, and better than two: a marker that belongs to no decision together with a decision that has no marker.
+    static final long UNKNOWN = 1, WRONG = 2L << 32, MISTIMED = 3L << 32;
+
+    static Path at(int next) {
+        return new Path(next, 0, null, 0, 0, 0, 0);
+    }
+
+    Path moved(int to, int timely) {
+        return new Path(to, cost, faults, inTime + timely, offTime, before, after);
+    }
+
+    Path unknown(int to, int earlier, int later) {
+        return new Path(to, cost + UNKNOWN, faults, inTime, offTime, before + earlier, after + later);
+    }
+
+    Path charged(int to, long more) {
+        return new Path(to, cost + more, faults, inTime, offTime + 1, before, after);
+    }
+
+    Path with(Kind kind, int span, int decision, int count) {
+        return new Path(next, cost, new Fault(kind, span, decision, count, faults), inTime, offTime, before, after);
+    }
+
+    /** Whether this is to be preferred. Of equally good matchings, that is the one whose last error comes later. */
+    boolean beats(Path other) {
+        return cost != other.cost ? cost < other.cost : lastFault() > other.lastFault();
+    }
+
+    private int lastFault() {
+        return faults == null ? -1 : faults.span;
+    }
+
+    /**
+     * STRANGE: a marker ends batches and belongs to no decision. OTHER: it is of the other kind than its decision. UNENDED:
+     * decisions have no marker. EPOCH: a committed transaction has batches of another epoch than its own.
+     */
+    enum Kind { STRANGE, OTHER, UNENDED, EPOCH }
+
+    /** Something wrong at the span with this index, about `count` decisions from the one with that index on. */
+    record Fault(Kind kind, int span, int decision, int count, Fault earlier) { }
+}
