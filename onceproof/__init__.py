@@ -13,7 +13,7 @@ from onceproof import _moved
 
 TYPE_CHECKING = False  # `typing` would delay the moment from which the command handles Ctrl-C
 if TYPE_CHECKING:
-    from onceproof.api import CompletedRun, audit, load_scenario, read_results, run_scenario, verify
+    from onceproof.api import CompletedRun, audit, load_scenario, read_results, reconcile, run_scenario, verify
     from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError, Unavailable, WorkloadError
     from onceproof.harness.context.context import FaultContext
     from onceproof.harness.context.fault import Drawn, Fault, Prepared, SelfTimed, Undo, Wired, Witness
@@ -77,11 +77,12 @@ __all__ = [
     "load_scenario",
     "one_on_each",
     "read_results",
+    "reconcile",
     "run_scenario",
     "verify",
 ]
 _MODULES = {
-    "api": ("CompletedRun", "audit", "load_scenario", "read_results", "run_scenario", "verify"),
+    "api": ("CompletedRun", "audit", "load_scenario", "read_results", "reconcile", "run_scenario", "verify"),
     "harness.base.errors": ("BadInput", "DeadlineError", "HarnessError", "Unavailable", "WorkloadError"),
     "harness.context.context": ("FaultContext",),
     "harness.context.fault": ("Drawn", "Fault", "Prepared", "SelfTimed", "Undo", "Wired", "Witness"),

@@ -6,16 +6,17 @@ Spark, Docker and the Kafka clients are imported by the first call that needs th
 from __future__ import annotations
 
 import secrets
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, get_args
+from typing import TYPE_CHECKING, Any, get_args
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.model.scenario import Scenario, load
+from onceproof.harness.cluster import consent
+from onceproof.harness.model.scenario import Scenario, load, tables
 from onceproof.harness.record import manifest, results
 from onceproof.harness.record.results import Mode, Results
 from onceproof.suite import lookup
@@ -55,6 +56,7 @@ def run_scenario(
     faults: bool = True,
     keep: bool = False,
     quiet: bool = True,
+    allow_writes: bool = False,
     spark_master: str = _MASTER,
 ) -> CompletedRun:
     """Run a scenario as `onceproof run` does, whose options these are, and return it whatever its verdict is.
@@ -76,7 +78,7 @@ def run_scenario(
     preflight.check(loaded, where, spark_master)
     source = "" if isinstance(scenario, Scenario) else where
     done: list[CompletedRun] = []
-    with Progress(quiet=quiet) as progress:
+    with Progress(quiet=quiet) as progress, consent.given(allow_writes):
         options = batch.Options(
             folder=preflight.writable(Path(runs)),
             progress=progress,
@@ -119,22 +121,78 @@ def audit(
     *directories: StrPath,
     run: StrPath | None = None,
     stopped: bool = False,
-    kafka: StrPath | None = None,
+    kafka: StrPath | None = None,  # noqa: ARG001
+    bootstrap: str | None = None,
+    command_config: StrPath | None = None,
+    topics: Sequence[str] = (),
+    since_ms: int = 0,
+    bytes_per_s: int = 0,
     spark_master: str = _MASTER,
 ) -> Audit:
-    """Judge copied log directories, or the logs in the folder `run`, as `onceproof audit` does.
+    """Judge copied log directories, those in the folder `run`, or the cluster `bootstrap`, as `onceproof audit` does.
 
-    Raises BadInput when there are no logs, and HarnessError when Spark cannot read them.
+    `kafka` has no effect. Raises BadInput when there are no logs, and HarnessError when Spark cannot read them.
     """
-    if bool(directories) == (run is not None):
-        raise BadInput("audit: expected either log directories or run")
+    if bool(directories) + (run is not None) + (bootstrap is not None) != 1:
+        raise BadInput("audit: expected either log directories or run, or bootstrap")
+    from onceproof.harness.cluster import access
     from onceproof.suite import auditing, preflight
 
     preflight.machine(spark_master)
     return auditing.execute(
         [Path(each) for each in directories],
-        run=None if run is None else Path(run),
+        run=_path(run),
         stopped=stopped,
-        kafka=None if kafka is None else str(kafka),
         master=spark_master,
+        connection=None if bootstrap is None else access.connection(bootstrap, _path(command_config)),
+        topics=topics,
+        since_ms=since_ms,
+        bytes_per_s=bytes_per_s,
     )
+
+
+def reconcile(
+    description: StrPath | Mapping[str, Any],
+    *,
+    bootstrap: str,
+    command_config: StrPath | None = None,
+    output_bootstrap: str | None = None,
+    output_command_config: StrPath | None = None,
+    since_ms: int = 0,
+    until_ms: int = 0,
+    wait_s: float = 30,
+    runs: StrPath = "runs",
+    spark_master: str = _MASTER,
+    progress: Progress | None = None,
+    command: str = "onceproof.reconcile(…)",
+) -> CompletedRun:
+    """Compare inputs and outputs as `onceproof reconcile` does; `description` is its file, or that file's tables.
+
+    Raises BadInput when a topic, table or group is missing or may not be read, and HarnessError when reading fails.
+    """
+    from onceproof.harness.cluster import access
+    from onceproof.harness.model import reconciliation
+    from onceproof.suite import preflight, reconciling
+    from onceproof.verifiers.reconcile.reading import Options
+
+    given = isinstance(description, Mapping)
+    raw = description if isinstance(description, Mapping) else tables(Path(description))
+    wanted = reconciliation.parse(raw, where="reconcile" if given else str(description))
+    if (until_ms and (until_ms <= since_ms or wanted.by_key)) or (since_ms and wanted.by_key):
+        raise BadInput("reconcile: the window: allowed: an end after its beginning, and no window with a model by key")
+    if output_command_config and not output_bootstrap:
+        raise BadInput("reconcile: --output-command-config: allowed with --output-bootstrap")
+    preflight.machine(spark_master)
+    source = access.connection(bootstrap, _path(command_config))
+    target = access.connection(output_bootstrap, _path(output_command_config)) if output_bootstrap else source
+    progress = progress or Progress(quiet=True)
+    options = Options(since_ms=since_ms, until_ms=until_ms, wait_s=wait_s, say=progress.say)
+    parent = preflight.writable(Path(runs))
+    folder, judged = reconciling.execute(
+        wanted, source, target, options=options, runs=parent, master=spark_master, progress=progress, command=command
+    )
+    return CompletedRun(folder=folder, results=judged)
+
+
+def _path(path: StrPath | None) -> Path | None:
+    return None if path is None else Path(path)

@@ -9,12 +9,14 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import selector
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.description import Description
 from onceproof.harness.model.descriptors import inline_descriptors
 from onceproof.harness.model.endpoints import EndpointSpec
 from onceproof.harness.model.numbering import STRIDE
+from onceproof.harness.model.outputs import OutputSpec
 from onceproof.harness.model.pipeline import PREFIX, Expectation, Pipeline, Sink, Source, Stage
 from onceproof.harness.model.selector import PAYLOAD, Selector
 from onceproof.harness.model.spec import WorkloadSpec
@@ -108,12 +110,7 @@ def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: Endpo
     app = described.app
     only = next(iter(app.stages), "")
     location = name if kind == "file" or (kind == "topic" and app.names_are == "fixed") else generated(name, kind)
-    codecs, group = {}, _stage(only, app.of_stage(only), ()).group
-    for part, form in (("key", spec.key_format), ("value", spec.value_format)):
-        try:
-            codecs[part] = form.codec()
-        except BadInput as error:
-            raise BadInput(f"{described.key_of(name)}.{part}_format: {error}") from None
+    group = _stage(only, app.of_stage(only), ()).group
     return {
         "name": name,
         "location": spec.topic.replace("{group}", group) or location,
@@ -121,8 +118,19 @@ def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: Endpo
         "url": spec.jdbc,
         "partitions": (spec.partitions or work.partitions) if kind == "topic" else 1,
         "config": spec.settings,
-        **codecs,
+        **codecs(described.key_of(name), spec),
     }
+
+
+def codecs(key: str, spec: EndpointSpec) -> dict[str, Codec]:
+    """Return the fields `key` and `value` of the endpoint with the table `key`. Raises BadInput for a wrong schema."""
+    found = {}
+    for part, form in (("key", spec.key_format), ("value", spec.value_format)):
+        try:
+            found[part] = form.codec()
+        except BadInput as error:
+            raise BadInput(f"{key}.{part}_format: {error}") from None
+    return found
 
 
 def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
@@ -133,7 +141,7 @@ def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
             first_index=index,
             load=load.value,
             first_number=number * STRIDE,
-            id=_selector(load.id) if load.id else None,
+            id=selector_of(load.id) if load.id else None,
             tracked=described.tracked(name),
             preloaded=load.preload,
         )
@@ -143,23 +151,28 @@ def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
 
 def _sinks(described: Description, work: WorkloadSpec, index: int) -> Iterator[Sink]:
     for name, each in described.outputs.items():
-        sink = Sink(
-            **_endpoint(described, work, name, each, "table" if each.jdbc else "topic"),
-            first_index=index,
-            compared=not each.internal,
-            input=_selector(each.input) if each.input else None,
-            sources=described.origins(name),
-            least=each.least,
-            most=each.most,
-            instead_of=each.instead_of,
-            ordered=each.order == "per-partition" and not each.jdbc,
-            columns={column: _selector(text) for column, text in each.columns.items()},
-        )
-        index += sink.partitions
-        yield sink
+        endpoint = _endpoint(described, work, name, each, "table" if each.jdbc else "topic")
+        yield sink(each, described.origins(name), endpoint | {"first_index": index})
+        index += endpoint["partitions"]
 
 
-def _selector(text: str) -> Selector:
+def sink(spec: OutputSpec, sources: tuple[str, ...], endpoint: dict[str, Any]) -> Sink:
+    """Return the sink of an output's table; `endpoint` has the fields of `Endpoint`."""
+    return Sink(
+        **endpoint,
+        compared=not spec.internal,
+        input=selector_of(spec.input) if spec.input else None,
+        sources=sources,
+        least=spec.least,
+        most=spec.most,
+        instead_of=spec.instead_of,
+        ordered=spec.order == "per-partition" and not spec.jdbc,
+        columns={column: selector_of(text) for column, text in spec.columns.items()},
+    )
+
+
+def selector_of(text: str) -> Selector:
+    """Return a selector that refers to no file."""
     found = selector.parse(text)
     return replace(found, text=inline_descriptors(found.text, Path())) if found.kind == "sql" else found
 

@@ -34,7 +34,7 @@ def table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
 
 def report(options: argparse.Namespace) -> int:
     """Write the report of a run's folder again, and print its path."""
-    run_folder(options.run)
+    run_folder(options.run, or_examination=True)
     from onceproof.report import report
 
     say(str(report.write(options.run)))
@@ -98,8 +98,8 @@ def clean(options: argparse.Namespace) -> int:
     return AS_EXPECTED
 
 
-def run_folder(folder: Path) -> None:
-    """Raise BadInput when there is no such folder."""
+def run_folder(folder: Path, *, or_examination: bool = False) -> None:
+    """Raise BadInput when there is no such folder, or when `audit` or `reconcile` wrote it and that is not allowed."""
     try:
         there = folder.is_dir()
     except (OSError, ValueError) as error:  # too long, or with a null character
@@ -107,6 +107,8 @@ def run_folder(folder: Path) -> None:
         raise BadInput(f"{str(folder)[:80]}: no such folder: {says}") from None
     if not there:
         raise BadInput(f"{folder}: no such folder; a run's folder looks like runs/<name>-<seed>-<time>")
+    if not or_examination and (folder / "examination.json").exists():
+        raise BadInput(f"{folder}: `audit` or `reconcile` wrote this folder; allowed: the folder of a run")
 
 
 def print_results(results: Results) -> None:

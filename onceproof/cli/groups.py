@@ -6,7 +6,7 @@ from collections.abc import Mapping
 GROUPS: Mapping[str, str] = {
     "test an application": "init check app lint run battery explore",
     "test Kafka and its clients": "list matrix soak bench",
-    "examine a cluster": "audit",
+    "examine a cluster": "audit reconcile",
     "investigate a run": "runs serve trace diff verify report replay shrink analysis",
     "set up": "setup doctor images spark completion clean",
 }

@@ -13,6 +13,7 @@ from onceproof.cli import (
     battery,
     bench,
     check,
+    clusters,
     commands,
     completion,
     deprecated,
@@ -22,6 +23,7 @@ from onceproof.cli import (
     lint,
     listing,
     matrix,
+    reconcile,
     run,
     serve,
     shrink,
@@ -35,6 +37,7 @@ from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.errors import BadInput, suggestion
 
 _DIGITS_MAX = 30
+_WRITING = ("run", "battery", "explore", "lint", "replay", "shrink", "matrix", "soak")
 _STATUSES = (
     "Exit status: 0 as expected, 1 not as expected, 2 bad input, 3 the harness failed, 130 interrupted by Ctrl-C "
     "(143 by SIGTERM, 129 by SIGHUP)."
@@ -93,6 +96,7 @@ def parser() -> argparse.ArgumentParser:
     explore.add(subcommands)
     init.add(subcommands)
     audit.add(subcommands)
+    reconcile.add(subcommands)
     images = subcommands.add_parser("images", help="build the images of a Kafka release")
     images.add_argument("version", nargs="?", default=DEFAULT_KAFKA)
     images.set_defaults(command=commands.images)
@@ -114,6 +118,8 @@ def parser() -> argparse.ArgumentParser:
     clean.add_argument("--dry-run", action="store_true", help="say what would be removed; change nothing")
     clean.set_defaults(command=commands.clean)
     completion.add(subcommands, parser)
+    for name in _WRITING:
+        clusters.add_allow_writes(subcommands.choices[name])
     deprecated.add(subcommands.choices)
     for each in subcommands.choices.values():
         each.set_defaults(parser=each)  # which knows the options of the command

@@ -40,7 +40,7 @@ from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, FaultSpec, RandomSpec, When, WorkloadSpec
-from onceproof.harness.record import events, exploration, results, tables
+from onceproof.harness.record import events, examination, exploration, results, tables
 from onceproof.report import documents
 from onceproof.suite.matrix import Cell
 from onceproof.verifiers.evidence.check import Check
@@ -79,6 +79,9 @@ _DOCUMENTS: Mapping[str, type] = {
     "`matrix` (a list)": Cell,
     "`soak`": documents.SoakDocument,
     "`audit`": documents.AuditDocument,
+    "`reconcile`": documents.ReconciliationDocument,
+    "A window": examination.Window,
+    "A partition of a window": examination.OffsetRange,
     "`explore`": exploration.Exploration,
     "A cell of `explore`": exploration.Cell,
 }

@@ -13,7 +13,7 @@ NAMES = """
     FaultContext FaultSpec FaultTarget Finding HarnessError Judged Limit Lint Need Noted Output PlannedFault Prepared
     Reason
     Results Scenario SelfTimed Source State System Tables Unavailable Undo Wired Wiring Witness Workload WorkloadError
-    audit finding load_scenario one_on_each read_results run_scenario verify
+    audit finding load_scenario one_on_each read_results reconcile run_scenario verify
 """
 
 

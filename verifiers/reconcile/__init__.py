@@ -1,0 +1,1 @@
+"""Compare existing input topics with existing outputs, while their pipeline runs."""

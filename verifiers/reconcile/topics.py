@@ -1,0 +1,141 @@
+"""The topics of a reconciliation on their clusters: their offsets, and the waits for what is in flight."""
+
+import time
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from pyspark.sql import SparkSession
+
+from onceproof.harness.base.connection import Connection
+from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.errors import BadInput, DeadlineError, suggestion
+from onceproof.harness.cluster.admin import Admin, AdminError
+from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.permissions import readable
+from onceproof.verifiers.audit import logs
+from onceproof.verifiers.audit.checkpoints import Noted
+from onceproof.verifiers.audit.copies import Copies, frames
+from onceproof.verifiers.collect import fetched
+from onceproof.verifiers.collect import topics as source
+
+Offsets = Mapping[Partition, int]
+
+
+@dataclass(frozen=True)
+class Topics:
+    """Some topics of one cluster. The methods raise AdminError when it does not answer."""
+
+    connection: Connection
+    admin: Admin
+    partitions: Sequence[Partition]
+
+    @classmethod
+    def of(cls, connection: Connection, admin: Admin, names: Iterable[str]) -> "Topics":
+        """Return topics. Raises BadInput when one does not exist, or may not be read."""
+        return cls(connection, admin, [place for name in names for place in readable(admin, name).partitions])
+
+    def starts(self) -> Offsets:
+        """Return the log start offsets."""
+        return self.admin.offsets(self.partitions, "earliest", "read_uncommitted")
+
+    def stable(self) -> Offsets:
+        """Return the last stable offsets."""
+        return self.admin.offsets(self.partitions, "latest", "read_committed")
+
+    def high(self) -> Offsets:
+        """Return the high watermarks."""
+        return self.admin.offsets(self.partitions, "latest", "read_uncommitted")
+
+    def at(self, timestamp_ms: int, otherwise: Offsets) -> Offsets:
+        """Return the offsets of the first records from a time on, but none above `otherwise`."""
+        found = self.admin.offsets_at(self.partitions, max(0, timestamp_ms))
+        return {place: min(end, found.get(place, end)) for place, end in otherwise.items()}
+
+    def committed(self, group: str) -> Offsets:
+        """Return the committed offsets of a group. Raises BadInput when it has none here, or may not be described."""
+        try:
+            found = {place: offset for place, (offset, _) in self.admin.group_offsets(group).items()}
+        except AdminError as error:
+            if not str(error).startswith("GroupAuthorization"):
+                raise
+            raise BadInput(
+                f"group {group[:250]}: allowed: a principal with the ACL Describe on Group {group[:250]}"
+            ) from None
+        if found.keys().isdisjoint(self.partitions):
+            alike = suggestion(group, self.admin.groups() - {group})
+            raise BadInput(f"group {group[:250]}: it has no committed offsets of {self.partitions[0][0]}{alike}")
+        return found
+
+    def whole_from(self, spark: SparkSession) -> Offsets:
+        """Return the offset of each partition below which retention or compaction may have removed records.
+
+        The batches of a topic are read for it, unless the topic is known not to be compacted.
+        """
+        names = {topic for topic, _ in self.partitions}
+        with suppress(AdminError):  # the principal may not describe configurations
+            names = {name for name in names if self.admin.topic_setting(name, "cleanup.policy") != "delete"}
+        starts, ends = self.starts(), {place: end for place, end in self.high().items() if place[0] in names}
+        ranges = [fetched.Range(topic=t, partition=p, start=starts[t, p], end=end) for (t, p), end in ends.items()]
+        if not ranges:
+            return starts
+        noted = {(place, fetched.BROKER): Noted(base=end) for place, end in ends.items()}
+        read = frames(spark, fetched.options(spark, self.connection, ranges))
+        held = logs.logs(Copies(**read, size=0, noted=noted, stopped=True))
+        return {
+            place: max(start, held[place][fetched.BROKER].whole_from if place in held else 0)
+            for place, start in starts.items()
+        }
+
+
+def settle(spark: SparkSession, inputs: Topics, outputs: Topics, group: str, *, until: float, deadline_s: float) -> str:
+    """Wait until the outputs of processed inputs can be read, and return what kept them; empty if nothing did.
+
+    That is until the time `until` of the monotonic clock, for producers that retry; until a group has processed the
+    topics that it writes for itself, as Kafka Streams does; and until the transactions that are then open have ended.
+    """
+    time.sleep(max(0.0, until - time.monotonic()))
+    try:
+        own = (
+            {topic for topic, _ in inputs.admin.group_offsets(group) if topic.startswith(f"{group}-")}
+            if group
+            else set()
+        )
+        own -= {topic for topic, _ in inputs.partitions}
+        between = Topics.of(inputs.connection, inputs.admin, sorted(own))
+        for _ in own:  # a record may pass each of them
+            behind = partial(_behind, spark, between, group, between.high())
+            until_none(f"the group {group} to process its own topics", behind, deadline_s=deadline_s, every_s=1)
+        ends = outputs.high()
+        until_none("open transactions to end", partial(_unstable, outputs, ends), deadline_s=deadline_s, every_s=1)
+    except (DeadlineError, BadInput) as error:
+        return str(error)
+    return ""
+
+
+def _unstable(topics: Topics, ends: Offsets) -> str:
+    held = [(place, offset) for place, offset in sorted(topics.stable().items()) if offset < ends[place]]
+    return logs.first_of([f"{topic}/{partition} is open from offset {offset}" for (topic, partition), offset in held])
+
+
+def _behind(spark: SparkSession, topics: Topics, group: str, ends: Offsets) -> str:
+    """Return a topic in which a group still has a record to process, below these ends."""
+    if unstable := _unstable(topics, ends):
+        return unstable
+    committed = {place: offset for place, (offset, _) in topics.admin.group_offsets(group).items()}
+    left = ranges({place: max(start, committed.get(place, 0)) for place, start in topics.starts().items()}, ends)
+    for topic in sorted({each["topic"] for each in left}):
+        if not source.read(spark, topics.connection, topic, left, "read_committed", expiring=True).isEmpty():
+            return f"{topic} has records above the committed offsets"
+    return ""
+
+
+def ranges(starts: Offsets, ends: Offsets) -> list[dict[str, Any]]:
+    """Return the ranges that are not empty, as `collect.topics.read` takes them."""
+    return [
+        {"topic": topic, "partition": partition, "start": starts[topic, partition], "end": end}
+        for (topic, partition), end in sorted(ends.items())
+        if starts[topic, partition] < end
+    ]
