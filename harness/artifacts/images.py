@@ -58,13 +58,18 @@ def wire_tag(release: str = DEFAULT_KAFKA) -> str:
     return f"{_tag('wire', release)}-{_digest(_WIRE, (*_WIRE_PARTS, *_wire_sources()))}"
 
 
+def wire_classes(release: str) -> decoders.Decoder:
+    """Return the request proxy's jar for brokers up to a release. Raises HarnessError when it does not compile."""
+    return decoders.compile_for(release, "wire", [_WIRE / name for name in _wire_sources()])
+
+
 def wire(release: str = DEFAULT_KAFKA) -> str:
     """Return the tag of the request proxy's image for brokers up to a release; build the image if it is missing.
 
     It is based on the image of the Kafka release with whose classes the proxy reads requests (`decoders`). Raises
     HarnessError when the proxy does not compile, or the image cannot be built.
     """
-    decoder = decoders.compile_for(release, "wire", [_WIRE / name for name in _wire_sources()])
+    decoder = wire_classes(release)
     tag = wire_tag(decoder.release)
     if not present(tag):
         base = kafka(decoder.release)

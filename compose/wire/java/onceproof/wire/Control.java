@@ -6,6 +6,7 @@ import java.io.InputStreamReader;
 import java.io.OutputStream;
 import java.io.OutputStreamWriter;
 import java.io.Writer;
+import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
@@ -52,8 +53,8 @@ final class Control {
     private final List<BlockingQueue<Object>> told = new CopyOnWriteArrayList<>();
 
     /** Accept those who control this proxy, in a thread of their own. */
-    void listen(int port) throws IOException {
-        ServerSocket server = new ServerSocket(port);
+    void listen(InetAddress host, int port) throws IOException {
+        ServerSocket server = new ServerSocket(port, 0, host);
         start("control", () -> {
             while (true) {
                 Socket socket = server.accept();

@@ -22,10 +22,11 @@ import com.fasterxml.jackson.databind.ObjectMapper;
  * and their responses.
  *
  * <pre>
- * Proxy LINKS.json      the link number i of the file is accepted on port 20000 + i, and leads to its upstream
+ * Proxy LINKS.json         the link number i of the file is accepted on port 20000 + i, and leads to its upstream
+ * Proxy LINKS.json PORT    outside of a container: on 127.0.0.1, each link on its {@code port}
  * </pre>
  *
- * Whoever controls it connects to port 8475 ({@link Control}).
+ * Whoever controls it connects to port 8475, or to PORT ({@link Control}).
  */
 public final class Proxy {
     private static final int CONTROL_PORT = 8475;
@@ -75,18 +76,19 @@ public final class Proxy {
     public static void main(String[] arguments) throws IOException {
         Security.setProperty("networkaddress.cache.ttl", "0");
         Control control = new Control();
-        control.listen(CONTROL_PORT);
+        InetAddress host = InetAddress.getByName(arguments.length > 1 ? Addresses.HOST : "0.0.0.0");
         Selector selector = Selector.open();
         Map<SelectionKey, Link> links = new HashMap<>();
         int number = 0;
         for (JsonNode each : new ObjectMapper().readTree(new File(arguments[0]))) {
             String[] upstream = each.get("upstream").asText().split(":");
             ServerSocketChannel server = ServerSocketChannel.open();
-            server.bind(new InetSocketAddress(LINK_PORTS + number++), BACKLOG);
+            server.bind(new InetSocketAddress(host, each.path("port").asInt(LINK_PORTS + number++)), BACKLOG);
             server.configureBlocking(false);
             SelectionKey key = server.register(selector, SelectionKey.OP_ACCEPT);
             links.put(key, new Link(each.get("name").asText(), upstream[0], Integer.parseInt(upstream[1])));
         }
+        control.listen(host, arguments.length > 1 ? Integer.parseInt(arguments[1]) : CONTROL_PORT);
         while (true) {
             selector.select();
             for (SelectionKey key : selector.selectedKeys()) {
