@@ -106,9 +106,12 @@ def meant(context: FaultContext, spec: LinksSpec) -> tuple[str, list[str]]:
         lane = topology.lane_of_worker(int(spec.target.removeprefix("worker-")))
         if spec.peer is not None:
             node = context.node(spec.peer)
-            of_lane = topology.links_of(f"lane{lane}")
+            of_lane = [
+                *topology.lane_links(lane, context.cluster.brokers),
+                topology.link(f"lane{lane}", topology.DATABASE),
+            ]
             return f"{spec.target} and {node}", [link for link in of_lane if link.endswith(f">{node}")]
-        return spec.target, topology.lane_links(lane)
+        return spec.target, topology.lane_links(lane, context.cluster.brokers)
     if spec.target == "ring":
         names = [topology.node_of(number) for number in topology.BROKERS]
         return spec.target, [topology.link(*pair) for pair in zip(names, [*names[1:], names[0]], strict=True)]

@@ -94,7 +94,7 @@ def _rule(recovery: Recovery, spec: AnswerWithSpec, action: Action) -> None:
             "versions": [version for each in entries for version in each.all_versions],
             "only": entries[0].only,
         }
-    links = FAULT.wired(spec)
+    links = recovery.context.cluster.links_of_worker(spec.worker)
     proxy.rule(recovery.id, links=links, action=action, api=spec.api, requests=spec.requests, answer=answer)
     recovery.undos.append(lambda: proxy.release(recovery.id))
 

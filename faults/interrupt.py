@@ -68,7 +68,7 @@ class Interrupt:
         if recovery.left_out:
             return recovery
         if spec.phase == "fetched":
-            links = topology.lane_links(topology.lane_of_worker(spec.worker))
+            links = context.cluster.links_of_worker(spec.worker)
             wire(context).rule(fault.id, links=links, action="watch", api="Fetch")
             recovery.undos.append(lambda: wire(context).release(fault.id))
         else:

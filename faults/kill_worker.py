@@ -29,7 +29,6 @@ from pydantic import Field as Key
 
 from onceproof.faults._requests import wire
 from onceproof.harness.base.errors import DeadlineError
-from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
@@ -103,7 +102,7 @@ class KillWorker:
 
 
 def _kill_after_produce(context: FaultContext, fault: str, worker: int) -> None:
-    links = topology.lane_links(topology.lane_of_worker(worker))
+    links = context.cluster.links_of_worker(worker)
     wire(context).rule(fault, links=links, action="drop-response", api="Produce", requests=0)
     try:
         with suppress(DeadlineError):

@@ -78,6 +78,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="Kafka release of scenarios and of `chaos_cluster`, such as 4.1.2, 4.1.x, latest or latest-1, a "
         "tarball or a folder of jars (default: the scenario's)",
     )
+    group.addoption(
+        "--chaos-allow-writes",
+        action="store_true",
+        help="let runs create and delete their topics and groups on the cluster that `cluster.bootstrap` names",
+    )
     group.addoption("--chaos-keep", action="store_true", help="leave the clusters up for the next session")
     group.addoption(
         "--chaos-runs", default="runs", metavar="FOLDER", help="parent of the folders of runs (default: runs)"
@@ -226,6 +231,7 @@ class Chaos:
             raise pytest.UsageError("no scenario: name one in @pytest.mark.chaos(...) or pass it to the call")
         try:
             loaded = self._checked(named)
+            cluster = self._clusters.borrow(loaded.cluster)
         except (BadInput, HarnessError) as error:
             pytest.fail(str(error), pytrace=False)
         source = named if isinstance(named, Path) else ""
@@ -233,7 +239,7 @@ class Chaos:
         return Run(
             loaded,
             seed=self.seed,
-            cluster=self._clusters.borrow(loaded.cluster),
+            cluster=cluster,
             runs=self._runs,
             command=command,
             faults=faults,
@@ -328,12 +334,14 @@ def chaos_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
 
     All of them are removed at the end of the session, unless --chaos-keep is given.
     """
+    from onceproof.harness.cluster import consent
     from onceproof.harness.cluster.pool import Clusters
     from onceproof.run import spark_warmup
 
     clusters = Clusters(keep=request.config.getoption("--chaos-keep"))
     try:
-        yield clusters
+        with consent.given(request.config.getoption("--chaos-allow-writes")):
+            yield clusters
     finally:
         clusters.close()
         spark_warmup.wait()  # a module that another thread imports is there in part only

@@ -5,6 +5,7 @@ import secrets
 import socket
 import tempfile
 from dataclasses import dataclass
+from itertools import islice
 from pathlib import Path
 
 import docker
@@ -14,6 +15,7 @@ from onceproof.harness.base.errors import HarnessError
 
 # Toxiproxy's API, that of the request proxy, and each lane of each broker and of PostgreSQL (compose/cluster.yaml).
 _PUBLISHED = (0, 4, *(lane * 10 + number for lane in range(5) for number in (1, 2, 3, 5)))
+_OTHERS = range(10_000, 19_000)  # for the links to a cluster that onceproof has not started
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -68,3 +70,15 @@ def _port_free(port: int) -> bool:
         except OSError:
             return False
     return True
+
+
+def free_ports(count: int, address: Address) -> list[int]:
+    """Return free ports below those that the kernel gives to clients. The caller must hold the lock of `lock_file`.
+
+    Those of another cluster may not be bound all the time, so each address begins to look at a place of its own.
+    """
+    first = (address.ports % 10) * len(_OTHERS) // 10
+    found = list(islice(filter(_port_free, (*_OTHERS[first:], *_OTHERS[:first])), count))
+    if len(found) < count:
+        raise HarnessError(f"no {count} free ports in {_OTHERS[0]} to {_OTHERS[-1]}")
+    return found

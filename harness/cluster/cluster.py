@@ -27,6 +27,7 @@ from onceproof.harness.cluster import composed, disks, formatted, topology
 from onceproof.harness.cluster.addresses import Address
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.containers import LABEL, remove, remove_container
+from onceproof.harness.cluster.creations import Creations
 from onceproof.harness.cluster.links import Proxies
 from onceproof.harness.cluster.nodes import Nodes
 from onceproof.harness.cluster.properties import properties
@@ -45,12 +46,18 @@ _STACK = ("\tat ", "\t... ")  # how lines of Java's stack traces begin
 class Cluster(Nodes):
     """A cluster of three brokers and three controllers, each behind Toxiproxy.
 
-    `wire` is the request proxy, or None while no link is routed through it.
+    `wire` is the request proxy, or None while no link is routed through it. `brokers` are the brokers' ids, and
+    `cleanup_s` is how long a coordinator may take to abort a transaction that has timed out. `creations` is None unless
+    others use the cluster as well.
     """
+
+    cleanup_s = 5.0
 
     def __init__(self, spec: ClusterSpec, address: Address) -> None:
         super().__init__(spec, address)
         self.proxies = Proxies(address.ports * 100)
+        self.brokers: tuple[int, ...] = topology.BROKERS
+        self.creations: Creations | None = None
         self._admins: dict[bool, Admin] = {}
         self.wire: Wire | None = None
         self._wired: dict[str, str] = {}
@@ -72,6 +79,18 @@ class Cluster(Nodes):
             connection = self.connection(topology.OBSERVER_LANE)
             self._admins[patient] = Admin(connection, name=self.address.name, patient=patient)
         return self._admins[patient]
+
+    @property
+    def version(self) -> str:
+        """The version of the system."""
+        return self.spec.version
+
+    def links_of_worker(self, worker: int) -> list[str]:
+        """Return the links of a worker's lane, one to each broker."""
+        return topology.lane_links(topology.lane_of_worker(worker), self.brokers)
+
+    def guard(self, on_refusal: Callable[[str], None]) -> None:
+        """Protect what others have on the cluster from the run that begins; here they have nothing."""
 
     def bootstrap(self, lane: int) -> str:
         """Return the `bootstrap.servers` of a lane."""

@@ -96,11 +96,11 @@ class Proxies:
     to remove all toxics of a link, and 25 s to remove those of all links.
     """
 
-    def __init__(self, api_port: int) -> None:
+    def __init__(self, api_port: int, links: Iterable[topology.Link] | None = None) -> None:
         self._api_port = api_port
         self._known = {
             link.name: toxiproxy.proxy.Proxy(name=link.name, upstream=link.upstream, listen=link.listen, enabled=True)
-            for link in topology.links()
+            for link in links or topology.links()
         }
         self._damage: dict[str, dict[str, _Damage]] = defaultdict(dict)
         self._number = count()  # makes the names of toxics unique

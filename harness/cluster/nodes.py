@@ -31,7 +31,7 @@ class Nodes:
 
     def __init__(self, spec: ClusterSpec, address: Address) -> None:
         self.spec = spec
-        self.system = registry.system(spec.system)
+        self.system = registry.system_of(spec)
         self.address = address
         self.folder = paths.clusters_dir() / address.name
         self.nodes: tuple[str, ...] = topology.NODES

@@ -20,7 +20,7 @@ from filelock import FileLock, Timeout
 
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import containers, disks, leftovers, spark_master
+from onceproof.harness.cluster import consent, containers, disks, existing, leftovers, spark_master
 from onceproof.harness.cluster.addresses import Address, free_address, lock_file
 from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.model.spec import ClusterSpec
@@ -44,6 +44,7 @@ def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterat
         keep = keep and cluster.healthy()
         raise
     finally:
+        keep = keep and not spec.bootstrap  # its proxies end with this process
         if keep and spec.has_secrets:
             say(f"cluster {cluster.address.name} is not kept, because it has settings that may be secrets")
         keep = keep and not cluster.used_up and not spec.has_secrets
@@ -163,6 +164,8 @@ def remove(name: str, client: docker.DockerClient, say: Say = lambda _: None) ->
     """
     folder = paths.clusters_dir() / name
     count, folders = _kill_processes(folder) + containers.remove(name, client), int(folder.exists())
+    if not existing.tidy(folder, say):
+        return count
     disks.remove(folder)
     lease_file(name).unlink(missing_ok=True)
     say(f"{name}: removed, {count} processes, containers and networks")
@@ -203,6 +206,9 @@ def _labelled(client: docker.DockerClient) -> set[str]:
 
 
 def _take(spec: ClusterSpec, say: Say) -> tuple[Cluster, FileLock]:
+    if spec.bootstrap:
+        consent.check(spec.bootstrap)
+        return _make(spec, say)
     for name in sorted(_known()):
         lock = FileLock(lease_file(name), thread_local=False)
         try:
@@ -239,10 +245,11 @@ def _make(spec: ClusterSpec, say: Say) -> tuple[Cluster, FileLock]:
     paths.made(paths.clusters_dir())
     with FileLock(lock_file(), timeout=_OTHERS_DEADLINE_S):  # one cluster starts at a time
         address = free_address()
+        cluster = (existing.ExistingCluster if spec.bootstrap else Cluster)(spec, address)
         lock = FileLock(lease_file(address.name), thread_local=False)
         lock.acquire(timeout=0)
-        cluster = Cluster(spec, address)
-        say(f"starting cluster {address.name}, {spec.system} {spec.version}, ports {address.ports}00 and up")
+        what = f"the proxies to {spec.bootstrap}" if spec.bootstrap else f"{spec.system} {spec.version}"
+        say(f"starting cluster {address.name}, {what}, ports {address.ports}00 and up")
         try:
             cluster.write_files()
             cluster.up()

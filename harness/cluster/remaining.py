@@ -52,6 +52,8 @@ def remaining(
                 continue
             error = message.error()
             place = str(message.topic()), int(message.partition() or 0)
+            if error is not None and error.code() == KafkaError.GROUP_AUTHORIZATION_FAILED:  # no group is needed
+                continue
             if error is not None and error.code() != KafkaError._PARTITION_EOF:
                 raise KafkaException(error)
             if place in asked:

@@ -10,7 +10,7 @@ to write a marker to a partition of its own broker. Without that link no such tr
 has none.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 BROKERS = (1, 2, 3)
@@ -85,6 +85,11 @@ def node_of(kafka_id: int) -> str:
     """Return the node name for a Kafka node id: brokers have ids from 1, controllers from 101."""
     if kafka_id > CONTROLLER_ID_BASE:
         return f"controller{kafka_id - CONTROLLER_ID_BASE}"
+    return broker(kafka_id)
+
+
+def broker(kafka_id: int) -> str:
+    """Return the node name of a broker, whatever its id is."""
     return f"broker{kafka_id}"
 
 
@@ -99,9 +104,9 @@ def links_between(some: set[str], others: set[str]) -> list[str]:
     return [name for name, a, b in ends if (a in some and b in others) or (a in others and b in some)]
 
 
-def lane_links(lane: int) -> list[str]:
+def lane_links(lane: int, brokers: Iterable[int] = BROKERS) -> list[str]:
     """Return the links of a lane to the brokers, one to each."""
-    return [f"lane{lane}->broker{broker}" for broker in BROKERS]
+    return [f"lane{lane}->{broker(each)}" for each in brokers]
 
 
 def lane_name(worker: int) -> str:

@@ -118,12 +118,12 @@ class FaultContext:
             state = admin.partitions(self.names.topic(topic))[int(partition)]
             followers = sorted(set(state.replicas) - {state.leader})
             number = state.leader if kind == "leader" else followers[int(kind[-1]) - 1]
-            return None if number is None or state.leader is None else topology.node_of(number)
+            return None if number is None or state.leader is None else topology.broker(number)
         if kind == "transaction-coordinator":
             worker = int(of.removeprefix("worker-"))
-            return topology.node_of(admin.transaction(self.workers.transactional_id(worker)).coordinator)
+            return topology.broker(admin.transaction(self.workers.transactional_id(worker)).coordinator)
         if kind == "group-coordinator":
-            return topology.node_of(admin.group_coordinator(self.names.group))
+            return topology.broker(admin.group_coordinator(self.names.group))
         if kind == topology.DATABASE:
             return kind
         if kind == "controller-leader":

@@ -1,15 +1,17 @@
 """The record of what a run and its application have created. Nothing else is ever deleted.
 
 A topic is the run's if it did not exist when the run began, and the run created it, or a request of the application
-asked for it to be created or wrote to it.
+asked for it to be created or wrote to it. On a cluster that others use, writing to it is not enough, and the record is
+on disk as well (`cluster/creations.py`).
 """
 
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from onceproof.harness.cluster.admin import Admin, AdminError
+from onceproof.harness.cluster.creations import Creations
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.model.databases import transaction
 from onceproof.harness.record.apis import OFFSET_FETCH
@@ -33,12 +35,16 @@ class Created:
         self._groups_before: frozenset[str] | None = None  # None without an application
         self._tables: list[tuple[str, str]] = []
         self.log_starts: Mapping[Partition, int] = {}
+        self._creations: Creations | None = None
+        self._recorded: set[tuple[str, str]] = set()
 
-    def begin(self, admin: Admin, groups: Iterable[str]) -> None:
+    def begin(self, admin: Admin, groups: Iterable[str], creations: Creations | None = None) -> None:
         """Note what exists before an application is started, and which `groups` it is going to use."""
+        self._creations = creations
         self._before = frozenset(admin.topics())
         self._groups_before = frozenset(admin.groups())
         self._groups = set(groups) - self._groups_before
+        self._record({}, self._groups)
         logs = [(topic, number) for topic in _INTERNAL if topic in self._before for number in admin.partitions(topic)]
         self.log_starts = admin.offsets(logs, "latest", "read_uncommitted")
 
@@ -46,10 +52,30 @@ class Created:
         """Return whether a topic existed when the run began."""
         return topic in self._before
 
+    def group_existed(self, group: str) -> bool:
+        """Return whether a group existed when the run began."""
+        return group in (self._groups_before or ())
+
+    def _record(self, topics: Mapping[str, str], groups: Iterable[str] = ()) -> None:
+        """Write what is new to the disk, if others use the cluster."""
+        topics = {name: id_ for name, id_ in topics.items() - self._recorded if name not in self._before}
+        self._recorded.update(topics.items())
+        if self._creations is not None and (topics or groups):
+            self._creations.add(topics, groups)
+
+    def disown(self, topics: Sequence[str]) -> None:
+        """Take back topics that somebody else has made in the meantime."""
+        with self._lock:
+            self._named.difference_update(topics)
+        if self._creations is not None:
+            self._creations.disown(topics)
+
     def add(self, topics: Iterable[str]) -> None:
         """Record topics, by name or id."""
         with self._lock:
-            self._named.update(topics)
+            named = set(topics)
+            self._named |= named
+            self._record(dict.fromkeys(named, ""))
 
     def table(self, url: str, name: str, columns: str) -> None:
         """Create a table in the database of a JDBC URL, and record it. Raises HarnessError when it exists."""
@@ -68,10 +94,12 @@ class Created:
         """Record the topics and the group that a request may create."""
         if body.get("groupId") and api != OFFSET_FETCH and self._groups_before is not None:
             with self._lock:
-                self._groups = self._groups | ({body["groupId"]} - self._groups_before)
+                new = {body["groupId"]} - self._groups_before - self._groups
+                self._groups = self._groups | new
+                self._record({}, new)
         if api == _CREATE_TOPICS and not body.get("validateOnly"):
             self.add(each["name"] for each in body.get("topics", ()))
-        elif api == _PRODUCE:
+        elif api == _PRODUCE and self._creations is None:
             self.add(each.get("topic") or each.get("topicId", "") for each in body.get("batches", ()))
 
     def topics(self, admin: Admin) -> set[str]:
@@ -79,7 +107,10 @@ class Created:
         with self._lock:
             named = set(self._named)
         there = admin.topic_names() if named else {}
-        return {name for id_, name in there.items() if named & {id_, name}} - self._before
+        found = {name: id_ for id_, name in there.items() if named & {id_, name} and name not in self._before}
+        with self._lock:
+            self._record(found)
+        return set(found)
 
     def delete(self, admin: Admin) -> None:
         """Delete the topics and groups. Raises AdminError when the topics cannot be deleted."""
@@ -89,3 +120,5 @@ class Created:
             with suppress(AdminError):  # it was never joined, or has lost its offsets with the topics and is gone
                 admin.delete_group(group)
         self._named, self._groups = set(), set()
+        if self._creations:
+            self._creations.delete(admin)  # what an earlier run could not, and the record

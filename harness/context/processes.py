@@ -172,7 +172,7 @@ class Processes:
             config = {
                 **self._common(),
                 "topic": topic,
-                "group": f"{self._names.prefix}-{role}-observer",
+                "group": self._names.observer_group(role),
                 "family": other,
                 "ledger": str(self._folder / "ledger" / role),
             }

@@ -59,13 +59,19 @@ def transactions(context: FaultContext) -> dict[str, str]:
     }
 
 
+def own_offsets_partitions(context: FaultContext) -> list[Partition]:
+    """Return the groups' partitions of `__consumer_offsets`; none if others may have transactions open in them."""
+    groups = context.names.groups if context.cluster.creations is None else ()
+    return list(map(context.cluster.patient_admin.offsets_partition, groups))
+
+
 def lso_behind(context: FaultContext) -> dict[Partition, tuple[int, int]]:
     """Return the partitions whose last stable offset (LSO) is not their high watermark, with both: (LSO, HW).
 
-    The judged partitions are queried, and the partitions of `__consumer_offsets` of the workers' groups.
+    The judged partitions are queried, and `own_offsets_partitions`.
     """
     admin = context.cluster.admin
-    partitions = [*judged(context), *map(admin.offsets_partition, context.names.groups)]
+    partitions = [*judged(context), *own_offsets_partitions(context)]
     stable = admin.offsets(partitions, "latest", "read_committed")
     high = admin.offsets(partitions, "latest", "read_uncommitted")
     return {each: (stable[each], high[each]) for each in partitions if stable[each] != high[each]}
@@ -74,6 +80,7 @@ def lso_behind(context: FaultContext) -> dict[Partition, tuple[int, int]]:
 def not_in_sync(context: FaultContext) -> list[str]:
     """Return the partitions of the run's and the internal topics that have no leader or a replica out of sync."""
     internal = {"__consumer_offsets", "__transaction_state"} & context.cluster.admin.topics()
+    internal = internal if context.cluster.creations is None else set()  # no fault of the run has touched them
     topics = (*context.names.topics.values(), *sorted(internal))
     return [
         f"{topic}/{partition}"

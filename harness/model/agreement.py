@@ -20,6 +20,7 @@ _OF_WORKERS = {
     "abort": "since nobody but the application can abort its transaction",
     "replace": "since the requests of two processes of one instance cannot be told apart",
 }
+_OF_THE_CLUSTER = ("expire", "raise-feature", "reassign", "retention")
 # With another value of these, a client would not take part in the run, or would do so under another name.
 _OURS = ("bootstrap.servers", "metadata.broker.list", "client.id", "group.id", "group.instance.id", "transactional.id")
 
@@ -97,6 +98,8 @@ def _check_system(scenario: _Scenario, where: str) -> None:
         system = registry.system(scenario.cluster.system)
     except BadInput as error:
         raise BadInput(f"{where}: cluster.system: {error}") from None
+    if scenario.cluster.bootstrap and scenario.workload.database == "postgresql":
+        raise BadInput(f"{where}: workload.database: postgresql; allowed with cluster.bootstrap: sqlite, a JDBC URL")
     if not re.fullmatch(system.versions, scenario.cluster.version, re.ASCII):
         problem = f"{scenario.cluster.version:.60}; allowed: versions that match {system.versions}"
         raise BadInput(f"{where}: cluster.version: {problem}")
@@ -190,7 +193,9 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
 
     The fault may be one of its own or a drawn one.
     """
-    system, kind = registry.system(scenario.cluster.system), registry.fault(spec.name)
+    system, kind = registry.system_of(scenario.cluster), registry.fault(spec.name)
+    if scenario.cluster.bootstrap and (why := _of_nodes(spec)):
+        return f"name: {spec.name}: not with cluster.bootstrap: {why}; allowed: faults of workers, links and requests"
     needed: frozenset[str] = getattr(kind, "needs", frozenset())
     if missing := sorted(needed - system.capabilities):
         return f"name: {spec.name} needs {', '.join(missing)}, which the system {system.name} does not have"
@@ -201,6 +206,17 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     if scenario.app is not None and (problem := _of_app(scenario.pipeline, spec)):
         return problem
     return targets.wrong(spec, scenario.workload, scenario.pipeline) or ""
+
+
+def _of_nodes(spec: FaultSpec) -> str:
+    """Return why a fault is not possible on a cluster that onceproof has not started; empty if it is."""
+    needed: frozenset[str] = getattr(registry.fault(spec.name), "needs", frozenset())
+    target, peer = getattr(spec, "target", None) or "worker-", getattr(spec, "peer", None) or ""
+    if "nodes" in needed or ("links" in needed and not target.startswith("worker-")):
+        return "it acts on a node of the cluster"
+    if peer.startswith(("broker-", "controller-", "database")):
+        return f"{peer} is a node of a cluster that onceproof starts"
+    return "it needs settings of the whole cluster, or changes it" if spec.name in _OF_THE_CLUSTER else ""
 
 
 def _of_app(workload: Pipeline, spec: FaultSpec) -> str:

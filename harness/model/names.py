@@ -78,6 +78,10 @@ class Names:
             return self.pipeline.location(role)
         return generated(role, kind).replace(PREFIX, self.prefix.replace("-", "_") if kind == "table" else self.prefix)
 
+    def observer_group(self, role: str) -> str:
+        """Return the group of the live observer of an output."""
+        return f"{self.prefix}-{role}-observer"
+
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id of a worker."""
         return self.pipeline.stage_of(worker).transactional_id.replace("{instance}", str(worker))

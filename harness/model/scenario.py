@@ -2,7 +2,7 @@
 
     name = "copy-broker-killed"
     about = "…"
-    [cluster]           system, version, features, settings
+    [cluster]           system, version, features, settings; or bootstrap, command_config
     [app]               command, env: an application in place of the workers
     [workload]          name, workers, records, records_per_s, …
     [client.config]     configuration of the Kafka clients, by the client's own names
@@ -51,6 +51,7 @@ from onceproof.harness.model.spec import (
 )
 
 _BYTES_MAX = 1_000_000
+_SESSION_TIMEOUT_MIN_MS = 6_000  # Kafka's default group.min.session.timeout.ms
 FindingClass = Literal[
     "lost",
     "duplicate",
@@ -212,6 +213,11 @@ class Scenario(Strict):
 
 def load(path: Path) -> Scenario:
     """Read and validate a scenario file. Raises BadInput with the file, the key and the allowed values."""
+    return parse(tables(path), where=str(path))
+
+
+def tables(path: Path) -> dict[str, Any]:
+    """Return what a TOML file has. Raises BadInput when it cannot be read."""
     try:
         if path.exists() and not path.is_file():  # a pipe or a device might never end
             raise BadInput(f"{path}: not a file")
@@ -221,12 +227,11 @@ def load(path: Path) -> Scenario:
     except (OSError, ValueError) as error:  # a ValueError: not UTF-8, or a null character in the name
         raise BadInput(f"{path}: cannot be read: {error.strerror if isinstance(error, OSError) else error}") from None
     try:
-        raw = tomllib.loads(text)
+        return tomllib.loads(text)
     except RecursionError:
         raise BadInput(f"{path}: not a scenario: arrays or tables are nested too deeply") from None
     except ValueError as error:  # not TOML, or an integer of thousands of digits
         raise BadInput(f"{path}: not TOML: {error}") from None
-    return parse(raw, where=str(path))
 
 
 def parse(raw: Mapping[str, Any], *, where: str) -> Scenario:
@@ -234,6 +239,9 @@ def parse(raw: Mapping[str, Any], *, where: str) -> Scenario:
     scenario = _validated(raw, where, _model)
     if scenario.app and scenario.app.stages and "workers" not in scenario.workload.model_fields_set:
         work = scenario.workload.model_copy(update={"workers": len(scenario.app.schedule)})
+        scenario = scenario.model_copy(update={"workload": work})
+    if scenario.cluster.bootstrap and "session_timeout_ms" not in scenario.workload.model_fields_set:
+        work = scenario.workload.model_copy(update={"session_timeout_ms": _SESSION_TIMEOUT_MIN_MS})
         scenario = scenario.model_copy(update={"workload": work})
     agreement.check(scenario, where, open_transactions=scenario.expect.open_transactions_at_fault)
     return scenario

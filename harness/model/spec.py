@@ -31,9 +31,12 @@ class Strict(BaseModel):
 class ClusterSpec(Strict):
     """The table `[cluster]` of a scenario. Runs with equal tables can share a kept cluster.
 
+    - `bootstrap`: the address of a test cluster that exists, in the place of one that the run starts. It may have any
+      number of brokers. The command needs `--allow-writes`, and faults of nodes are not possible.
+    - `command_config`: with `bootstrap`, the path of a client.properties, as Kafka's own tools take it.
     - `system`: the system under test, as a registered name or `FILE.py:NAME`.
     - `version`: the system's version; `onceproof run --kafka` overrides it.
-    - `brokers`: the number of brokers, which is always 3; there are always three controllers as well.
+    - `brokers`: the number of brokers that a run starts, which is always 3; there are three controllers as well.
     - `features`: the feature levels with which the cluster is formatted, such as `{ "transaction.version" = 2 }`; other
       features have the default level of the release.
     - `settings`: broker and controller configuration by Kafka's property names; it overrides the harness's settings.
@@ -42,12 +45,22 @@ class ClusterSpec(Strict):
       they share the machine's. It is in memory, and needs root and Linux.
     """
 
+    bootstrap: Annotated[str, Field(max_length=2_000)] = ""
+    command_config: Annotated[str, Field(max_length=4_000)] = ""
     system: Annotated[str, Field(min_length=1)] = "kafka"
     version: str = DEFAULT_KAFKA
     brokers: Literal[3] = 3
     features: dict[Annotated[str, Field(pattern=FEATURE)], Annotated[int, Field(ge=0, le=LEVEL_MAX)]] = {}
     settings: dict[str, str | int | float | bool] = Field(default={}, repr=False)  # the values may be secrets
     disk_mb: Annotated[int, Field(ge=100, le=100_000)] | None = None
+
+    @model_validator(mode="after")
+    def _own_or_existing(self) -> "ClusterSpec":
+        if self.bootstrap and (self.features or self.settings or self.disk_mb or self.system != "kafka"):
+            raise ValueError("bootstrap: not with system, features, settings and disk_mb, which are for a new cluster")
+        if self.command_config and not self.bootstrap:
+            raise ValueError("command_config: allowed with bootstrap")
+        return self
 
     def described(self) -> dict[str, Any]:
         """Return the table as it may be written to a file: without the values of settings that may be secrets."""
@@ -87,7 +100,8 @@ class WorkloadSpec(Strict):
       `delivery.timeout.ms`); at most `transaction_timeout_ms`.
     - `request_timeout_ms`: the time in ms after which a client gives up a request (`socket.timeout.ms`,
       `request.timeout.ms`); it is capped at `transaction_timeout_ms`.
-    - `session_timeout_ms`: the consumers' `session.timeout.ms`, for the classic group protocol only.
+    - `session_timeout_ms`: the consumers' `session.timeout.ms`, for the classic group protocol only. With
+      `cluster.bootstrap` the default is 6000, the least that Kafka's default settings allow.
     - `group_protocol`: the consumers' `group.protocol`; the consumer protocol (KIP-848) needs Kafka 4.0 or later.
     - `assignor`: the consumers' partition assignor, for the classic group protocol only.
     - `static_member`: whether workers are static members of their group (`group.instance.id`, KIP-345).

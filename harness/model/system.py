@@ -17,6 +17,8 @@ from pathlib import Path
 from typing import Literal
 
 Capability = Literal["nodes", "links", "log-access", "transaction-state", "features"]
+# Of a cluster that onceproof has not started. Its logs are fetched.
+OF_EXISTING = frozenset[Capability]({"links", "log-access", "transaction-state"})
 
 
 @dataclass(frozen=True, kw_only=True)

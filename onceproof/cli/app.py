@@ -11,7 +11,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import commands, once
+from onceproof.cli import clusters, commands, once
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -30,6 +30,7 @@ def add(subcommands: Any) -> None:
     check = what.add_parser("check", help="run an application without faults, and say how far it can be judged")
     check.add_argument("scenario", type=Path, help="a TOML file with a table [app]")
     once.add_options(check, quiet="print the result only")
+    clusters.add_allow_writes(check)
     check.set_defaults(command=command, parser=check)
 
 

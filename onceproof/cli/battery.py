@@ -37,10 +37,13 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Execute a battery, and print and write its page."""
-    from onceproof.suite import batch, battery, preflight, repeat
+    from onceproof.suite import batch, battery, battery_plans, preflight, repeat
 
     file = scenarios.find_one(options.scenario)
-    wanted = options.only or battery.suited(scenario.load(file))
+    suited = battery.suited(scenario.load(file))
+    impossible = {} if options.only else battery_plans.impossible(scenario.load(file))
+    impossible = {plan: why for plan, why in impossible.items() if plan in suited}
+    wanted = options.only or [plan for plan in suited if plan not in impossible]
     if options.print:
         commands.say("\n".join(battery.text(file, plan) for plan in wanted).rstrip())
         return commands.AS_EXPECTED
@@ -63,7 +66,13 @@ def command(options: argparse.Namespace) -> int:
             keep=options.keep,
         )
         done = battery.battery(
-            first.name, plans, seed=options.seed, options=how, say=commands.say, adapt=not options.only
+            first.name,
+            plans,
+            seed=options.seed,
+            options=how,
+            say=commands.say,
+            adapt=not options.only,
+            impossible=impossible,
         )
     commands.say(done.page())
     commands.say(f"page: {folder / 'battery.md'}")

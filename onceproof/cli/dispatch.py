@@ -1,6 +1,7 @@
 """Run the command that a command line names, and turn its errors into lines and exit statuses."""
 
 import os
+import shlex
 import signal
 import subprocess
 import sys
@@ -12,6 +13,8 @@ from onceproof.cli.commands import BAD_INPUT, FAILED
 from onceproof.cli.parser import parse
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.base.redaction import without_passwords
+from onceproof.harness.cluster import consent
 
 
 def dispatch(arguments: Sequence[str] | None) -> int:
@@ -20,7 +23,11 @@ def dispatch(arguments: Sequence[str] | None) -> int:
     options = None
     try:
         options = parse(arguments)
-        with terminal.log_shown(quiet=getattr(options, "quiet", False)):
+        options.line = without_passwords(shlex.join(["onceproof", *(sys.argv[1:] if arguments is None else arguments)]))
+        with (
+            terminal.log_shown(quiet=getattr(options, "quiet", False)),
+            consent.given(getattr(options, "allow_writes", False)),
+        ):
             return int(options.command(options))
     except BadInput as error:
         print(f"onceproof: {error}", file=sys.stderr)  # noqa: T201

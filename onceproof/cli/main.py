@@ -23,7 +23,8 @@ onceproof serve [FOLDER]                show runs and their reports in a browser
 onceproof analysis FOLDER               write an analysis of the runs in a folder
 onceproof spark up | down               start or stop a Spark cluster in containers, for --spark-master
 onceproof trace RUN --input N           tell the story of one record (or --output, --key, --transactional-id)
-onceproof audit PATH…                   judge transactions from copied log directories (or --run RUN: from a run's logs)
+onceproof audit PATH…                   judge transactions from copied log directories, --bootstrap or --run RUN
+onceproof reconcile --bootstrap …       find lost and duplicate records between topics that exist
 onceproof images [V]                    build the images that `docker compose up` needs
 onceproof clean [--all] [--dry-run]     remove what interrupted or kept runs left behind, or everything
 onceproof completion SHELL              print a script that completes commands in bash, zsh or fish

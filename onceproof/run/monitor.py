@@ -91,7 +91,10 @@ class Monitor:
     def _tell_of_replicas(self) -> None:
         """Tell of each partition that has another leader or other in-sync replicas than before."""
         admin, names = self._context.cluster.admin, self._context.names
-        for role in (*names.topics, *_INTERNAL):
+        shared = self._context.cluster.creations is not None  # its internal topics may not be described
+        if shared:
+            self._context.created.topics(admin)  # which records the ids of those that an application has made
+        for role in (*names.topics, *(() if shared else _INTERNAL)):
             topic = role if role in _INTERNAL else names.topic(role)
             for partition, state in admin.partitions(topic).items():
                 before = self._replicas.get((role, partition))

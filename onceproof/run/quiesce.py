@@ -19,7 +19,6 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
-from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
@@ -27,7 +26,6 @@ from onceproof.harness.context.settled import await_in_sync, lso_behind, transac
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
 from onceproof.run import done
 
-_CLEANUP_S = 5.0
 _ABORTED_S = 20.0
 _ISR_DEADLINE_S = 60.0
 
@@ -44,9 +42,9 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     alive_until = time.monotonic()
     workers = range(context.plan.scenario.workload.workers)
     context.cluster.proxies.close_connections(
-        link for worker in workers for link in topology.lane_links(topology.lane_of_worker(worker))
+        link for each in workers for link in context.cluster.links_of_worker(each)
     )
-    timeout_s = context.workers.transaction_timeout_s + _CLEANUP_S
+    timeout_s = context.workers.transaction_timeout_s + context.cluster.cleanup_s
     if context.plan.scenario.app is not None and _abort_open_transactions(context):
         timeout_s = _ABORTED_S
     _or_stalled(

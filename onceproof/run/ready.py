@@ -29,7 +29,10 @@ _TOPIC_CONFIG = {
 }
 # The cleaner would remove records of a compacted topic that are yet to be judged.
 _COMPACTION_HELD_OFF = {"min.compaction.lag.ms": str(2**62)}
+_AS_SENT = {"compression.type": "producer"}  # whatever the default of an existing cluster is
 DEADLINE_S = 60.0
+_REPLICAS = 3
+_REFUSALS = ("InvalidConfiguration", "InvalidTopic", "TopicAuthorization", "TopicExists", "PolicyViolation")
 
 
 def describe(context: FaultContext, folder: Path, *, command: str, versions: Mapping[str, str]) -> None:
@@ -57,20 +60,26 @@ def prepare_faults(context: FaultContext) -> None:
             kind.prepare(planned.spec)
 
 
-def make_topics(context: FaultContext, *, replicas: int = 3) -> None:
+def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
     """Create the run's topics and wait until they have leaders and all replicas in sync.
 
     Raises DeadlineError when they do not, WorkloadError when one of them exists or has settings that the cluster
     refuses, and AdminError when it does not answer.
     """
     pipeline, admin = context.names.pipeline, context.cluster.patient_admin
-    if context.plan.scenario.app is not None:
-        context.created.begin(admin, context.names.groups)
+    creations, replicas = context.cluster.creations, replicas or min(_REPLICAS, len(context.cluster.brokers))
+    if context.plan.scenario.app is not None or creations is not None:
+        observers = map(context.names.observer_group, pipeline.topics if creations is not None else ())
+        context.created.begin(admin, [*context.names.groups, *observers], creations)
+    context.cluster.guard(lambda says: context.workers.failures.end(WorkloadError(says)))
+    if creations is not None and (group := next(filter(context.created.group_existed, context.names.groups), None)):
+        raise WorkloadError(f"the group {group} exists, and a run uses only groups that it has created")
     if there := next(filter(context.created.existed, pipeline.on_cluster), None):
         raise WorkloadError(f"the topic {there} exists, and a run uses only topics that it has created")
     alike: dict[tuple[int, tuple[tuple[str, str], ...]], list[str]] = {}
     for topic, each in pipeline.on_cluster.items():
         config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas)), **each.config}
+        config = config if creations is None else _AS_SENT | config
         config |= _COMPACTION_HELD_OFF if "compact" in config["cleanup.policy"] else {}
         alike.setdefault((each.partitions, tuple(config.items())), []).append(topic)
     for (count, settings), topics in alike.items():
@@ -78,11 +87,15 @@ def make_topics(context: FaultContext, *, replicas: int = 3) -> None:
         try:
             admin.create_topics(topics, partitions=count, replicas=replicas, config=dict(settings))
         except AdminError as error:
-            if not str(error).startswith(("InvalidConfiguration", "InvalidTopic")):
+            if str(error).startswith("TopicExists") and creations is not None:
+                context.created.disown(topics)
+            if not str(error).startswith(_REFUSALS):
                 raise
             raise WorkloadError(f"the topic {', '.join(topics)} cannot be created: {error}") from None
     for (count, _), topics in alike.items():
         await_leaders(admin, topics, partitions=count, replicas=replicas)
+    if creations is not None:
+        context.created.topics(admin)  # which records their ids
 
 
 def await_leaders(admin: Admin, topics: Sequence[str], *, partitions: int, replicas: int) -> None:
@@ -90,7 +103,9 @@ def await_leaders(admin: Admin, topics: Sequence[str], *, partitions: int, repli
 
     def led() -> bool:
         states = [state for topic in topics for state in admin.partitions(topic).values()]
-        return len(states) == partitions * len(topics) and all(s.leader and len(s.isr) == replicas for s in states)
+        return len(states) == partitions * len(topics) and all(
+            s.leader is not None and len(s.isr) == replicas for s in states
+        )
 
     until("leaders and in-sync replicas of the new topics", led, deadline_s=DEADLINE_S)
 

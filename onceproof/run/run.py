@@ -231,7 +231,7 @@ class Run:
         self.progress.phase("heal")
         self._nemesis.give_up()
         self.cluster.heal()
-        self.cluster.await_brokers("three registered brokers after the heal")
+        self.cluster.await_brokers("all brokers to be registered after the heal")
 
     def quiesce(self) -> None:
         """Bring the run to rest (`run.quiesce`). Raises the failure of the workers if there is one."""
@@ -337,7 +337,7 @@ class Run:
 
     def _versions(self) -> dict[str, str]:
         packages = ("onceproof", "confluent-kafka", "pyspark")
-        return {"kafka": self.cluster.spec.version, **{name: version(name) for name in packages}}
+        return {"kafka": self.cluster.version, **{name: version(name) for name in packages}}
 
     def _report(self) -> None:
         """Write the report. An error is only shown, since the verdict does not depend on the report."""

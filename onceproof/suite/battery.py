@@ -12,6 +12,7 @@ import tomllib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any
 
 from onceproof.harness.base import files
@@ -29,6 +30,7 @@ from onceproof.suite.battery_plans import suited as suited
 from onceproof.suite.battery_plans import unfit
 
 _BROUGHT = ("faults", "random", "expect", "bug")
+_UNFIT = "These plans do not fit what the application sent without faults; `--only PLAN` runs one:"
 _NAME = re.compile(r"^name\s*=.*$", re.MULTILINE)
 
 
@@ -52,11 +54,12 @@ class Tried:
 
 @dataclass(kw_only=True)
 class Battery:
-    """The plans of a battery that have been tried so far, and those that were `skipped`, each with its reason."""
+    """The plans of a battery that have been tried so far, and those `skipped` or `impossible`, with the reasons."""
 
     name: str
     tried: list[Tried] = field(default_factory=list)
     skipped: dict[str, str] = field(default_factory=dict)
+    impossible: dict[str, str] = field(default_factory=dict)
 
     @property
     def held(self) -> bool:
@@ -79,7 +82,8 @@ class Battery:
                 f"| {each.plan} | {each.headline} | {_seconds(each.recovery_s)} | [report]({each.report}) |"
                 for each in self.tried
             ),
-            *_skipped(self.skipped),
+            *_skipped(self.skipped, _UNFIT),
+            *_skipped(self.impossible, "These plans were skipped on this cluster:"),
             "",
             "## What the requests break",
             "",
@@ -96,11 +100,11 @@ def _seconds(recovery_s: float | None) -> str:
     return "" if recovery_s is None else f"{recovery_s:.1f} s"
 
 
-def _skipped(reasons: Mapping[str, str]) -> list[str]:
+def _skipped(reasons: Mapping[str, str], head: str) -> list[str]:
     if not reasons:
         return []
     rows = (f"- {plan}: {reason}." for plan, reason in reasons.items())
-    return ["", "These plans do not fit what the application sent without faults; `--only PLAN` runs one:", "", *rows]
+    return ["", head, "", *rows]
 
 
 def _lints(tried: Sequence[Tried]) -> list[str]:
@@ -180,14 +184,16 @@ def battery(
     options: batch.Options,
     say: Callable[[str], None],
     adapt: bool = False,
+    impossible: Mapping[str, str] = MappingProxyType({}),
 ) -> Battery:
     """Try the plans on one cluster, and return what came of them.
 
     `name` is the name of what is tried, and `plans` has the scenario of each plan. `battery.md` in the folder of
     `options` is rewritten after each run, and `say` gets a line about it. With `adapt`, plans are skipped that do not
-    fit what an application has sent in the run without faults. Raises HarnessError when a cluster does not come up.
+    fit what an application has sent in the run without faults. `impossible` has the plans that the cluster does not
+    allow, with the reasons. Raises HarnessError when a cluster does not come up.
     """
-    done = Battery(name=name)
+    done = Battery(name=name, impossible=dict(impossible))
     plan_of = {each.name: plan for plan, each in plans}
     runs = [(each, seed + number) for number, (_, each) in enumerate(plans)]
 

@@ -10,6 +10,7 @@ from onceproof.harness.record.transaction_tracker import TransactionTracker
 
 # A battery pauses no instance for longer than this to let its transaction time out.
 _TRANSACTION_TIMEOUT_MAX_S = 120
+_OF_NODES = ("kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers")
 _PAST_SESSION = ("zombie@produced", "zombie@offsets-sent")
 _PAST_TRANSACTION = ("zombie@before-commit", "zombie@offsets-sent")
 
@@ -87,6 +88,12 @@ def suited(loaded: Scenario) -> list[str]:
         *(["kill-leader"] if not work.input_topics else []),
     }
     return [plan for plan in PLANS if plan not in without]
+
+
+def impossible(loaded: Scenario) -> dict[str, str]:
+    """Return the plans that the cluster of a scenario does not allow, each with the reason."""
+    why = "it acts on a node, and onceproof has not started the cluster"
+    return dict.fromkeys(_OF_NODES if loaded.cluster.bootstrap else (), why)
 
 
 def unfit(plan: str, tracker: TransactionTracker) -> str:

@@ -104,7 +104,7 @@ def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
 def _reached(master: str, scenario: Scenario) -> str:
     """Return why the executors of a master do not reach what they have to read."""
     missed = "the brokers of a run, which are on 127.0.0.1" if masters.elsewhere(master) else ""
-    if missed and standalone.containers_of(master):
+    if missed and standalone.containers_of(master) and not scenario.cluster.bootstrap:
         missed = "the database of a run" if scenario.workload.database == databases.POSTGRESQL else ""
     allowed = "allowed: local masters, and for runs without a database a cluster of `onceproof spark up`"
     return f"--spark-master: {master[:80]}: its executors do not reach {missed}; {allowed}" if missed else ""

@@ -18,7 +18,15 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Finding
 from onceproof.verifiers.evidence import membership, suspects, visibility
-from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
+from onceproof.verifiers.evidence.check import (
+    COORDINATOR_LOG,
+    INTERNAL_TOPICS,
+    KNOWN_TRANSACTIONS,
+    LOG,
+    TRANSACTIONAL,
+    Check,
+    Judged,
+)
 from onceproof.verifiers.evidence.findings import finding, span
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 
@@ -63,5 +71,8 @@ def _judge(tables: Tables) -> Judged:
 
 
 CHECK = Check(
-    name="acknowledged", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS)
+    name="acknowledged",
+    claim=CLAIM,
+    run=_judge,
+    needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS, INTERNAL_TOPICS),
 )

@@ -18,7 +18,7 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import incomplete_partitions
-from onceproof.verifiers.evidence.check import LOG, Check, Judged
+from onceproof.verifiers.evidence.check import INTERNAL_TOPICS, LOG, Check, Judged
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import rows
 
@@ -68,7 +68,7 @@ def _positions(tables: Tables) -> list[Reason]:
         for each in tables.facts["internal"]
         if each["end"] != each["high_watermark"]
     ]
-    of_group = tables.pipeline.claim.position != "database"
+    of_group = tables.pipeline.claim.position != "database" and INTERNAL_TOPICS.met(tables)
     reasons += [
         f"the group's committed offset on {topic}/{partition} is {shown.get((topic, partition))}, but the last one in "
         f"its log is {in_log.get((topic, partition))}"

@@ -32,7 +32,7 @@ from onceproof.verifiers.evidence import (
     suspects,
     zombie_writes,
 )
-from onceproof.verifiers.evidence.check import COORDINATOR_LOG, LOG, Check, Judged
+from onceproof.verifiers.evidence.check import COORDINATOR_LOG, INTERNAL_TOPICS, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import explained, finding, place
 from onceproof.verifiers.evidence.rules import Sample
 from onceproof.verifiers.evidence.tables import PLACE, Tables
@@ -115,4 +115,4 @@ def _sequence(tables: Tables, row: Any) -> Sample:
     return {**place(tables, row), **sequence_numbers.of_sequence(row)}
 
 
-CHECK = Check(name="coordinator", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG))
+CHECK = Check(name="coordinator", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG, INTERNAL_TOPICS))

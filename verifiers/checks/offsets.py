@@ -39,7 +39,15 @@ from onceproof.verifiers.evidence import (
     zombie_writes,
 )
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.check import COMMITTED, COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, Check, Judged
+from onceproof.verifiers.evidence.check import (
+    COMMITTED,
+    COORDINATOR_LOG,
+    INTERNAL_TOPICS,
+    KNOWN_TRANSACTIONS,
+    LOG,
+    Check,
+    Judged,
+)
 from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position, source
 from onceproof.verifiers.evidence.membership import BUCKET
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
@@ -278,4 +286,4 @@ def _beyond_end(tables: Tables) -> list[Sample]:
     ]
 
 
-CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COMMITTED, KNOWN_TRANSACTIONS))
+CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COMMITTED, KNOWN_TRANSACTIONS, INTERNAL_TOPICS))

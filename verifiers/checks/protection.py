@@ -19,7 +19,15 @@ from pyspark.sql import DataFrame
 
 from onceproof.harness.record.results import Finding
 from onceproof.verifiers.evidence import membership, non_transactional, unprotected_writes
-from onceproof.verifiers.evidence.check import COORDINATOR_LOG, KNOWN_TRANSACTIONS, LOG, TRANSACTIONAL, Check, Judged
+from onceproof.verifiers.evidence.check import (
+    COORDINATOR_LOG,
+    INTERNAL_TOPICS,
+    KNOWN_TRANSACTIONS,
+    LOG,
+    TRANSACTIONAL,
+    Check,
+    Judged,
+)
 from onceproof.verifiers.evidence.findings import Sample, finding, place, position, told
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
 
@@ -66,5 +74,8 @@ def _offset(tables: Tables, row: Any) -> Sample:
 
 
 CHECK = Check(
-    name="protection", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS)
+    name="protection",
+    claim=CLAIM,
+    run=_judge,
+    needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS, INTERNAL_TOPICS),
 )

@@ -89,6 +89,11 @@ LOG = Need(
     met=lambda tables: (tables.folder / "tables" / "batches.parquet").exists(),
     essential=True,
 )
+INTERNAL_TOPICS = Need(
+    says="__consumer_offsets and __transaction_state do not exist, or the ACL Read on one of these Topics is missing",
+    met=lambda tables: not tables.plan.scenario.cluster.bootstrap or bool(tables.facts["internal"]),
+    essential=True,
+)
 COORDINATOR_LOG = Need(
     says="the log of this system's transaction coordinators cannot be read",
     met=lambda tables: (tables.folder / "tables" / "states.parquet").exists(),

@@ -1,0 +1,214 @@
+"""A cluster that onceproof has not started, with any number of brokers, as a run uses it.
+
+    client ─► Toxiproxy ─► request proxy, if a run needs it ─► gateway ─► TLS, SASL ─► broker
+
+Each lane has a link to each broker, on a port of 127.0.0.1. Faults of workers, connections and requests act on these.
+There are no nodes to act on, and the logs are fetched over the protocol.
+"""
+
+import json
+import logging
+import subprocess
+import time
+from collections.abc import Callable, Iterable
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.artifacts import images
+from onceproof.harness.base import host, paths
+from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.cluster import access, addresses, containers, disks, gateway, topology
+from onceproof.harness.cluster.addresses import Address
+from onceproof.harness.cluster.admin import Admin, AdminError
+from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.creations import Creations
+from onceproof.harness.cluster.links import Proxies
+from onceproof.harness.cluster.request_proxy import Wire
+from onceproof.harness.model.spec import ClusterSpec
+
+_HOST = "127.0.0.1"
+_ADDRESS_FILE = "existing.json"
+_UP_DEADLINE_S = 30.0
+_WIRE_PORT = 4
+_NO_ID = "A" * 22  # of a topic, in a request that has its name
+_log = logging.getLogger(__name__)
+
+
+class ExistingCluster(Cluster):
+    """The cluster of `spec.bootstrap`. Raises BadInput when it cannot be reached. The lock of addresses is held."""
+
+    creations: Creations
+    cleanup_s = 15.0  # Kafka's default transaction.abort.timed.out.transaction.cleanup.interval.ms, and a margin
+
+    def __init__(self, spec: ClusterSpec, address: Address) -> None:
+        self._properties = Path(spec.command_config).absolute() if spec.command_config else None
+        self._secured = access.connection(spec.bootstrap, self._properties)
+        self._advertised = access.brokers(self._secured)
+        super().__init__(spec, address)
+        self.nodes, self.brokers, self.creations = (), tuple(sorted(self._advertised)), Creations(self.folder)
+        pairs = [(lane, broker) for lane in topology.LANES for broker in self.brokers]
+        ports = iter(addresses.free_ports(3 * len(pairs), address))
+        # The ports of Toxiproxy, of the request proxy and of the gateway.
+        self._ports = {pair: (next(ports), next(ports), next(ports)) for pair in pairs}
+        self._links = [
+            topology.Link(name=f"lane{lane}->broker{broker}", listen=f"{_HOST}:{own}", upstream=f"{_HOST}:{last}")
+            for (lane, broker), (own, _, last) in self._ports.items()
+        ]
+        self.proxies = Proxies(address.ports * 100, self._links)
+        self._gateway: gateway.Gateway | None = None
+        self._proxy: subprocess.Popen[bytes] | None = None
+
+    @property
+    def version(self) -> str:
+        """No request tells the release of a broker."""
+        return "unknown"
+
+    def bootstrap(self, lane: int) -> str:
+        """Return the `bootstrap.servers` of a lane."""
+        return ",".join(f"{_HOST}:{self._ports[lane, broker][0]}" for broker in self.brokers)
+
+    def log_dirs(self) -> dict[str, Path]:
+        """Return the folder for what is fetched of each broker, by node name."""
+        return {topology.broker(each): self.folder / "data" / topology.broker(each) for each in self.brokers}
+
+    def write_files(self) -> None:
+        """Write the cluster's folder. It has the path of the properties file, for `clean`, and not its content."""
+        self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        where = {"bootstrap": self.spec.bootstrap, "command_config": str(self._properties or "")}
+        (self.folder / _ADDRESS_FILE).write_text(json.dumps(where))
+        wired = [ports[1] for ports in self._ports.values()]
+        links = [{**vars(link), "enabled": True, "port": port} for link, port in zip(self._links, wired, strict=True)]
+        (self.folder / "links.json").write_text(json.dumps(links))
+        # Transactional ids cannot be deleted, so the names of runs must differ from those of earlier sessions.
+        (self.folder / "run_number").write_text(str(int(time.time()) % 10**9))
+
+    def up(self) -> None:
+        """Start the gateway and Toxiproxy. Raises HarnessError when they do not come up."""
+        links = [
+            {"port": ports[2], "broker": broker, "lane": {each: self._ports[lane, each][0] for each in self.brokers}}
+            for (lane, broker), ports in self._ports.items()
+        ]
+        self._gateway = gateway.Gateway(self._secured, self._advertised, links, self.spec.release)
+        labels = {containers.LABEL: self.address.name, containers.HOME_LABEL: str(paths.home())}
+        self._docker.containers.run(
+            images.TOXIPROXY_IMAGE,
+            ["-host", _HOST, "-port", str(self.address.ports * 100), "-config", "/links.json"],
+            name=f"{self.address.name}-toxiproxy-1",
+            labels={**labels, "com.docker.compose.service": "toxiproxy"},
+            volumes={str(self.folder / "links.json"): {"bind": "/links.json", "mode": "ro,z"}},
+            user=host.container_user(self._docker.info()),
+            network_mode="host",
+            cap_drop=["ALL"],
+            read_only=True,
+            detach=True,
+        )
+        until("Toxiproxy to listen in this machine's network", self.proxies.healthy, deadline_s=_UP_DEADLINE_S)
+        self.await_brokers("the brokers to answer through the gateway")
+        try:
+            self.admin.transactional_ids("")
+        except AdminError:  # it does not implement KIP-664
+            self.system = replace(self.system, capabilities=self.system.capabilities - {"transaction-state"})
+
+    def await_brokers(self, what: str, abort: Callable[[], None] = lambda: None) -> None:
+        """Wait until the cluster answers. Raises DeadlineError after 30 seconds."""
+        until(what, self.admin.brokers, deadline_s=_UP_DEADLINE_S, abort=abort)
+
+    def guard(self, on_refusal: Callable[[str], None]) -> None:
+        """Let no request change the topics and groups that exist now; `on_refusal` is told of one that would have."""
+        assert self._gateway is not None
+        own_topics, own_groups = self.creations.recorded()  # what an earlier run could not delete
+        names = {
+            id_: name for id_, name in self.patient_admin.topic_names().items() if id_ not in own_topics.get(name, ())
+        }
+
+        def refused(request: str, kind: str, name: str) -> None:
+            on_refusal(f"{request} was refused: the {kind} {names.get(name, name)} existed before the run")
+
+        self._gateway.on_refusal = refused
+        self._gateway.guard({*names, *names.values()} - {_NO_ID}, self.patient_admin.groups() - own_groups)
+
+    def healthy(self) -> bool:
+        """Return whether the gateway runs, all links are intact, and the cluster has the same brokers."""
+        try:
+            same = tuple(self.admin.brokers()) == self.brokers
+            return self._gateway is not None and self._gateway.runs and self.proxies.healthy() and same
+        except HarnessError:
+            return False
+
+    def put_wire(
+        self,
+        links: Iterable[str],
+        on_event: Callable[[dict[str, Any]], None],
+        *,
+        report: Iterable[str] = (),
+        release: str = "",
+    ) -> None:
+        """Start the request proxy as `Cluster.put_wire` does, for all links of the lanes that these links belong to."""
+
+        def of_lanes(some: Iterable[str]) -> set[str]:
+            lanes = {each.partition("->")[0] for each in some}
+            return {each.name for each in self._links if each.name.partition("->")[0] in lanes}
+
+        control = self.address.ports * 100 + _WIRE_PORT
+        self._proxy = gateway.start_proxy(self.folder / "links.json", control, release or self.spec.release)
+        self.wire = Wire(control, on_event)
+        if reported := of_lanes(report):
+            self.wire.report(reported)
+        wanted, ports = of_lanes(links), zip(self._links, self._ports.values(), strict=True)
+        self._wired = {link.name: f"{_HOST}:{own[1]}" for link, own in ports if link.name in wanted}
+        self.proxies.lead(self._wired)
+
+    def take_wire_out(self) -> None:
+        """Route every link directly to the gateway and end the request proxy, if there is one."""
+        if self.wire is not None:
+            self.wire.close()
+        if self._proxy is not None:
+            self._proxy.kill()
+            self._proxy.wait(_UP_DEADLINE_S)
+        wired, self._wired, self.wire, self._proxy = self._wired, {}, None, None
+        if wired:
+            self.proxies.lead({link.name: link.upstream for link in self._links if link.name in wired})
+
+    def heal(self) -> None:
+        """Restore every link. This call is idempotent."""
+        self._or_restarted(self.proxies.heal_all)
+
+    def down(self) -> None:
+        """End the proxies. The folder stays, for `clean`, if it records something that could not be deleted."""
+        while self._admins:
+            self._admins.popitem()[1].close()
+        if self._gateway is not None:
+            self._gateway.close()
+        containers.remove(self.address.name, self._docker)
+        self._wired = {}
+        self.take_wire_out()
+        if tidy(self.folder, _log.warning):
+            disks.remove(self.folder)
+        self._docker.close()
+
+
+def tidy(folder: Path, say: Callable[[str], None]) -> bool:
+    """Delete what killed runs have left on the existing cluster of a folder; return whether nothing remains."""
+    creations = Creations(folder)
+    if not creations:
+        return True
+    where = json.loads((folder / _ADDRESS_FILE).read_text())
+    try:
+        secured = access.connection(
+            where["bootstrap"], Path(where["command_config"]) if where["command_config"] else None
+        )
+        access.brokers(secured)
+        with closing(Admin(secured, name="onceproof", patient=True)) as admin:
+            deleted, left = creations.delete(admin)
+    except (BadInput, HarnessError) as error:
+        say(f"{folder.name}: not deleted from {where['bootstrap']}; `onceproof clean` tries again: {error}")
+        return False
+    for line in (
+        *(f"deleted {each}" for each in deleted),
+        *(f"left {each}, which may be in use; `onceproof clean` tries a group again" for each in left),
+    ):
+        say(f"{where['bootstrap']}: {line}")
+    return not creations
