@@ -96,6 +96,8 @@ nav:
       - New Kafka releases: new-releases.md
   - Examine a cluster:
       - Existing clusters: existing-clusters.md
+      - Reconcile: reconcile.md
+      - Audit: audit.md
   - Understand a result:
       - The verdict: concepts/verdict.md
       - Anomalies: concepts/anomalies.md
