@@ -19,7 +19,6 @@ import org.apache.kafka.common.network.ByteBufferSend;
 import org.apache.kafka.common.network.NetworkSend;
 import org.apache.kafka.common.network.Selectable;
 import org.apache.kafka.common.network.Selector;
-import org.apache.kafka.common.utils.LogContext;
 import org.apache.kafka.common.utils.Time;
 
 /**
@@ -35,14 +34,26 @@ final class Brokers {
     private final AtomicInteger made = new AtomicInteger();
 
     Brokers(Map<String, Object> settings) {
-        LogContext log = new LogContext();
         selector = new Selector(Selector.NO_IDLE_TIMEOUT_MS, new Metrics(), Time.SYSTEM, "gateway",
-            ClientUtils.createChannelBuilder(new AdminClientConfig(settings), Time.SYSTEM, log), log);
+            ClientUtils.createChannelBuilder(new AdminClientConfig(settings), Time.SYSTEM, logContext()), logContext());
         Thread loop = Control.start("brokers", this::loop);
         loop.setUncaughtExceptionHandler((thread, error) -> {
             error.printStackTrace();
             System.exit(1);
         });
+    }
+
+    /** A LogContext, whose package Kafka 4.4 has changed. */
+    @SuppressWarnings("unchecked")
+    private static <T> T logContext() {
+        for (String name : new String[] {"internals.LogContext", "LogContext"}) {
+            try {
+                return (T) Class.forName("org.apache.kafka.common.utils." + name).getConstructor().newInstance();
+            } catch (ReflectiveOperationException elsewhere) {
+                continue;
+            }
+        }
+        throw new IllegalStateException("Kafka's classes have no LogContext");
     }
 
     /** Begin to connect. `closed` is called once, when the connection has ended or could not be made. */
