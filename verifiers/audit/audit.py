@@ -77,7 +77,8 @@ def _audit(copies: Copies, count: int) -> Audit:
     best = {place: each for place, each in chosen.items() if each[1].damaged is None}
     if any(topic == COORDINATORS for topic, _ in torn):
         copies = replace(copies, stopped=False)
-    torn |= set(logs.with_losses(copies, held))
+    with_losses = set(logs.with_losses(copies, held))
+    torn |= with_losses
     judged = {place: log for place, (_, log) in best.items() if place[0] != COORDINATORS}
     settled = {place for place in judged if copies.stopped and place not in torn and place[0] not in copies.unsettled}
     batches = _whole_parts(copies, {place: best[place] for place in judged})
@@ -93,7 +94,12 @@ def _audit(copies: Copies, count: int) -> Audit:
     differ, first = logs.divergence(copies, ranges, SAMPLES_MAX)
     if differ:
         findings.append(Finding(cls="replica-divergence", count=differ, says=replica_divergence.SAYS, samples=first))
-    reasons = [*copies.reasons, *markers.reasons, *logs.reasons(copies, held), *logs.uncompared(copies, held, ranges)]
+    reasons = [
+        *copies.reasons,
+        *markers.reasons,
+        *logs.reasons(held, with_losses),
+        *logs.uncompared(copies, held, ranges),
+    ]
     reasons += states.overdue(copies, known, judged)
     if copies.of_topics is not None:
         reasons += copies.of_topics({row[0] for row in rows(known.decisions.select("topic").distinct())})

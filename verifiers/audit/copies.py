@@ -21,6 +21,7 @@ from onceproof.harness.record.tables import BATCHES, STATES
 from onceproof.verifiers.audit import directories
 from onceproof.verifiers.audit.checkpoints import Noted, Place
 from onceproof.verifiers.collect import segments
+from onceproof.verifiers.evidence.rules import COORDINATORS
 
 _BATCH_BYTES = 200  # there may be as many batches as the logs have of these, rarely more
 _OF_BATCH = [name for name in BATCHES.columns if name not in ("marker", "fate")]
@@ -32,7 +33,8 @@ class Copies:
     """What was read.
 
     `batches`    the batches of all replicas: the columns of that table, timestamp_ms, leader_epoch and rewritten
-    `states`     the records of __transaction_state: the columns of that table, broker, timestamp_ms, timeout_ms
+    `state_rows` the records of __transaction_state: the columns of that table, broker, timestamp_ms, timeout_ms
+    `states`     those of one replica as a list, after `read_states`
     `damage`     what could not be read, as `LogSource.java` gives it
     `size`       the number of bytes that are read, about
     `noted`      what is known of each replica, which may have no batch
@@ -48,7 +50,7 @@ class Copies:
     """
 
     batches: DataFrame
-    states: DataFrame
+    state_rows: DataFrame
     size: int
     damage: DataFrame | None = None
     noted: Mapping[tuple[Place, str], Noted] = field(default_factory=dict)
@@ -59,6 +61,7 @@ class Copies:
     bootstrap: str = ""
     now_ms: int = 0
     of_topics: Callable[[Set[str]], Iterable[Reason]] | None = None
+    states: list[dict[str, Any]] = field(default_factory=list)
     reasons: list[Reason] = field(default_factory=list)
     limits: list[Limit] = field(default_factory=list)
 
@@ -76,7 +79,7 @@ def frames(spark: SparkSession, options: Mapping[str, str]) -> dict[str, Any]:
     renamed = "partition AS log", "state_producer_id AS producer_id", "state_epoch AS producer_epoch"
     return {
         "batches": read.where("first IS NOT NULL").select(*_OF_BATCH, "timestamp_ms", "leader_epoch", "rewritten"),
-        "states": read.where("state IS NOT NULL").selectExpr("broker", *renamed, *_OF_STATE),
+        "state_rows": read.where("state IS NOT NULL").selectExpr("broker", *renamed, *_OF_STATE),
         "damage": read.where("damage IS NOT NULL").select("topic", "partition", "broker", "segment", "rest", "damage"),
     }
 
@@ -96,7 +99,7 @@ def of_run(folder: Path, start: Start) -> Copies:
     states = spark.read.schema(STATES.spark).parquet(str(known.absolute()))
     return Copies(
         batches=frame.selectExpr("*", "0L AS timestamp_ms", "-1 AS leader_epoch", "false AS rewritten"),
-        states=states.selectExpr("*", "'' AS broker", "0L AS timestamp_ms", "0 AS timeout_ms"),
+        state_rows=states.selectExpr("*", "'' AS broker", "0L AS timestamp_ms", "0 AS timeout_ms"),
         size=sum(path.stat().st_size for path in footers),
         stopped=True,
         own=True,
@@ -137,3 +140,18 @@ def of_directories(
         unsettled=found.made_again,
         limits=[Limit(says=f"the topics {', '.join(found.made_again)} {says}")] if found.made_again else [],
     )
+
+
+def read_states(found: Copies, preferred: Callable[[Place], Sequence[str]]) -> None:
+    """Fill `found.states` from the first replica, in the order of `preferred`, that has records of a coordinator's log.
+
+    This is an interface of 09c7219, which takes memory for each transaction. The audit leaves the states in Spark.
+    """
+    held: dict[int, dict[str, list[dict[str, Any]]]] = {}
+    for row in found.state_rows.orderBy("log", "offset").toLocalIterator():
+        state = {name: row[name] for name in STATES.columns}
+        held.setdefault(row["log"], {}).setdefault(row["broker"], []).append(state)
+    found.states = []
+    for log, of in held.items():
+        brokers = of if found.own else preferred((COORDINATORS, log))
+        found.states += next((of[broker] for broker in brokers if broker in of), [])

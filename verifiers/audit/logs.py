@@ -8,7 +8,7 @@ A log is judged behind its last missing offset, and not at all if a batch does n
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from pyspark.sql import Row
@@ -54,6 +54,11 @@ class Log:
     def holed(self) -> bool:
         """Whether offsets are missing between its first and its last one."""
         return self.whole_from > self.first
+
+    @property
+    def whole(self) -> bool:
+        """Whether it has every offset from its first to its last one, and every batch has its CRC."""
+        return not self.holed and self.damaged is None
 
 
 def logs(copies: Copies) -> dict[Place, dict[str, Log]]:
@@ -217,12 +222,17 @@ def with_losses(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> list
     return [place for place in holed if copies.stopped and not cleaned(place)]
 
 
-def reasons(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> Iterator[Reason]:
-    """Yield why partitions cannot be judged: the best replica of each has damaged batches, or offsets are missing."""
-    for (topic, partition), of in sorted(held.items()):
-        if (damaged := of[chosen(of)].damaged) is not None:
-            yield unknown(f"{topic}/{partition} offset {damaged}: the bytes do not have their CRC")
-    if holed := [f"{topic}/{partition}" for topic, partition in with_losses(copies, held)]:
+def reasons(held: Mapping[Place, Mapping[str, Log]], judged: Container[Place]) -> Iterator[Reason]:
+    """Yield why partitions cannot be judged: the best replica of each has damaged batches, or offsets are missing.
+
+    Offsets may be missing in partitions that are not in `judged`.
+    """
+    best = {place: of[chosen(of)] for place, of in sorted(held.items())}
+    for (topic, partition), log in best.items():
+        if log.damaged is not None:
+            yield unknown(f"{topic}/{partition} offset {log.damaged}: the bytes do not have their CRC")
+    with_holes = (place for place in best if place in judged and any(log.holed for log in held[place].values()))
+    if holed := [f"{topic}/{partition}" for topic, partition in with_holes]:
         says = "offsets are missing, and no cleaner-offset-checkpoint has them"
         yield unknown(f"{len(holed)} partitions were judged only in part, since {says}: {first_of(holed)}")
 

@@ -58,12 +58,14 @@ def read(copies: Copies, best: Mapping[Place, tuple[str, Log]]) -> States:
     """Return the states in the replicas that are judged; `best` has broker and log of each intact partition."""
     mine = {number: each for (topic, number), each in best.items() if topic == COORDINATORS}
     if copies.own:
-        known = copies.states.selectExpr("*", "0L AS whole_from", f"{NEVER}L AS done_below", "0L AS states_end")
+        known = copies.state_rows.selectExpr("*", "0L AS whole_from", f"{NEVER}L AS done_below", "0L AS states_end")
     else:
         below = copies.done_below or {}
         facts = [(n, broker, log.whole_from, below.get(n, NEVER), log.last_ms) for n, (broker, log) in mine.items()]
         columns = "log int, broker string, whole_from bigint, done_below bigint, states_end bigint"
-        known = copies.states.join(F.broadcast(small(copies.states.sparkSession, facts, columns)), ["log", "broker"])
+        known = copies.state_rows.join(
+            F.broadcast(small(copies.state_rows.sparkSession, facts, columns)), ["log", "broker"]
+        )
     records = known.selectExpr(
         "* EXCEPT (broker, done_below)",
         f"lead(state) {_FOLLOWING} AS next_state",

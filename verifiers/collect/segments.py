@@ -49,6 +49,18 @@ def read(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
     return spark.read.format("onceproof.SegmentSource").options(**options(replicas)).load().select(*BATCHES.columns)
 
 
+def read_with_ends(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
+    """Return the batches of these replicas, as `read` does, with the columns `segment` and `rest`, which are null.
+
+    In addition, there is a row for each segment that ends in bytes that are no complete batch: topic, partition,
+    broker, the path of the segment, and the number of these bytes. All other columns are null.
+    """
+    listed = list(replicas)
+    ends = spark.read.format("onceproof.LogSource").options(**options(listed)).load().where("rest IS NOT NULL")
+    ends = ends.select("topic", "partition", "broker", "segment", "rest")
+    return read(spark, listed).unionByName(ends, allowMissingColumns=True)
+
+
 def options(replicas: Iterable[Replica]) -> dict[str, str]:
     """Return the options with which a data source reads these replicas. Raises BadInput as `read` does."""
     return {"replicas": "\n".join(map(_line, replicas)), "task_bytes": str(_TASK_BYTES)}
