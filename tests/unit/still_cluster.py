@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any, cast
 
 from onceproof.harness.base.connection import Connection
+from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Transaction
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.created import Created
@@ -111,6 +112,10 @@ class StillContext:
             connection=lambda lane: Connection(bootstrap=f"lane-{lane}"),
             proxies=SimpleNamespace(close_connections=lambda links: self.calls.append(f"close {len(list(links))}")),
             used_up=False,
+            creations=None,
+            cleanup_s=0.1,
+            brokers=topology.BROKERS,
+            links_of_worker=lambda worker: topology.lane_links(topology.lane_of_worker(worker)),
         )
         workers = SimpleNamespace(
             tracker=None,

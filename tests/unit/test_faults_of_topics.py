@@ -74,7 +74,7 @@ def test_links_to_the_database(keys: dict[str, Any], hit: list[str]) -> None:
     scenario = parse({"name": "x", "about": "x", "workload": ON_DATABASE, "faults": [raw]}, where="test")
     [spec] = scenario.faults
     assert isinstance(spec, _links.LinksSpec)
-    context: Any = SimpleNamespace(node=lambda role: role)
+    context: Any = SimpleNamespace(node=lambda role: role, cluster=SimpleNamespace(brokers=(1, 2, 3)))
     assert sorted(_links.meant(context, spec)[1]) == sorted(hit)
 
 

@@ -159,7 +159,8 @@ def cluster(folder: Path) -> Cluster:
         Cluster,
         SimpleNamespace(
             folder=folder,
-            spec=SimpleNamespace(version="4.3.1"),
+            version="4.3.1",
+            creations=None,
             heal=lambda: None,
             take_wire_out=lambda: None,
             take_database_out=lambda: None,

@@ -36,8 +36,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[dict[Partition, tuple[int, in
 @pytest.fixture(autouse=True)
 def deadlines(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(done, "_DEADLINE_S", 0.1)
-    for name in ("_CLEANUP_S", "_ISR_DEADLINE_S"):
-        monkeypatch.setattr(module, name, 0.1)
+    monkeypatch.setattr(module, "_ISR_DEADLINE_S", 0.1)
 
 
 def at_rest(workload: str = "copy") -> StillContext:
