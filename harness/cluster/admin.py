@@ -32,6 +32,8 @@ from onceproof.harness.cluster.described import (
 )
 
 _CALL_TIMEOUT_MS, _PATIENT_TIMEOUT_MS = 5000, 60_000
+# A response to CreateTopics that leaves the source of a setting at its default. The topics have been created.
+_NO_SOURCE = "IllegalArgumentException: id should be positive, id: -1"
 _CONFIG_DEADLINE_S = 30.0
 _jvm_lock = threading.Lock()
 
@@ -133,7 +135,11 @@ class Admin:
         topics = jpype.java.util.ArrayList()
         for name in names:
             topics.add(self._admin_package.NewTopic(name, partitions, jpype.JShort(replicas)).configs(options))
-        self._get(self._client.createTopics(topics).all())
+        try:
+            self._get(self._client.createTopics(topics).all())
+        except AdminError as error:
+            if str(error) != _NO_SOURCE:
+                raise
 
     def delete_topics(self, names: Iterable[str]) -> None:
         """Delete topics; one that does not exist raises AdminError."""
@@ -170,7 +176,9 @@ class Admin:
 
     def partitions(self, topic: str) -> dict[int, PartitionState]:
         """Return the state of each partition of a topic, by partition number."""
-        described = self._get(self._client.describeTopics(_strings([topic])).allTopicNames()).get(topic)
+        described = self._description(
+            topic, self._client.describeTopics(_strings([topic])).topicNameValues().get(topic)
+        )
         return {
             int(info.partition()): PartitionState(
                 leader=None if info.leader() is None or info.leader().id() < 0 else int(info.leader().id()),
@@ -182,13 +190,32 @@ class Admin:
 
     def describe(self, names: Iterable[str]) -> dict[str, Topic]:
         """Return these topics, whether they exist and may be read or not."""
-        options = self._admin_package.DescribeTopicsOptions().includeAuthorizedOperations(True)
-        futures = self._client.describeTopics(_strings(set(names)), options).topicNameValues()
-        return {str(each.getKey()): self._topic(each.getValue()) for each in futures.entrySet()}
+        futures = self._client.describeTopics(_strings(set(names)), self._with_operations()).topicNameValues()
+        return {str(name): self._topic(str(name), futures.get(name)) for name in futures.keySet()}
 
-    def _topic(self, future: Any) -> Topic:
+    def _with_operations(self) -> Any:
+        return self._admin_package.DescribeTopicsOptions().includeAuthorizedOperations(True)
+
+    def _description(self, topic: str, future: Any) -> Any:
+        """Return a future's description of a topic.
+
+        DescribeTopicPartitions may have null for the eligible leaders, on which the Java client fails. For an id it
+        sends Metadata instead.
+        """
         try:
-            found = self._get(future)
+            return self._get(future)
+        except AdminError as error:
+            if not str(error).startswith("NullPointerException"):
+                raise
+            listed = self._client.listTopics(self._admin_package.ListTopicsOptions().listInternal(True))
+            if (listing := self._get(listed.namesToListings()).get(topic)) is None:
+                raise AdminError(f"UnknownTopicOrPartitionException: {topic} is not listed") from None
+        ids = self._common.TopicCollection.ofTopicIds(jpype.java.util.List.of(listing.topicId()))
+        return self._get(self._client.describeTopics(ids, self._with_operations()).allTopicIds()).get(listing.topicId())
+
+    def _topic(self, name: str, future: Any) -> Topic:
+        try:
+            found = self._description(name, future)
         except AdminError as error:
             if not str(error).startswith(("TopicAuthorization", "UnknownTopic", "InvalidTopic")):
                 raise

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Transaction
+from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Topic, Transaction
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.created import Created
 from onceproof.harness.model import plan
@@ -53,6 +53,14 @@ class StillAdmin:
 
     def topics(self) -> set[str]:
         return {*self.names.topics.values(), *self.internal}
+
+    def describe(self, names):
+        return {
+            name: Topic(partitions=((name, 0), (name, 1)), readable=True)
+            if name in self.topics()
+            else Topic(exists=False)
+            for name in names
+        }
 
     def topic_names(self) -> dict[str, str]:
         return {f"id of {name}": name for name in (*self.names.topics.values(), *self.others)}

@@ -40,6 +40,9 @@ def _judge(tables: Tables) -> Judged:
         for broker in each["replicas"]
         if broker not in each["isr"]
     ]
+    if reasons and tables.plan.scenario.cluster.bootstrap:
+        says = "they are not in the ISR, or followers do not serve consumers (KIP-392)"
+        reasons = [Reason(kind="indeterminate", says=f"{len(reasons)} replicas were not compared: {says}")]
     differ = [each for each in tables.pinned if len(_held(logs, each)) != 1]  # speed: the batches themselves decide
     if not differ:  # speed: what follows finds nothing then
         return Judged(compared=compared, reasons=reasons)

@@ -5,9 +5,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from py4j.protocol import Py4JJavaError
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.connection import Connection
+from onceproof.harness.base.errors import HarnessError
 
 LEADER = -1
 BROKER = "the leader"  # the column `broker` of what LogSource.java fetches
@@ -40,13 +42,21 @@ def options(
     return {"ranges": "\n".join(lines), "tasks": str(tasks), "bytes_per_s": str(limit), **_client(connection)}
 
 
-def copy(spark: SparkSession, connection: Connection, folders: Mapping[Range, Path]) -> None:
-    """Write each range into its folder as one segment, in Spark's driver. Raises Py4JError when a broker fails."""
+def copy(
+    spark: SparkSession, connection: Connection, folders: Mapping[Range, Path], *, deadline_s: int = _DEADLINE_S
+) -> None:
+    """Write each range into its folder as one segment, in Spark's driver.
+
+    Raises HarnessError when a broker refuses, or gives nothing for `deadline_s`.
+    """
     for folder in folders.values():
         folder.mkdir(parents=True)
     lines = (f"{each.line}\t{folder / f'{each.start:020}.log'}" for each, folder in folders.items())
     jvm: Any = spark._jvm
-    jvm.onceproof.Fetcher.copy(_client(connection), "\n".join(lines))
+    try:
+        jvm.onceproof.Fetcher.copy({**_client(connection), "deadline_s": str(deadline_s)}, "\n".join(lines))
+    except Py4JJavaError as error:
+        raise HarnessError(f"the logs could not be fetched: {error.java_exception.getMessage()}") from None
 
 
 def _client(connection: Connection) -> dict[str, str]:
