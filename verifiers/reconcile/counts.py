@@ -68,7 +68,10 @@ def count(inputs: DataFrame, outputs: DataFrame, *, kept: bool) -> Counts:
 
 
 def short(due: DataFrame, outputs: DataFrame) -> DataFrame:
-    """Return those of the inputs `due` that lack an output. Of inputs with one id, the first ones have the outputs."""
+    """Return those of the inputs `due` that lack an output; `why` is null unless an input may lack it.
+
+    Nothing tells which of the inputs with one id an output is of. The first ones that may not lack it get it.
+    """
     found = outputs.join(due.select("id"), "id", "left_semi").groupBy("id").agg(F.count("*").alias("outputs"))
-    needed = due.selectExpr("*", "sum(least) OVER (PARTITION BY id ORDER BY place) AS needed")
+    needed = due.selectExpr("*", "sum(least) OVER (PARTITION BY id ORDER BY why IS NOT NULL, place) AS needed")
     return needed.join(found, "id", "left").where("least > 0 AND needed > coalesce(outputs, 0)").select(*due.columns)

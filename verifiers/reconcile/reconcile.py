@@ -184,16 +184,16 @@ class _Comparison:
         began_ms = -expiry.NEVER if self._options.since_ms else min(counted.each("first_done_ms").values())
         early = f"timestamp_ms <= {began_ms}L AND {offset_of('place')} < coalesce(first_done, {expiry.NEVER}L)"
         gone, below = f"safe = {expiry.NEVER}L", f"{offset_of('place')} < safe"
-        missing = (
-            counts.short(due.where(f"{offset_of('place')} < processed"), counted.outputs)
+        due = (
+            due.where(f"{offset_of('place')} < processed")
             .join(bounds(safe, "safe"), "log")
             .join(bounds(counted.each("first_done"), "first_done"), "log", "left")
             .selectExpr(
                 "*",
                 f"CASE WHEN {gone} THEN 'unbounded' WHEN {below} THEN 'expired' WHEN {early} THEN 'early' END AS why",
             )
-            .localCheckpoint()
         )
+        missing = counts.short(due, counted.outputs).localCheckpoint()
         excused = (
             missing.where("why IS NOT NULL").groupBy("why", "log").agg(F.count("*"), F.max(F.expr(offset_of("place"))))
         )
