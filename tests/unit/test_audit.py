@@ -14,6 +14,7 @@ from onceproof.cli import commands, main
 from onceproof.harness.base import coordinators
 from onceproof.verifiers.audit import audit, copies
 from onceproof.verifiers.collect import segments
+from onceproof.verifiers.spark.frames import rows
 from onceproof.verifiers.spark.session import session
 from tests.kafka_writer import batch, marker, plain_batch, transaction_state, transactional_id
 from tests.mutants import of_coordinators, of_sequences, of_zombies
@@ -361,5 +362,5 @@ def test_the_readers_of_09c7219(tmp_path):
     copies.read_states(found, lambda place: ["broker 2", "broker 1"])
     assert [each["state"] for each in found.states].count("PrepareCommit") == 3
     replica = segments.Replica(topic="out", partition=0, broker="broker 1", folder=path / "out-0")
-    read = segments.read_with_ends(found.batches.sparkSession, [replica]).collect()
+    read = rows(segments.read_with_ends(found.batches.sparkSession, [replica]))
     assert [(each["first"], each["rest"]) for each in read if each["segment"]] == [(None, 48)] and len(read) == 6

@@ -22,6 +22,7 @@ from onceproof.verifiers.audit import directories
 from onceproof.verifiers.audit.checkpoints import Noted, Place
 from onceproof.verifiers.collect import segments
 from onceproof.verifiers.evidence.rules import COORDINATORS
+from onceproof.verifiers.spark.frames import each_row
 
 _BATCH_BYTES = 200  # there may be as many batches as the logs have of these, rarely more
 _OF_BATCH = [name for name in BATCHES.columns if name not in ("marker", "fate")]
@@ -148,7 +149,7 @@ def read_states(found: Copies, preferred: Callable[[Place], Sequence[str]]) -> N
     This is an interface of 09c7219, which takes memory for each transaction. The audit leaves the states in Spark.
     """
     held: dict[int, dict[str, list[dict[str, Any]]]] = {}
-    for row in found.state_rows.orderBy("log", "offset").toLocalIterator():
+    for row in each_row(found.state_rows.orderBy("log", "offset")):
         state = {name: row[name] for name in STATES.columns}
         held.setdefault(row["log"], {}).setdefault(row["broker"], []).append(state)
     found.states = []
