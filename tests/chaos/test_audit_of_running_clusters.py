@@ -176,6 +176,7 @@ def test_a_hung_transaction_and_late_markers_are_found(theirs, tmp_path, capsys)
     theirs.create("planted")
     expected = [("hung-transaction", 0, 0)]
     with transactions(theirs):
+        by_protocol(theirs)  # a cold Spark takes longer than the planted ids have until they expire
         plant_hung(theirs, ("planted", 0))
         producers = {
             1: Version1(theirs.bootstrap("INSIDE"), "late-1"),
