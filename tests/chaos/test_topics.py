@@ -64,6 +64,7 @@ class Written:
         self.admin.create_topics([self.name], partitions=2, replicas=3, config={})
         self.producer = Producer({"bootstrap.servers": self.bootstrap, "transactional.id": self.name, "log_level": 3})
         self.producer.init_transactions(_CALL_S)
+        self.began_ms = round(time.time() * 1000)
         self.records = [(_KEYS[place % 3], _VALUES[place % 6][0], headers) for place, headers in enumerate(_HEADERS)]
         self.transaction(len(self.records))
         self.producer.commit_transaction(_CALL_S)  # offsets 0 to 11, the marker 12
@@ -73,8 +74,8 @@ class Written:
 
     def transaction(self, count: int) -> None:
         self.producer.begin_transaction()
-        for key, value, headers in self.records[:count]:
-            self.producer.produce(self.name, value, key, partition=0, headers=headers)
+        for place, (key, value, headers) in enumerate(self.records[:count]):
+            self.producer.produce(self.name, value, key, partition=0, headers=headers, timestamp=self.began_ms + place)
         assert self.producer.flush(_CALL_S) == 0
 
     def read(
@@ -102,7 +103,8 @@ def written(chaos_cluster: Cluster) -> Iterator[Written]:
 
 def test_each_column_of_each_record_is_read(written: Written) -> None:
     found = [tuple(row) for row in rows(written.read(0, 17).drop("digest", "header").orderBy("offset"))]
-    assert found == [
+    assert [row[-1] for row in found] == [written.began_ms + place for place in range(len(written.records))]
+    assert [row[:-1] for row in found] == [
         (0, offset, key, value, _VALUES[offset % 6][1], *(_TOLD if offset < 2 else (None, None)), None)
         for offset, (key, value, _) in enumerate(written.records)
     ]
