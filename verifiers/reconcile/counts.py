@@ -18,8 +18,6 @@ _BY_ID = (
     "coalesce(bool_or(inside), false) AS inside",
     "min(IF(least IS NULL, NULL, place)) AS input",
     "min(IF(least IS NULL, NULL, timestamp_ms)) AS input_ms",
-    "min(IF(least IS NULL, place, NULL)) AS output",
-    "min(IF(least IS NULL, timestamp_ms, NULL)) AS output_ms",
 )
 _BY_LOG = (
     "count(*) AS ids",
