@@ -40,8 +40,9 @@ def command(options: argparse.Namespace) -> int:
     from onceproof.suite import batch, battery, battery_plans, preflight, repeat
 
     file = scenarios.find_one(options.scenario)
-    suited = battery.suited(scenario.load(file))
-    impossible = {} if options.only else battery_plans.impossible(scenario.load(file))
+    given = scenario.load(file)
+    suited = battery.suited(given)
+    impossible = {} if options.only else battery_plans.impossible(given)
     impossible = {plan: why for plan, why in impossible.items() if plan in suited}
     wanted = options.only or [plan for plan in suited if plan not in impossible]
     if options.print:
@@ -49,7 +50,7 @@ def command(options: argparse.Namespace) -> int:
         return commands.AS_EXPECTED
     folder = preflight.writable(options.runs)
     preflight.machine(options.spark_master)
-    first = scenarios.on_release(scenario.load(file), options.kafka)
+    first = scenarios.on_release(given, options.kafka)
     plans = []
     for plan, path in battery.write(file, folder, wanted):
         loaded = scenario.load(path)

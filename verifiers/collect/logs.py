@@ -102,7 +102,8 @@ def steps(
 def _internal(context: FaultContext) -> tuple[list[Partition], list[Partition]]:
     """Return the groups' partitions of __consumer_offsets, and all of __transaction_state, if both can be read."""
     admin = context.cluster.patient_admin
-    offsets, coordinators = admin.describe([_OFFSETS])[_OFFSETS], admin.describe([_STATES])[_STATES]
+    described = admin.describe([_OFFSETS, _STATES])
+    offsets, coordinators = described[_OFFSETS], described[_STATES]
     readable = offsets.readable and (coordinators.readable or not coordinators.exists)
     if context.cluster.creations is not None and not readable:
         return [], []
