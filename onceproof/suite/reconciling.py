@@ -89,6 +89,5 @@ def execute(
 def _subject(wanted: Reconciliation, source: Connection, target: Connection) -> str:
     inputs, outputs = (", ".join(each.location for each in side) for side in (wanted.sources, wanted.sinks))
     there = f" at {target.bootstrap}" if target != source else ""
-    return f"{inputs} at {source.bootstrap} against {outputs}{there}" + f", by the group {wanted.group}" * bool(
-        wanted.group
-    )
+    group = f", by the group {wanted.group}" if wanted.group else ""
+    return f"{inputs} at {source.bootstrap} against {outputs}{there}{group}"
