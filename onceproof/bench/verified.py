@@ -3,13 +3,13 @@
 import statistics
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import groupby
 
 KAFKA, PLAIN = "Kafka's ConsumerPerformance", "plain Python consumer with a dict"
 SOURCE = "our source, records discarded"
 FULL, LEDGER = "full", "ledger"
 READERS = {"kafka": KAFKA, "source": SOURCE, "full": FULL, "ledger": LEDGER, "plain": PLAIN}
 _FILLS_THE_HEAP = 10_000_000
-_LARGE_BYTES = 500  # for records of at least this size, reading takes most of the time, and so the target is closer
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,15 +62,16 @@ class Target:
 
 
 def targets(found: Sequence[Measured]) -> list[Target]:
-    """Return the targets for `found`, which has two fillings for each size: a tenth of the records, and all.
+    """Return the targets for the largest filling of each size in `found`, which has a tenth of it before that, or not.
 
     A target that compares with a reader which was not measured is left out, and so are those relative to other readers
     if records are compressed: reading these takes a broker and the network less time, and judging them does not.
     """
+    sizes = [list(same) for _, same in groupby(found, lambda each: each.record_bytes)]
     return [
         target
-        for small, large in zip(found[::2], found[1::2], strict=True)
-        for target in (*_relative(large), *_growth(small, large))
+        for *smaller, large in sizes
+        for target in (*_relative(large), *(each for small in smaller for each in _growth(small, large)))
     ]
 
 
@@ -78,9 +79,11 @@ def _relative(large: Measured) -> Iterator[Target]:
     """Yield the targets relative to other readers of the same topics."""
     if large.compressed:
         return
-    near = 1.4 if large.record_bytes >= _LARGE_BYTES else 1.8
+    if large.cold is not None and KAFKA in large.turns:
+        says = f"{large.record_bytes} B: cold full proof relative to Kafka's tool"
+        yield Target(says=says, value=large.cold.whole / large.median(KAFKA), most=2.5)
     for ours, says, other, named, most in (
-        (FULL, "full proof", KAFKA, "Kafka's tool", near),
+        (FULL, "full proof", KAFKA, "Kafka's tool", 1.3),
         (LEDGER, "ledger mode", KAFKA, "Kafka's tool", 1.3),
         (FULL, "full proof", PLAIN, "plain Python", 1.0),
     ):
@@ -113,10 +116,10 @@ def table(found: Sequence[Measured]) -> str:
         "|---|---|---|---|---|---|---|",
     ]
     for each in found:
-        lines += [_row(each, name, each.median(name), _parts(each, name), each.peak(name)) for name in each.turns]
         if each.cold is not None:
             parts = ", ".join(f"{spent:.1f}" for spent in each.cold.seconds.values())
             lines.append(_row(each, "full, cold", each.cold.whole, parts, each.cold.peak_mb))
+        lines += [_row(each, name, each.median(name), _parts(each, name), each.peak(name)) for name in each.turns]
     lines += ["", "| target | measured | at most | result |", "|---|---|---|---|"]
     lines += [
         f"| {each.says} | {each.value:.2f} | {each.most:g} | {'met' if each.held else '**missed**'} |"

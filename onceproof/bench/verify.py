@@ -20,10 +20,12 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from functools import partial
+from itertools import product
 from pathlib import Path
-from typing import Any
 
-from onceproof.bench import baselines
+from onceproof.bench import baselines, fillings
+from onceproof.bench.fillings import Filling
+from onceproof.bench.fillings import FillRun as FillRun
 from onceproof.bench.verified import FULL, KAFKA, LEDGER, PLAIN, READERS, SOURCE, Measured, Turn, targets
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
@@ -32,16 +34,12 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import judged
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
-from onceproof.harness.record.events import Event, Filled, Finished
 from onceproof.harness.record.results import Mode
-from onceproof.run import ready
-from onceproof.run.ready import is_from
-from onceproof.run.run import Run
+from onceproof.run.room import new_folder
 from onceproof.verifiers.collect import collect, records
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.spark import session as spark
 from onceproof.verifiers.verify import verify as judge
-from onceproof.workloads import processes
 
 SCHEMA_VERSION = 1
 # Replicating the records of the coordinators would slow down each transaction of the fillers.
@@ -56,52 +54,6 @@ SPEC = Scenario(
     cluster=ClusterSpec(settings=dict.fromkeys(_ONE_REPLICA, 1)),
     workload=WorkloadSpec(name="copy"),
 )
-_FILL_STARTS_S = 120.0
-_SLOWEST_FILL = 10_000  # records in a second; two cores fill some 30,000
-_OF_A_FILLER = {"records", "record_bytes", "keys", "partitions", "transaction_records", "compression"}
-
-
-class FillRun(Run):
-    """A run whose topics are filled by fillers, without workers."""
-
-    def work(self) -> None:
-        """Create the topics and fill them. Raises DeadlineError when a filler does not finish."""
-        workload = self.plan.scenario.workload
-        ready.describe(self.context, self.folder, command=self._command, versions=self._versions())
-        ready.make_topics(self.context, replicas=1)
-        done: dict[str, int] = {}
-
-        def show(event: Event) -> None:
-            if isinstance(event, Filled):
-                done[event.source] = event.records
-                self.progress.live(f"{sum(done.values()):,} of {workload.records:,} records")
-
-        self.history.listen(show)
-        for worker in range(workload.workers):
-            self.workers.start_other(worker, processes.FILLER, self._filler(worker))
-        deadline_s = _FILL_STARTS_S + workload.records / _SLOWEST_FILL
-        for worker in range(workload.workers):
-            self.history.wait(
-                f"filler {worker} to finish",
-                Finished,
-                partial(is_from, f"worker-{worker}"),
-                deadline_s=deadline_s,
-                abort=self.workers.failures.check_started,
-            )
-        self.history.forget()
-
-    def _filler(self, worker: int) -> dict[str, Any]:
-        """Return the configuration of one of the processes that fill the topics."""
-        work = self.plan.scenario.workload
-        return {
-            "fillers": work.workers,
-            "seed": self.plan.seed,
-            "topics": dict(self.names.topics),
-            "group": self.names.group,
-            "ledger": str(self.folder / "ledger"),
-            "transactional_id": self.names.transactional_id(worker),
-            **work.model_dump(include=_OF_A_FILLER),
-        }
 
 
 def verify(
@@ -114,52 +66,38 @@ def verify(
     folder: Path,
     progress: Progress,
     master: str,
+    keep: bool = False,
+    tenth: bool = True,
 ) -> list[Measured]:
-    """Fill topics and measure readers, for each size and first with a tenth of the records.
+    """Fill topics and measure readers, for each size, and with `tenth` first for a tenth of the records.
 
     `rounds` is the number of turns of each reader, `readers` has names of `verified.READERS`, and `compression` is the
-    `compression.type` of the producers. Raises HarnessError when a reader fails, reads wrong records, or the verdict is
-    not valid.
+    `compression.type` of the producers. With `keep`, the cluster and its topics stay for the next call. Raises
+    HarnessError when a reader fails, reads wrong records, or the verdict is not valid.
     """
     found = []
-    with pool.lease(SPEC.cluster, keep=False, say=progress.say) as cluster:
-        for record_bytes in sizes:
-            for count in (max(1, records // 10), records):
-                workload = SPEC.workload.model_copy(
-                    update={
-                        "records": count,
-                        "record_bytes": record_bytes,
-                        "transaction_records": 2_000,
-                        "compression": compression,
-                        "observer": False,
-                    }
-                )
-                progress.phase(f"fill {count:,} records of {record_bytes} B")
-                filled = FillRun(
-                    SPEC.model_copy(update={"workload": workload}),
-                    seed=1,
-                    cluster=cluster,
-                    runs=folder,
-                    progress=progress,
-                    master=master,
-                )
-                try:
-                    filled.work()
-                    filled.quiesce()
-                    measured = _measure(filled, rounds, readers, progress, master)
-                    found.append(measured)
-                    if FULL in measured.turns:
-                        _repeat(measured, filled, rounds * (records // count - 1), progress, master)
-                finally:
-                    filled.close()
-                shutil.rmtree(filled.folder)
-                _write(found, folder)
+    counts = (max(1, records // 10), records) if tenth else (records,)
+    with pool.lease(SPEC.cluster, keep=keep, say=progress.say) as cluster:
+        for record_bytes, count in product(sizes, counts):
+            sized = {"records": count, "record_bytes": record_bytes, "compression": compression}
+            workload = SPEC.workload.model_copy(update={**sized, "transaction_records": 2_000, "observer": False})
+            with fillings.filled(
+                SPEC.model_copy(update={"workload": workload}), cluster, progress, keep=keep
+            ) as filled:
+                ours = partial(_ours, filled, folder, master)
+                measured = _measure(filled, rounds, readers, progress, master, ours)
+                found.append(measured)
+                if FULL in measured.turns:
+                    _repeat(measured, ours, rounds * (records // count - 1), progress)
+            _write(found, folder)
     return found
 
 
-def _measure(filled: FillRun, rounds: int, names: Sequence[str], progress: Progress, master: str) -> Measured:
+def _measure(
+    filled: Filling, rounds: int, names: Sequence[str], progress: Progress, master: str, ours: Callable[[Mode], Turn]
+) -> Measured:
     """Measure readers on the topics of one filling."""
-    workload = filled.plan.scenario.workload
+    workload = filled.context.plan.scenario.workload
     measured = Measured(
         records=workload.records,
         record_bytes=workload.record_bytes,
@@ -168,15 +106,15 @@ def _measure(filled: FillRun, rounds: int, names: Sequence[str], progress: Progr
     readers: dict[str, Callable[[], Turn]] = {
         KAFKA: lambda: _turn(baselines.kafka(filled.context, 2 * workload.records)),
         SOURCE: lambda: _timed(whole=lambda: read_only(filled.context, master=master)),
-        FULL: lambda: _ours(filled, "full", master),
-        LEDGER: lambda: _ours(filled, "ledger", master),
+        FULL: lambda: ours("full"),
+        LEDGER: lambda: ours("ledger"),
         PLAIN: lambda: _turn(baselines.plain(filled.context)),
     }
     progress.phase(f"measure {workload.records:,} records of {workload.record_bytes} B")
     wanted = [READERS[name] for name in names]
     if FULL in wanted:
         spark.stop()
-        measured.cold = _ours(filled, "full", master)
+        measured.cold = ours("full")
         progress.say(f"cold: {measured.cold.whole:.1f} s")
     for _ in range(rounds):
         for name in wanted:
@@ -186,13 +124,13 @@ def _measure(filled: FillRun, rounds: int, names: Sequence[str], progress: Progr
     return measured
 
 
-def _repeat(measured: Measured, filled: FillRun, times: int, progress: Progress, master: str) -> None:
+def _repeat(measured: Measured, ours: Callable[[Mode], Turn], times: int, progress: Progress) -> None:
     """Measure more full proofs of the smaller filling, until as many records are judged as of the larger one.
 
     Their time counts as well. The JVM still compiles during the first proofs, which would understate the growth.
     """
     for _ in range(times):
-        turn = _ours(filled, "full", master)
+        turn = ours("full")
         measured.turns[FULL].append(turn)
         progress.say(f"{FULL} again: {turn.whole:.1f} s, {turn.peak_mb:.0f} MB")
 
@@ -214,10 +152,10 @@ def _turn(measured: tuple[float, float]) -> Turn:
     return Turn(seconds={"whole": measured[0]}, peak_mb=measured[1])
 
 
-def _ours(filled: FillRun, mode: Mode, master: str) -> Turn:
+def _ours(filled: Filling, runs: Path, master: str, mode: Mode) -> Turn:
     """Measure collect and verify in a copy of the run's folder. Raises HarnessError unless the verdict is valid."""
-    folder = filled.folder.with_name(f"{filled.folder.name}-{mode}")
-    shutil.copytree(filled.folder, folder, copy_function=os.link)
+    folder = new_folder(runs, f"{SPEC.name}-{mode}")
+    shutil.copytree(filled.folder, folder, dirs_exist_ok=True)
     try:
         return _timed(
             collect=lambda: collect.collect(filled.context, folder, mode=mode, master=master),
@@ -250,6 +188,6 @@ def _write(found: Sequence[Measured], folder: Path) -> None:
     document = {
         "schema_version": SCHEMA_VERSION,
         "measured": [asdict(each) for each in found],
-        "targets": [asdict(each) for each in targets(found[: len(found) // 2 * 2])],
+        "targets": [asdict(each) for each in targets(found)],
     }
     (folder / "verify.json").write_text(json.dumps(document, indent=1) + "\n")

@@ -60,6 +60,14 @@ def add(subcommands: Any) -> None:
         default="none",
         help="compression.type of the producers that fill the topics of verify (default: none)",
     )
+    bench.add_argument(
+        "--keep",
+        action="store_true",
+        help="keep the cluster of verify or reconcile with its filled topics, which the next benchmark then uses",
+    )
+    bench.add_argument(
+        "--no-tenth", action="store_true", help="do not let verify measure a tenth of the records, for the growth"
+    )
     bench.add_argument("--quiet", action="store_true", help="print the table only")
     values.add_spark_master(bench)
     bench.set_defaults(command=command)
@@ -100,6 +108,8 @@ def command(options: argparse.Namespace) -> int:
             folder=options.runs,
             progress=progress,
             master=options.spark_master,
+            keep=options.keep,
+            tenth=not options.no_tenth,
         )
     commands.say(verified.table(found))
     return commands.AS_EXPECTED if all(each.held for each in verified.targets(found)) else commands.NOT_AS_EXPECTED
