@@ -8,14 +8,17 @@ from pathlib import Path
 
 import pytest
 from pyspark.sql import SparkSession
+from pyspark.sql import functions as F
 
 from onceproof.cli import commands, main
 from onceproof.harness.artifacts import java
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import registry, scenario
 from onceproof.run import spark_warmup
 from onceproof.suite import preflight
 from onceproof.verifiers.evidence import sql_analysis
+from onceproof.verifiers.spark import values
 from tests.unit.test_hostile import GOOD, fault, refuse, table, work
 
 _DEADLINE_S = 120
@@ -299,3 +302,11 @@ def test_a_program_of_an_application_that_is_missing(
     path.write_text(f'name = "x"\nabout = "x"\n[app]\ncommand = ["{program}"]\n[workload]\nname = "copy"\n')
     assert main.main(["check", str(path)]) == commands.BAD_INPUT
     assert f"{path}: app.command: '{program}': no such program; allowed: " in capsys.readouterr().err
+
+
+def test_values_are_decoded_after_an_analysis(spark: SparkSession) -> None:
+    spark.sql("DROP TEMPORARY FUNCTION IF EXISTS onceproof_AsJson")  # as if no earlier test had registered it
+    values._registered.clear()
+    sql_analysis.analyse(spark, with_workload("copy"))
+    decoded = values.as_json(values.Decoder(Codec(format="json")), F.lit(b"1"))
+    assert spark.range(1).where(decoded == "1").count() == 1

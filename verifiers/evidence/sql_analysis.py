@@ -42,6 +42,7 @@ def analyse(spark: SparkSession, scenario: Scenario) -> None:
     """Raise BadInput with the part of a scenario's workload that Spark does not accept, and the reason."""
     apart = spark.newSession()  # with views of its own
     if scenario.outputs:
+        values.register(apart)
         _analyse_application(apart, scenario.pipeline, bool(scenario.inputs))
     else:
         _analyse_workload(apart, f"workload {scenario.workload.name!r}: ", scenario.pipeline)

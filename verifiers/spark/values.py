@@ -210,14 +210,19 @@ def _matching(tolerance: float, repeats: bool) -> dict[str, Any]:
     return {"tolerance": tolerance, "repeats": repeats}
 
 
-def _call(function: str, settings: Mapping[str, Any], *arguments: Column) -> Column:
-    """Return the call of a UDF, after registering all of them in the active session."""
-    spark = SparkSession.active()
+def register(spark: SparkSession) -> None:
+    """Register the UDFs in a session, unless it has them. One made by `newSession` needs that."""
     with _lock:
         if spark not in _registered:
             for name, returns in _RETURN_TYPES.items():
                 spark.udf.registerJavaFunction(f"onceproof_{name}", f"onceproof.values.Functions${name}", returns)
             _registered.add(spark)
+
+
+def _call(function: str, settings: Mapping[str, Any], *arguments: Column) -> Column:
+    """Return the call of a UDF, after registering all of them in the session of this process."""
+    # The active session is whichever called `createDataFrame` last, such as that of `sql_analysis`.
+    register(SparkSession._instantiatedSession or SparkSession.active())
     text = json.dumps(settings).encode()
     digest = hashlib.sha256(function.encode() + text).digest()
     # Without an alias, Spark would name the column by its SQL, which contains the schemas.
