@@ -105,6 +105,7 @@ nav:
       - The report: report.md
       - Investigating a run: investigating.md
       - How a run works: concepts/how-a-run-works.md
+      - An application in a run: concepts/applications-in-a-run.md
       - Glossary: concepts/glossary.md
   - Look up:
       - Commands: reference/commands.md
@@ -123,6 +124,7 @@ nav:
       - Bugs: bugs.md
       - Contracts: contracts.md
       - The cost of transactions: claims.md
+      - The speed of the built-in worker: worker-speed.md
       - Bench: bench.md
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md
