@@ -40,15 +40,14 @@ def add(subcommands: Any) -> None:
     )
     topics = "the topics to judge, with commas; * and ? are wildcards (default: all)"
     audit.add_argument("--topics", type=values.listed(str), default=[], metavar="NAMES", help=topics)
-    audit.add_argument(
-        "--since", type=clusters.time_ms, default=0, metavar="TIME", help=f"with --bootstrap: {clusters.TIME}"
-    )
+    since = f"with --bootstrap, where to begin: {clusters.TIME} (default: the log start)"
+    audit.add_argument("--since", type=clusters.time_ms, default=0, metavar="TIME", help=since)
     audit.add_argument(
         "--rate",
         type=clusters.rate,
         default=0,
         metavar="BYTES",
-        help="with --bootstrap: read at most so much a second, such as 20M",
+        help="with --bootstrap: read at most so much a second, such as 20M (default: no limit)",
     )
     audit.add_argument("--kafka", metavar="VERSION", help=argparse.SUPPRESS)  # it has no effect
     audit.add_argument("--runs", type=Path, help="parent of the folder with the report (default: runs)")

@@ -50,10 +50,10 @@ def add(subcommands: Any) -> None:
     parser.add_argument(
         "--guarantee", choices=get_args(Guarantee), help="what the pipeline promises (default: exactly-once)"
     )
-    parser.add_argument(
-        "--since", type=clusters.time_ms, default=0, metavar="TIME", help=f"the first input: {clusters.TIME}"
-    )
-    parser.add_argument("--until", type=clusters.time_ms, default=0, metavar="TIME", help="the end of the window")
+    since = f"the first input: {clusters.TIME} (default: the oldest)"
+    parser.add_argument("--since", type=clusters.time_ms, default=0, metavar="TIME", help=since)
+    until = "the end of the window (default: the newest input)"
+    parser.add_argument("--until", type=clusters.time_ms, default=0, metavar="TIME", help=until)
     wait = "seconds that an output may be in flight after its input counts as processed (default: 30)"
     parser.add_argument("--wait", type=values.between(0, 86_400), default=30, metavar="S", help=wait)
     parser.add_argument(

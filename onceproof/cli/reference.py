@@ -117,8 +117,7 @@ def _scenario() -> Iterator[str]:
     systems = [registry.system(name) for name in registry.names("system")]
     rows = [(f"`{each.name}`", each.about, ", ".join(sorted(each.capabilities))) for each in systems]
     yield f"## Systems\n\n{_table(('system', 'what it is', 'capabilities'), rows)}"
-    workloads = [(f"`{name}`", registry.workload(name).about) for name in registry.names("workload")]
-    yield f"## Workloads\n\n{_table(('workload', 'what it is'), workloads)}"
+    yield "## Workloads\n\nThe [catalogue](../catalogue.md#pipelines) lists them."
     checks: list[Check] = [registry.get("check", name) for name in registry.names("check")]
     claims = [(f"`{each.name}`", each.claim, "; ".join(need.says for need in each.needs)) for each in checks]
     yield f"## Checks\n\n{_table(('check', 'claim', 'not judged if'), claims)}"
