@@ -42,7 +42,7 @@ def _module(module: str, version: str) -> Path | None:
         except (HarnessError, OSError) as error:
             reason = str(error)
             break
-    _log.info("Spark runs without %s: %s", module, reason)
+    _log.info("Spark runs without %s, which only SQL that calls its functions needs: %s", module, reason)
     with suppress(OSError):
         marker.write_text(reason + "\n", encoding="utf-8")
     return None

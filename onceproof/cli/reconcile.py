@@ -14,6 +14,7 @@ from typing import Any, get_args
 from onceproof.cli import clusters, commands, machine, values
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
+from onceproof.harness.model import selector
 from onceproof.harness.model.pipeline import Guarantee
 
 _FORMATS = ("raw", "bytes", "text", "json", "avro", "protobuf")
@@ -121,6 +122,11 @@ def _of_options(options: argparse.Namespace) -> dict[str, Any]:
     def form(name: str | None) -> dict[str, Any]:
         return {"value_format": {"name": name, "registry": name in ("avro", "protobuf")}} if name else {}
 
+    for option, text in {"--id": options.id, "--output-id": options.output_id or options.id}.items():
+        try:
+            selector.parse(text)
+        except ValueError as error:
+            raise BadInput(f"reconcile: {option}: {error}") from None
     output = {"input": options.output_id or options.id, "each": options.each or "1", "from_inputs": options.input}
     output |= {"jdbc": options.output_jdbc} if options.output_jdbc else form(options.output_format or options.format)
     return {

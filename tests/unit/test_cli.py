@@ -146,3 +146,9 @@ def test_sql_of_a_run_folder_that_is_no_query_on_the_inputs(
     else:
         assert status == 2 and "workload.json: expected: not a query on the inputs: " in told.err
         assert len(told.err.splitlines()) == 1
+
+
+@pytest.mark.parametrize("option", ["--id", "--output-id"])
+def test_reconcile_names_the_option_of_a_bad_selector(option: str, capsys: pytest.CaptureFixture[str]) -> None:
+    good = ["reconcile", "--bootstrap", "127.0.0.1:1", "--input", "a", "--output", "b", "--id", "key"]
+    assert f"reconcile: {option}: '$.id': allowed: key, value, json: $.PATH" in refused(capsys, *good, option, "$.id")
