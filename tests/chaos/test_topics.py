@@ -1,14 +1,17 @@
 """Spark reads each column of each record of a topic, and a query fails if a range cannot be read completely."""
 
+import random
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 
 import pytest
 from confluent_kafka import Producer
 from py4j.protocol import Py4JJavaError
 from pyspark.sql import DataFrame
 
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.cluster import Cluster
@@ -101,6 +104,12 @@ def written(chaos_cluster: Cluster) -> Iterator[Written]:
     del written.producer  # it would try to reach its cluster forever
 
 
+@pytest.fixture(params=["by a consumer", "in place"], autouse=True)
+def reader(request, monkeypatch):
+    if request.param == "in place":
+        monkeypatch.setattr(topics, "BY_CONSUMER", 0)
+
+
 def test_each_column_of_each_record_is_read(written: Written) -> None:
     found = [tuple(row) for row in rows(written.read(0, 17).drop("digest", "header").orderBy("offset"))]
     assert [row[-1] for row in found] == [written.began_ms + place for place in range(len(written.records))]
@@ -187,8 +196,46 @@ def test_an_end_that_cannot_be_reached_fails(written: Written) -> None:
         rows(written.read(0, 19))
 
 
-def test_a_start_that_was_deleted_fails(written: Written) -> None:
+def test_a_start_that_was_deleted_fails(chaos_cluster: Cluster) -> None:
+    written = Written(chaos_cluster)
+    written.producer.abort_transaction(_CALL_S)
     written.admin.delete_records({(written.name, 0): 2})
     with pytest.raises(Py4JJavaError, match="out of range"):
         rows(written.read(0, 17))
     assert [row["offset"] for row in rows(written.read(2, 4))] == [2, 3]
+    written.admin.delete_topics([written.name])
+
+
+def test_transactions_that_overlap_in_many_fetches(chaos_cluster: Cluster, monkeypatch) -> None:
+    name, bootstrap = f"topics-mixed-{time.time_ns()}", chaos_cluster.bootstrap(topology.OBSERVER_LANE)
+    chaos_cluster.admin.create_topics([name], partitions=1, replicas=1, config={})
+    producers = [Producer({"bootstrap.servers": bootstrap, "transactional.id": f"{name}-{n}"}) for n in range(3)]
+    for producer in producers:
+        producer.init_transactions(_CALL_S)
+        producer.begin_transaction()
+    dice, sent, committed = random.Random(1), [[] for _ in producers], []
+    for number in range(60):
+        which = number % 3 if number >= 57 else dice.randrange(3)
+        producers[which].produce(
+            name, b"%012d" % number + bytes(300_000), headers=[("id", b"x"), ("id", b"%d" % number)]
+        )
+        assert producers[which].flush(_CALL_S) == 0
+        sent[which].append(number)
+        if number >= 57 or dice.random() < 0.25:
+            commits = dice.random() < 0.5
+            (producers[which].commit_transaction if commits else producers[which].abort_transaction)(_CALL_S)
+            committed += sent[which] if commits else []
+            sent[which] = []
+            producers[which].begin_transaction()
+    place = [(name, 0)]
+    ends = partial(chaos_cluster.admin.offsets, place, "latest")
+    until("the last marker", lambda: ends("read_committed") == ends("read_uncommitted"), deadline_s=_CALL_S)
+    if not topics.BY_CONSUMER:  # a consumer could not even be made, so none has helped out
+        monkeypatch.setitem(topics._SETTINGS, "max.poll.records", "0")
+    pinned = [{"topic": name, "partition": 0, "start": 0, "end": ends("read_committed")[name, 0]}]
+    found = rows(
+        topics.read(session(), bootstrap, name, pinned, "read_committed", named="id").select("number", "header")
+    )
+    assert [tuple(row) for row in found] == [(number, b"%d" % number) for number in sorted(committed)]
+    assert 10 < len(committed) < 50
+    chaos_cluster.admin.delete_topics([name])

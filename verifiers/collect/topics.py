@@ -3,8 +3,8 @@
     read(spark, bootstrap, "orders", pinned, "read_committed")     partition offset key value number digest …
 
 Unlike Spark's Kafka source, it materialises only the requested columns and headers, and it does not ask a broker for
-the partition's first and last offset after each poll. To read small records and discard them, Spark's source takes 1.5
-to 2.2 times as long as Kafka's own tool; this source takes about as long as that tool (docs/bench.md).
+the partition's first and last offset after each poll. Of a large topic it reads the records where they lie in the
+responses to Fetch (`FetchCursor.java`), since a consumer's objects take longer than all else that a verdict does.
 """
 
 from collections.abc import Iterable, Mapping
@@ -18,6 +18,7 @@ from onceproof.harness.record import provenance
 from onceproof.harness.record.payload import NUMBER_DIGITS
 from onceproof.harness.record.provenance import HEADER
 
+BY_CONSUMER = 500_000  # offsets of a topic, up to which Kafka's own consumer reads it
 # Larger fetches outlive the young generation and are copied by the garbage collector. A fetch at the end of a partition
 # waits for new records, half a second by default, and closing the consumer waits for that fetch. The system sizes the
 # receive buffer: a fixed buffer of 2 MiB took a tenth to a third longer for records of one kilobyte.
@@ -54,7 +55,8 @@ def read(
     A query over the frame fails if the log no longer holds the start of a range, unless it is `expiring`, or if no
     record arrives for `deadline_s` seconds before the end of the range is reached.
     """
-    ranges = (f"{each['partition']}:{each['start']}:{each['end']}" for each in pinned if each["topic"] == topic)
+    mine = [each for each in pinned if each["topic"] == topic]
+    ranges = (f"{each['partition']}:{each['start']}:{each['end']}" for each in mine)
     options = {
         "topic": topic,
         "ranges": ",".join(ranges),
@@ -62,6 +64,7 @@ def read(
         "number": str(NUMBER_DIGITS),
         "header": HEADER,
         "named": named,
+        "in_place": str(sum(each["end"] - each["start"] for each in mine) > BY_CONSUMER).lower(),
         "expiring": str(expiring).lower(),
         "widths": ",".join(map(str, provenance.widths(intermediate=intermediate))),
     }

@@ -143,19 +143,30 @@ public final class Fetcher implements Closeable {
         return null;
     }
 
-    private ByteBuffer fetch() throws IOException {
+    /** The answer to one Fetch from an offset of the range. Throws IOException or KafkaException if it is an error. */
+    FetchResponseData.PartitionData once(long offset, IsolationLevel isolation) throws IOException {
+        FetchResponseData.PartitionData data = answer(offset, isolation);
+        Errors.forCode(data.errorCode()).maybeThrow();
+        return data;
+    }
+
+    private FetchResponseData.PartitionData answer(long offset, IsolationLevel isolation) throws IOException {
         if (broker == null) {
             broker = find();
         }
         int most = (int) (bytesPerSecond == 0 ? BYTES : Math.min(BYTES, bytesPerSecond));
-        var wanted = new FetchRequest.PartitionData(Uuid.ZERO_UUID, position, -1, most, Optional.empty());
-        var request = FetchRequest.Builder.forConsumer(VERSION, WAIT_MS, 1, Map.of(range.place(), wanted)).setMaxBytes(most);
-        FetchResponse response = (FetchResponse) send(broker, request);
+        var wanted = new FetchRequest.PartitionData(Uuid.ZERO_UUID, offset, -1, most, Optional.empty());
+        var request = FetchRequest.Builder.forConsumer(VERSION, WAIT_MS, 1, Map.of(range.place(), wanted));
+        FetchResponse response = (FetchResponse) send(broker, request.setMaxBytes(most).isolationLevel(isolation));
         response.error().maybeThrow();
         if (response.data().responses().isEmpty()) { // as when a quota throttles this client
-            return ByteBuffer.allocate(0);
+            return new FetchResponseData.PartitionData().setRecords(MemoryRecords.EMPTY);
         }
-        FetchResponseData.PartitionData data = response.data().responses().get(0).partitions().get(0);
+        return response.data().responses().get(0).partitions().get(0);
+    }
+
+    private ByteBuffer fetch() throws IOException {
+        FetchResponseData.PartitionData data = answer(position, IsolationLevel.READ_UNCOMMITTED);
         if (data.errorCode() == Errors.OFFSET_OUT_OF_RANGE.code()) {
             position = Math.max(position, logStart());
             throw new IOException(Errors.OFFSET_OUT_OF_RANGE.name());

@@ -10,7 +10,7 @@ import org.apache.spark.sql.connector.read.PartitionReader;
 import org.apache.spark.sql.connector.read.PartitionReaderFactory;
 
 /**
- * Reads ranges of a topic's offsets as a table, one task for each range, with Kafka's own consumer.
+ * Reads ranges of a topic's offsets as a table, one task for each range.
  *
  * <pre>
  *     topic      the topic
@@ -20,6 +20,7 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
  *     widths     18,18: the number of digits of the header that make told_0, told_1, told_2
  *     named      the name of the header whose value is the column `header`; null if a record has none
  *     expiring   true: records that the brokers have deleted meanwhile are skipped
+ *     in_place   true: records are read without Kafka's consumer as long as all goes well (FetchCursor)
  *     deadline_s the number of seconds without a record, before the end of a range, after which the query fails
  *     kafka.*    the consumer's settings
  * </pre>
@@ -30,7 +31,7 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
  * value is copied for them.
  *
  * Unlike Spark's own source, it materialises only the requested columns, and it does not ask a broker for a partition's
- * first and last offset after each poll. It reads everything that a range holds, or the query fails (TopicReader).
+ * first and last offset after each poll. It reads everything that a range holds, or the query fails (ConsumerCursor).
  */
 public final class TopicSource extends Source {
     public TopicSource() {
