@@ -94,7 +94,7 @@ class Expire:
         if expired is None:
             return f"the {fault.spec.what} did not expire"
         worker = f"worker-{fault.spec.when.worker}"
-        after = [each for each in events.of(Outcome, source=worker, type="ok") if each.at > expired.at]
+        after = any(each.at > expired.at for each in events.each(Outcome, source=worker, type="ok"))
         return None if after else f"{worker} committed nothing afterwards"
 
 

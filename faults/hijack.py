@@ -89,7 +89,7 @@ class Hijack:
     def missing(self, fault: PlannedFault[HijackSpec], events: Events) -> str | None:
         """Return a message unless the worker reported being fenced by epoch after its last commit."""
         target = events.the(FaultTarget, fault=fault.id)
-        commits = [e.at for e in events.of(Outcome, type="ok", process=(target.role, target.incarnation))]
+        commits = [e.at for e in events.each(Outcome, type="ok", process=(target.role, target.incarnation))]
         return not_fenced("epoch", target, max(target.at, *commits, 0), events)
 
 

@@ -90,7 +90,7 @@ class RefuseWrites:
             return None
         injected, healed = events.the(FaultInjected, fault=fault.id).at, events.first(FaultHealed, fault=fault.id)
         end = math.inf if healed is None else healed.at + _REPORTED_S
-        if any(injected < each.t < end for each in events.of(Outcome, type="fail")):
+        if any(injected < each.t < end for each in events.each(Outcome, type="fail")):
             return None
         return "no transaction was aborted while the writes were refused"
 

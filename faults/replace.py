@@ -126,7 +126,7 @@ class Replace:
             return f"no successor of {source} committed"
         if fault.spec.fenced == "epoch":
             return not_fenced("epoch", target, late.at, events)
-        commits = events.of(Outcome, type="ok", process=(source, target.incarnation))
+        commits = events.each(Outcome, type="ok", process=(source, target.incarnation))
         return (
             None
             if any(each.at > late.at for each in commits)

@@ -196,7 +196,7 @@ class Zombie:
             return f"worker-{worker} was never taken for dead"
         if spec.fenced is None:
             return None
-        own = events.of(Outcome, process=(f"worker-{worker}", target.incarnation))
+        own = events.each(Outcome, process=(f"worker-{worker}", target.incarnation))
         after = [each.type for each in own if each.at > late.at]
         if spec.fenced == "any":
             return f"worker-{worker} committed its transaction after it was resumed" if after[:1] == ["ok"] else None
@@ -205,7 +205,7 @@ class Zombie:
         if "ok" not in after:
             return f"worker-{worker} did not commit after it was resumed"
         lost, stopped = set(target.partitions or ()), events.the(FaultInjected, fault=fault.id).at
-        early = [each for each in events.of(Outcome) if stopped < each.at < late.at]
+        early = (each for each in events.each(Outcome) if stopped < each.at < late.at)
         if spec.pending and any(_commits(each, lost) and each.worker != worker for each in early):
             return f"a successor of worker-{worker} committed before the pending offsets were decided"
         return None

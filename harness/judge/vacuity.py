@@ -81,7 +81,7 @@ def _problems(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> l
         problems.append(f"it did not take its course: {cut_short.reason}")
     if healed is None:
         return [f"fault {planned.id}: {says}" for says in [*problems, "it was never healed"]]
-    commits = [each.at for each in events.of(Outcome, type="ok")]
+    commits = events.tally.commits
     own_workers = plan.scenario.app is None
     if (
         own_workers
@@ -129,8 +129,8 @@ def _idle(planned: PlannedFault[FaultSpec], injected: float, events: Events) -> 
     worker = _worker_hit(planned, events)
     if not worker:
         return []
-    before = [each for each in events.of(Outcome, source=worker, type="ok") if each.at < injected]
-    working = {each.incarnation for each in (*before, *events.of(Began, source=worker)) if each.at < injected}
+    before = {each.incarnation for each in events.each(Outcome, source=worker, type="ok") if each.at < injected}
+    working = before | {each.incarnation for each in events.each(Began, source=worker) if each.at < injected}
     if before and _newest(worker, injected, events) in (None, *working):
         return []
     return [f"{worker} had not committed any transaction before it"]

@@ -11,9 +11,11 @@ import heapq
 import json
 import threading
 import time
-from collections import defaultdict
+from array import array
+from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
@@ -40,16 +42,37 @@ _BYTES_MAX = 4_000_000_000  # a run of a hundred million records has less
 E = TypeVar("E", bound=Event)
 
 
+@dataclass
+class Tally:
+    """What a verdict needs of all events, in some bytes for each.
+
+    These are the `numbers` of the events of each process in the order of arrival, how many `outcomes` there are of each
+    type, and when those of `commits` arrived.
+    """
+
+    numbers: "dict[tuple[str, int | None], array[int]]" = field(default_factory=dict)
+    outcomes: Counter[str] = field(default_factory=Counter)
+    commits: "array[float]" = field(default_factory=lambda: array("d"))
+
+    def add(self, event: Event) -> None:
+        """Count the next event."""
+        if isinstance(event, ProcessEvent) and event.n is not None:
+            self.numbers.setdefault(event.process, array("q")).append(event.n)
+        if isinstance(event, Outcome):
+            self.outcomes[event.type] += 1
+            self.commits.extend([event.at] if event.type == "ok" else [])
+
+
 class Events(tuple[Event, ...]):
     """The events of a history in the order of arrival. They can be queried by kind and by the values of keys."""
 
     def of(self, kind: type[E], **keys: object) -> list[E]:
         """Return all events of a kind, or of a kind derived from it, whose keys have these values."""
-        return list(self._of(kind, keys))
+        return list(self.each(kind, **keys))
 
     def first(self, kind: type[E], **keys: object) -> E | None:
         """Return the first of the events that `of` returns, or None if there is none."""
-        return next(self._of(kind, keys), None)
+        return next(self.each(kind, **keys), None)
 
     def the(self, kind: type[E], **keys: object) -> E:
         """Return the first of the events that `of` returns. Raises LookupError if there is none."""
@@ -58,13 +81,21 @@ class Events(tuple[Event, ...]):
             raise LookupError(f"the history has no {kind.__name__} with {keys}")
         return found
 
-    def _of(self, kind: type[E], keys: dict[str, object]) -> Iterator[E]:
+    def each(self, kind: type[E], **keys: object) -> Iterator[E]:
         """Yield the events that `of` returns."""
         found = [indexes for each, indexes in self._indexes.items() if issubclass(each, kind)]
         for index in found[0] if len(found) == 1 else heapq.merge(*found):
             event = cast(E, self[index])
-            if _has(event, keys):
+            if has(event, keys):
                 yield event
+
+    @cached_property
+    def tally(self) -> Tally:
+        """The tally of all events."""
+        tally = Tally()
+        for event in self:
+            tally.add(event)
+        return tally
 
     @cached_property
     def _indexes(self) -> dict[type[Event], list[int]]:
@@ -90,7 +121,8 @@ class Events(tuple[Event, ...]):
         return found
 
 
-def _has(event: Event, keys: dict[str, object]) -> bool:
+def has(event: Event, keys: dict[str, object]) -> bool:
+    """Return whether the keys of an event have these values."""
     return all(getattr(event, key) == value for key, value in keys.items())
 
 
@@ -225,17 +257,24 @@ def read(path: Path) -> Events:
     Raises BadInput, with the file, the line and the key, when the file is missing, ends in the middle of a line, is of
     an unknown schema version, or has an invalid event.
     """
+    return Events(stream(path))
+
+
+def stream(path: Path, wanted: Callable[[int], bool] = lambda _: True) -> Iterator[Event]:
+    """Yield the events of the lines whose index is `wanted`, one at a time. Raises as `read` does."""
     try:
-        return Events(_parse(files.lines_of(path, bytes_max=_BYTES_MAX), str(path)))
+        yield from _parse(files.lines_of(path, bytes_max=_BYTES_MAX), str(path), wanted)
     except FileNotFoundError:
         raise BadInput(f"{path}: no such file; a run folder has a history.jsonl") from None
 
 
-def _parse(lines: Iterable[str], where: str) -> Iterator[Event]:
+def _parse(lines: Iterable[str], where: str, wanted: Callable[[int], bool]) -> Iterator[Event]:
     number = 0
     version: object = None
     called: dict[str, Invoked] = {}
     for number, line in enumerate(lines, 1):
+        if number > 1 and not wanted(number - 1):
+            continue
         place = f"{where}: line {number}"
         if not line.endswith("\n"):
             raise BadInput(f"{place}: cut off in the middle of a line: {line[:60]}")
@@ -258,7 +297,8 @@ def _parse(lines: Iterable[str], where: str) -> Iterator[Event]:
             called[event.source] = event
         elif isinstance(event, Outcome) and (call := called.pop(event.source, None)):
             event = event.sharing(call)
-        yield event
+        if wanted(number - 1):
+            yield event
     if not number:
         raise BadInput(f"{where}: line 1: expected a header with schema_version {SCHEMA_VERSION}")
 

@@ -12,9 +12,11 @@ The last events of a process that was killed may be missing, and no check relies
 
 import itertools
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
-from onceproof.harness.record.events import Began, Exited, Outcome, Started
+from pyspark.sql import functions as F
+
+from onceproof.harness.record.events import Exited, Started
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import fingerprints
 from onceproof.verifiers.evidence.check import KNOWN_TRANSACTIONS, NUMBERED_EVENTS, Check, Judged
@@ -23,10 +25,11 @@ from onceproof.verifiers.spark.frames import columns
 
 CLAIM = "the history tells of every transaction that the log shows, and no event of it is missing"
 _SHOWN = 5
+_SEEN = ("log", "begin", "outcome")
 
 
 def _judge(tables: Tables) -> Judged:
-    says = [*_gaps(tables), *_silent(tables), *_unknown(tables), *_unfinished(tables)]
+    says = [*_gaps(tables), *_silent(tables), *_untold(tables)]
     reasons = [Reason(kind="indeterminate", says=f"the history is incomplete: {each}") for each in says]
     numbered = sum(map(len, tables.numbered.values()))
     return Judged(compared={"events": numbered, **tables.sizes("transactions", "commits")}, reasons=reasons)
@@ -34,7 +37,7 @@ def _judge(tables: Tables) -> Judged:
 
 def _gaps(tables: Tables) -> Iterator[str]:
     """Yield a line for each process of which events are missing."""
-    for process, told in sorted(tables.numbered.items(), key=lambda each: str(each[0])):
+    for process, told in sorted(tables.irregular.items(), key=lambda each: str(each[0])):
         counted = Counter(told)
         twice = [n for n, times in counted.items() if times > 1]
         if missing := max(counted) - len(counted):
@@ -61,37 +64,25 @@ def _silent(tables: Tables) -> Iterator[str]:
             yield f"{source} reported nothing"
 
 
-def _unknown(tables: Tables) -> Iterator[str]:
-    """Yield a line for each transaction of an output or of a committed offset that no worker began."""
-    began = _of_processes(tables.events.of(Began))
-    of_outputs = fingerprints.output_ranges(tables).select(*TRANSACTION)
-    named = of_outputs.unionAll(tables.all_commits.select(*TRANSACTION)).where("worker IS NOT NULL").distinct()
-    strange = sorted(
-        (worker, incarnation, transaction)
-        for worker, incarnation, transaction in zip(*columns(named), strict=True)
-        if transaction not in began.get((f"worker-{worker}", incarnation), ())
-    )
-    for worker, incarnation, transaction in strange[:_SHOWN]:
+def _untold(tables: Tables) -> Iterator[str]:
+    """Yield a line for each transaction of an output or of a committed offset that no worker began.
+
+    Then one for each transaction of a worker that ended by itself, of which no line says how it ended.
+    """
+    in_log = fingerprints.output_ranges(tables).select(*TRANSACTION).unionAll(tables.all_commits.select(*TRANSACTION))
+    named = in_log.where("worker IS NOT NULL").withColumn("event", F.lit("log"))
+    every = named.unionAll(tables.transactions.select(*TRANSACTION, "event"))
+    seen = every.groupBy(*TRANSACTION).agg(*(F.expr(f"max(event = '{each}') AS {each}") for each in _SEEN))
+    by_itself = {each.process for each in tables.events.of(Exited) if each.code == 0}
+    found = sorted(zip(*columns(seen.where("IF(begin, NOT outcome, log)").select(*TRANSACTION, "begin")), strict=True))
+    strange = [each for each in found if not each[-1]]
+    for worker, incarnation, transaction, _ in strange[:_SHOWN]:
         yield f"transaction {transaction} of worker-{worker}.{incarnation} is in the log, but was never begun"
     if len(strange) > _SHOWN:
         yield f"{len(strange)} transactions in the log were never begun"
-
-
-def _unfinished(tables: Tables) -> Iterator[str]:
-    """Yield a line for each transaction of a worker that ended by itself, of which no line says how it ended."""
-    by_itself = {each.process for each in tables.events.of(Exited) if each.code == 0}
-    ended = _of_processes(tables.events.of(Outcome))
-    for each in tables.events.of(Began):
-        if each.process in by_itself and each.transaction not in ended.get(each.process, ()):
-            yield f"no line says how transaction {each.transaction} of {_name(each.process)} ended"
-
-
-def _of_processes(events: Iterable[Began | Outcome]) -> dict[tuple[str, int | None], set[int]]:
-    """Return the transactions that the events name, by process."""
-    found: dict[tuple[str, int | None], set[int]] = {}
-    for each in events:
-        found.setdefault(each.process, set()).add(each.transaction)
-    return found
+    for worker, incarnation, transaction, begun in found:
+        if begun and (f"worker-{worker}", incarnation) in by_itself:
+            yield f"no line says how transaction {transaction} of worker-{worker}.{incarnation} ended"
 
 
 CHECK = Check(name="history", claim=CLAIM, run=_judge, needs=(NUMBERED_EVENTS, KNOWN_TRANSACTIONS))

@@ -12,7 +12,7 @@ from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record import collected, undecodable
-from onceproof.harness.record.events import DeletedTo, Event, Outcome, ProcessEvent, RecordsDeleted
+from onceproof.harness.record.events import DeletedTo, Event, RecordsDeleted
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.tables import BATCHES, COMMITS, LEDGER, OBSERVED, STATES, Table
@@ -117,14 +117,16 @@ class Facts:
         return sum(_without_offset(part, footer) for part, footer in self.ledger_files.items())
 
     @property
-    @cached
     def numbered(self) -> "dict[tuple[str, int | None], array[int]]":
         """Return the numbers of the events that a process (source, incarnation) reported, in the order of arrival."""
-        found: dict[tuple[str, int | None], array[int]] = {}
-        for each in self.events:
-            if isinstance(each, ProcessEvent) and each.n is not None:
-                found.setdefault(each.process, array("q")).append(each.n)
-        return found
+        return self.events.tally.numbers
+
+    @property
+    @cached
+    def irregular(self) -> "dict[tuple[str, int | None], array[int]]":
+        """Return `numbered` without the processes whose events have the numbers 1, 2, 3 and so on."""
+        every = self.numbered.items()
+        return {process: told for process, told in every if any(n != nth for nth, n in enumerate(told, 1))}  # speed
 
     @property
     @cached
@@ -135,7 +137,7 @@ class Facts:
         """
         return frozenset(
             (int(source.removeprefix("worker-")), incarnation)
-            for (source, incarnation), told in self.numbered.items()
+            for (source, incarnation), told in (self.irregular if self.transactions_known else self.numbered).items()
             if incarnation is not None and (len(set(told)) < max(told) or not self.transactions_known)
         )
 
@@ -149,7 +151,7 @@ class Facts:
         return {
             "inputs": sum(footer.num_rows for footer in self.ledger_files.values()),
             "outputs": self.facts["rows"]["outputs"],
-            "transactions": len(self.events.of(Outcome)),
+            "transactions": self.events.tally.outcomes.total(),
             "batches": self._rows(BATCHES, "tables/batches.parquet"),
             "commits": self._rows(COMMITS, "tables/commits.parquet"),
             "observed": self._rows(OBSERVED, "ledger/*/observed-*.parquet"),

@@ -115,7 +115,7 @@ def _with_transactions(tables: Tables, sample: Sample) -> Sample:
         return sample
     index = tables.input_index(place.get("topic", tables.input_topic), place["partition"])
     found: list[Sample] = []
-    for event in tables.events.of(OfTransaction):
+    for event in tables.events.each(OfTransaction):
         first, after = event.sources.get(str(index), (0, 0))
         if first <= place["offset"] < after and tables.reads_input(event):
             found.append(_said(event))

@@ -135,8 +135,8 @@ def _read_at(tables: Tables, wanted: Set[tuple[int, int, int]]) -> dict[tuple[in
     Our own workers begin a transaction then. An application may be assigned partitions, and read from them, while its
     transaction is open, but before it sends their offsets.
     """
-    began = (((each.worker, each.incarnation, each.transaction), each.t) for each in tables.events.of(Began))
-    sent = (((each.worker, each.incarnation, each.transaction), each.sent) for each in tables.events.of(Invoked))
+    began = (((each.worker, each.incarnation, each.transaction), each.t) for each in tables.events.each(Began))
+    sent = (((each.worker, each.incarnation, each.transaction), each.sent) for each in tables.events.each(Invoked))
     return {each: at for each, at in chain(began, sent) if at is not None and each in wanted}  # speed
 
 

@@ -1,0 +1,35 @@
+"""Measure how a verdict grows with the transactions of a run.
+
+python -m tests.bench_transactions 'local[*]' 50_000 500_000
+python -m tests.bench_transactions 'local-cluster[1,2,1024]' 50_000 500_000     with an executor outside of the driver
+"""
+
+import sys
+import tempfile
+from pathlib import Path
+
+from onceproof.bench import baselines, made_run
+
+_JUDGE = """
+import pathlib, sys
+from onceproof.verifiers.verify import verify
+print(verify(pathlib.Path(sys.argv[1]), master=sys.argv[2]).headline)
+"""
+
+
+def resident_mb(*processes):
+    return sum(used.rss - used.shared for used in (each.memory_info() for each in processes)) / 1e6
+
+
+def main(master, sizes):
+    for size in sizes:
+        with tempfile.TemporaryDirectory() as folder:
+            made_run.write(Path(folder), size)
+            looks = lambda python: resident_mb(python, *python.children()), resident_mb
+            verdict, seconds, (both, python) = baselines.run([sys.executable, "-c", _JUDGE, folder, master], *looks)
+        said = f"{verdict.strip()}, {seconds:.0f} s, {both:.0f} MB, of which Python {python:.0f} MB"
+        sys.stdout.write(f"{size:,} transactions: {said}\n")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], map(int, sys.argv[2:]))
