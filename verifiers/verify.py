@@ -12,12 +12,12 @@ file runs only if the caller names it.
 
 import logging
 import re
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base import files
@@ -29,7 +29,7 @@ from onceproof.harness.migration import pipeline_file
 from onceproof.harness.migration.run_folder import Evidence
 from onceproof.harness.model import plan, registry
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.record import collected, history, manifest
+from onceproof.harness.record import collected, long_history, manifest
 from onceproof.harness.record.events import (
     ClientFailed,
     FaultFailed,
@@ -37,7 +37,6 @@ from onceproof.harness.record.events import (
     HarnessFailed,
     Interrupted,
     NodeExited,
-    Outcome,
     Quiesced,
     Ready,
     RunDescribed,
@@ -49,9 +48,10 @@ from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import SAMPLES_MAX, CheckResult, Mode, Reason, Results, decide
 from onceproof.verifiers import levels, lints
 from onceproof.verifiers.causes.attribution import Attribution
+from onceproof.verifiers.collect import summaries
 from onceproof.verifiers.evidence import sql_guard
 from onceproof.verifiers.evidence.check import Check, Need
-from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.evidence.tables import Tables, work
 from onceproof.verifiers.result_cache import Kept
 from onceproof.verifiers.spark import executors, reading
 from onceproof.verifiers.spark import master as masters
@@ -69,7 +69,7 @@ _log = logging.getLogger(__name__)
 def verify(
     folder: Path,
     *,
-    master: str = "local[2]",
+    master: str = "local[*]",
     look: Callable[[], None] | None = None,
     checks: Sequence[str] = (),
     say: Callable[[str], None] | None = None,
@@ -99,22 +99,25 @@ def verify(
     if _PATTERN.search(where := str(folder) if at is None else at.uri):
         raise BadInput(f"{where}: Spark takes a path with one of *?[]{{}}\\ for a pattern; allowed: one without")
     files.replaceable(folder / "results.json")
-    planned, events = plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")
+    planned, events = plan.read(folder / "plan.json"), long_history.read(folder / "history.jsonl")
     damage = [Reason(kind="harness-error", says=f"damaged: {each}") for each in manifest.damage(folder)]
     kept, checked, troubles = None, _Checked(reasons=damage), _troubles(events)
     if not damage:  # damaged tables prove nothing
         kept = Kept(folder)
         with Evidence(folder, workload=workload, parent=folder if masters.elsewhere(master) else None) as evidence:
             pipeline_file.read(evidence.path)  # damage is refused before Spark starts
-            spark = session(master, records=sum(collected.read(evidence.path)["rows"].values()))
+            spark = session(master, records=work(collected.read(evidence.path)["rows"]))
             uri = None if at is None or evidence.migrated else at.uri
-            tables = Tables(evidence.path, spark, planned, events, look=look, at=uri, samples_max=samples_max)
+            made = None if evidence.migrated else summaries.taken(folder)
+            options: dict[str, Any] = {"look": look, "at": uri, "samples_max": samples_max, "summaries": made}
+            tables = Tables(evidence.path, spark, planned, events, **options)
             if masters.elsewhere(master):
                 executors.check_run(spark, tables.at("manifest.json"), folder / "manifest.json")
             if not evidence.workload_known:
                 added = [_without_workload(check) for check in added]
             # What is kept is known by the folder's files, and the workload of a migrated one is in none of them.
             checked = _check(tables, added, None if evidence.migrated else kept, say)
+            summaries.forget(made)
             causes = Attribution(tables)
             checked.results = list(map(causes.of_check, checked.results))
             troubles = list(map(causes.of_reason, troubles))
@@ -304,7 +307,7 @@ def _other_client(versions: Mapping[str, str]) -> list[Reason]:
 def _counts(tables: Tables) -> dict[str, int]:
     """Return the numbers at the top of a report, by name."""
     events = tables.events
-    outcomes = Counter(each.type for each in events.of(Outcome))
+    outcomes = events.tally.outcomes
     fenced = {
         each.process
         for each in events.of(ClientFailed)

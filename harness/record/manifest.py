@@ -98,6 +98,11 @@ def damage(folder: Path) -> list[str]:
     return problems
 
 
+def seals(folder: Path, names: tuple[str, ...]) -> list[tuple[str, str]]:
+    """Return the name and hash of the collected files whose names begin with one of these. Raises as `damage` does."""
+    return sorted((name, each.xxh3) for name, each in _collected(folder).files.items() if name.startswith(names))
+
+
 def check_results(folder: Path) -> None:
     """Raise BadInput when the results, or another file that a report shows, are not those of the last verdict.
 

@@ -49,6 +49,7 @@ from onceproof.verifiers.collect.logs import Step
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.records import read_inputs, read_outputs
+from onceproof.verifiers.collect.summaries import Summaries
 from onceproof.verifiers.spark import executors, reading
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark.session import SMALL, adapt, killed_when_interrupted, lives, session
@@ -62,7 +63,7 @@ def collect(
     folder: Path,
     *,
     mode: str = "full",
-    master: str = "local[2]",
+    master: str = "local[*]",
     say: Callable[[str], None] | None = None,
 ) -> None:
     """Fill `folder`/tables and write its manifest. `mode` is "full" or "ledger".
@@ -86,16 +87,17 @@ def collect(
     facts: dict[str, Any] = {"schema_version": SCHEMA_VERSION, "mode": mode, "partitions": pinned}
     facts |= standing(spark, context, folder, partitions)
     with standalone.executor_connection(master, context.cluster) as connection:
-        fill = partial(_fill, context, folder, facts, connection, say)
+        fill, made = partial(_fill, context, folder, facts, connection, say), Summaries(folder)
         try:
-            counts = fill(spark)
+            counts = fill(spark, made)
         except Overdue:
             raise
         except Exception:
             if lives(spark):
                 raise
             _log.warning("Spark's process ended while the topics were read; it is started again")
-            counts = fill(session(master, records=records))
+            spark = session(master, records=records)
+            counts = fill(spark, made := Summaries(folder))
     schemas.collect(context, folder, master)
     moved = [
         f"{old['topic']}/{old['partition']}: {name} {old[name]} → {new[name]}"
@@ -105,6 +107,7 @@ def collect(
     ]
     (tables / "collect.json").write_text(json.dumps({**facts, "moved": moved, "rows": counts}, indent=1) + "\n")
     manifest.seal(folder)
+    made.keep()
 
 
 def _fill(
@@ -114,12 +117,13 @@ def _fill(
     connection: Connection,
     say: Callable[[str], None] | None,
     spark: SparkSession,
+    summaries: Summaries,
 ) -> Counter[str]:
     """Write the tables, and return the number of rows of each."""
 
     def done() -> Counter[str]:
         with killed_when_interrupted():
-            counts, work = _steps(context, folder, facts, connection, spark)
+            counts, work = _steps(context, folder, facts, connection, spark, summaries)
             # One table is planned or finished while another one is read.
             with ThreadPoolExecutor(len(work)) as threads, killed_when_interrupted():  # before threads are joined
                 for (name, _), count in zip(work, threads.map(lambda each: each[1](), work), strict=True):
@@ -138,7 +142,12 @@ def _fill(
 
 
 def _steps(
-    context: FaultContext, folder: Path, facts: dict[str, Any], connection: Connection, spark: SparkSession
+    context: FaultContext,
+    folder: Path,
+    facts: dict[str, Any],
+    connection: Connection,
+    spark: SparkSession,
+    summaries: Summaries,
 ) -> tuple[Counter[str], Sequence[Step]]:
     """Return the numbers of rows of the tables that had to be written first, and what writes the others."""
     pinned, full, tables = facts["partitions"], facts["mode"] == "full", folder.resolve() / "tables"
@@ -159,20 +168,20 @@ def _steps(
         }
     work = [
         *(
-            ("outputs", partial(write, frame, tables / f"outputs.parquet/topic={role}"))
+            ("outputs", partial(summaries.write, frame, f"outputs.parquet/topic={role}"))
             for role, frame in outputs.items()
         ),
         *work,
     ]
     if full:
-        work.append(("inputs", partial(write, inputs(), tables / "inputs.parquet")))
+        work.append(("inputs", partial(summaries.write, inputs(), "inputs.parquet")))
     if context.plan.scenario.collect.requests or tracker:
         topics = context.cluster.patient_admin.topic_names
         work.append(("requests", lambda: context.requests.write(tables / "requests.parquet", topics())))
     return counts, work
 
 
-def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[2]") -> None:
+def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[*]") -> None:
     """Add tables/hidden.parquet to a collected folder. If it raises, as `collect` does, the folder is unchanged."""
     known = collected.read(folder, missing="collect first")
     pinned = [{**each, "end": each["high_watermark"]} for each in known["partitions"]]

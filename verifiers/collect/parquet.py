@@ -1,6 +1,7 @@
 """Write tables as Parquet files: frames by Spark's tasks, and rows that the driver reads."""
 
-from collections.abc import Iterable, Mapping
+import shutil
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -10,8 +11,11 @@ import pyarrow.parquet as pq
 from pyspark.sql import DataFrame
 
 from onceproof.harness.record.tables import Table
+from onceproof.verifiers.spark.session import in_one_process
 
 _ROWS_AT_ONCE = 20_000
+_WHOLE = "_SUCCESS"
+_FLAT = ("bigint", "int", "smallint", "boolean", "string", "binary")
 # Version 2 pages store offsets and numbers as differences, in so few bytes that compression gains nothing. A dictionary
 # of values that are all different costs time and gains nothing either.
 _OPTIONS = {
@@ -21,14 +25,33 @@ _OPTIONS = {
 }
 
 
-def write(frame: DataFrame, target: Path) -> int:
+def write(frame: DataFrame, target: Path, *, summary: Sequence[str | int] = ()) -> int:
     """Write a frame as Parquet files into the folder `target`; return the number of rows.
 
-    A folder that Spark has written whole is kept, and one that it has written in part is written anew.
+    A folder that has been written whole is kept, and one that has been written in part is written anew. `summary` has
+    the further arguments of `TableWriter.java`, for a frame that is `direct`.
     """
-    if not (target / "_SUCCESS").exists():
+    if whole(target):
+        pass
+    elif direct(frame):
+        shutil.rmtree(target, ignore_errors=True)
+        target.mkdir(parents=True)
+        jvm: Any = frame.sparkSession._jvm
+        jvm.onceproof.tables.TableWriter.write(frame._jdf, str(target.absolute()), *summary)
+        (target / _WHOLE).touch()
+    else:
         frame.write.mode("overwrite").options(**_OPTIONS).parquet(str(target))
     return sum(pq.read_metadata(part).num_rows for part in target.glob("*.parquet"))
+
+
+def whole(target: Path) -> bool:
+    """Return whether all files of a table have been written."""
+    return (target / _WHOLE).exists()
+
+
+def direct(frame: DataFrame) -> bool:
+    """Return whether `TableWriter.java` can write a frame, in a fraction of the time of Spark's own writer."""
+    return in_one_process(frame.sparkSession) and all(kind in _FLAT for _, kind in frame.dtypes)
 
 
 def write_rows(rows: Iterable[Mapping[str, Any]], table: Table, target: Path) -> int:

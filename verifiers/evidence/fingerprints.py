@@ -16,13 +16,13 @@ from typing import Any
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.verifiers.collect import summaries
+from onceproof.verifiers.collect.summaries import ALL_OF_IT as ALL_OF_IT
+from onceproof.verifiers.collect.summaries import output_row as output_row
 from onceproof.verifiers.evidence.cached import cached
-from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
+from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import rows, small
 
-# The digest of the whole record, which is the digest that the observer keeps; `digest` may cover a part of the record,
-# if the workload compares only that. (This is SQL since a Column would belong to the first Spark session of a process.)
-ALL_OF_IT = "coalesce(content, digest)"
 SPAN = 64  # the number of offsets in a row of `sightings`, one bit each
 # What replicas must agree on. A batch whose bytes do not have its CRC is a different one.
 BATCH = "first, last, producer_id, producer_epoch, sequence, crc, coalesce(intact, true)"
@@ -99,9 +99,10 @@ def contents(tables: Tables) -> dict[tuple[str, str, int], Fingerprint]:
         kinds = [_sums(there, {"outputs": ""})]
     else:
         kinds = [_sums(there, {"outputs": "", "at rest": "_at_rest"}), _sums(seen, {"observed": ""})]
-    for name, frame in [("ledger", held(tables)), *([("inputs", tables.inputs)] if tables.full else [])]:
-        made = aggregates(*fingerprint(output_row("partition", "offset")), "max(offset) AS highest")
-        kinds.append(frame.groupBy("partition").agg(*made).selectExpr(f"'{name}' AS kind", "'input' AS topic", "*"))
+    inputs = {"inputs": tables.aggregated("inputs", summaries.OF_INPUTS)} if tables.full else {}
+    for name, frame in {"ledger": summaries.OF_INPUTS.of_rows(held(tables)), **inputs}.items():
+        named = f"'{name}' AS kind", "'input' AS topic", "records AS rows"
+        kinds.append(frame.selectExpr(*named, "partition", "low", "high", "highest"))
     found = rows(reduce(DataFrame.unionByName, kinds))
     return {(r["kind"], r["topic"], r["partition"]): replace(read(r), highest=r["highest"]) for r in found}
 
@@ -115,14 +116,6 @@ def _sums(parts: DataFrame, kinds: Mapping[str, str]) -> DataFrame:
         .agg(*aggregates("sum(records) AS rows", *sums))
         .selectExpr("topic", "partition", "-1L AS highest", f"stack({len(kinds)}, {each}) AS (kind, rows, low, high)")
     )
-
-
-def output_row(partition: str, offset: str) -> str:
-    """Return Spark SQL for the columns of an output that must be as expected, all but its own offset and its writer.
-
-    `partition` and `offset` name the columns with the place of its input.
-    """
-    return f"number, digest, {partition}, {offset}"
 
 
 def held(tables: Tables) -> DataFrame:
@@ -152,24 +145,14 @@ def contiguous_ranges(outputs: DataFrame, *more: str) -> DataFrame:
 
         output/3 offsets 10 11 12, from input/3 offsets 7 8 9        one range: 10..12 from 7..9
     """
-    made = aggregates(
-        "count(*) AS records",
-        "min(offset) AS first",
-        "max(offset) AS last",
-        "min(source_offset) AS source_first",
-        "max(source_offset) AS source_last",
-        *fingerprint(output_row("source_partition", "source_offset"))[1:],
-        *more,
-    )
-    shift = F.expr("offset - source_offset AS shift")
-    return outputs.groupBy("topic", "partition", "source_partition", *TRANSACTION, shift).agg(*made)
+    return summaries.of_outputs(observed=False).of_rows(outputs, "topic", more=more)
 
 
 @cached
 def output_ranges(tables: Tables) -> DataFrame:
     """Return the contiguous ranges of all outputs, kept in memory since several checks use them."""
-    at_rest = [] if tables.observed is None else fingerprint(f"offset, {ALL_OF_IT}", "_at_rest")[1:]
-    return tables.gathered(contiguous_ranges(tables.outputs, *at_rest))
+    shape = summaries.of_outputs(observed=tables.observed is not None)
+    return tables.reduced(tables.aggregated("outputs", shape, "topic"))
 
 
 @cached
@@ -187,19 +170,15 @@ def sightings(tables: Tables) -> DataFrame | None:
         *fingerprint("offset, digest")[1:],
     )
     lane = "topic", "partition", F.expr(f"offset div {SPAN} AS span"), "at"
-    return tables.gathered(tables.observed.groupBy(*lane).agg(*made))
+    return tables.reduced(tables.observed.groupBy(*lane).agg(*made))
 
 
 def fingerprint(row: str, suffix: str = "") -> list[str]:
     """Return Spark SQL for the aggregates rows, low and high of a fingerprint over the columns in `row`.
 
-    `suffix` is appended to the names low and high. The sums cannot overflow below 2^31 rows.
+    `suffix` is appended to the names low and high.
     """
-    return [
-        "count(*) AS rows",
-        f"sum(xxhash64({row}) & 4294967295L) AS low{suffix}",
-        f"sum(shiftright(xxhash64({row}), 32)) AS high{suffix}",
-    ]
+    return ["count(*) AS rows", *summaries.halves(row, suffix)]
 
 
 def aggregates(*sql: str) -> list[Column]:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import pyarrow.parquet as pq
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
@@ -32,12 +33,15 @@ from onceproof.harness.record.tables import (
     OUTPUTS,
     TRANSACTIONS,
 )
+from onceproof.verifiers.collect.summaries import Shape, observed
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
 from onceproof.verifiers.spark.frames import rows, small, unless_empty
 from onceproof.verifiers.spark.session import SMALL, adapt, in_one_process
 
 _OUTPUTS_OF_A_RANGE = 100  # at least, as a rule: those of a transaction in a partition
+_OF_A_BATCH = 4  # a batch, a commit or a state takes the checks as long as so many records
+_MANY = "many_records"  # the alias of tables with more than `SMALL` rows
 TRANSACTION = ["worker", "incarnation", "transaction"]
 PLACE = ["topic", "partition", "offset"]
 
@@ -47,13 +51,18 @@ def over_earlier(lane: Sequence[str], order: str) -> str:
     return f"OVER (PARTITION BY {', '.join(lane)} ORDER BY {order} ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)"
 
 
+def work(sizes: Mapping[str, int]) -> int:
+    """Return the number of records that take a verdict as long as tables with these numbers of rows."""
+    return sum(count * (1 if name in ("inputs", "outputs") else _OF_A_BATCH) for name, count in sizes.items())
+
+
 class Tables(Facts):
     """The tables, plan and history of a run's folder.
 
     `samples_max` is the number of samples that a finding keeps; tests that compare every coordinate ask for more.
     `look` reads the hidden records from the topics; None if the cluster is gone. `at` is the URI of a copy of the
-    folder that Spark reads; None if Spark reads the folder itself. Raises BadInput when a table is
-    missing, or has another schema version or other columns.
+    folder that Spark reads; None if Spark reads the folder itself. `summaries` has those that were made while the
+    tables were written. Raises BadInput when a table is missing, or has another schema version or other columns.
     """
 
     def __init__(
@@ -66,13 +75,20 @@ class Tables(Facts):
         samples_max: int = SAMPLES_MAX,
         look: Callable[[], None] | None = None,
         at: str | None = None,
+        summaries: Path | None = None,
     ) -> None:
         super().__init__(folder, planned, events)
         self.spark, self.samples_max, self.look = spark, samples_max, look
         self._at = str(self.folder) if at is None else at
-        sizes = self.facts["rows"]
-        ranges = sizes["outputs"] // _OUTPUTS_OF_A_RANGE
-        adapt(spark, rows=max(ranges, sizes.get("batches", 0), sizes.get("commits", 0)), few=self._is_small)
+        self._summaries, sizes = summaries, self.facts["rows"]
+        of_transactions = max(sizes.get("batches", 0), sizes.get("commits", 0))
+        self._many_records, self._many_transactions = sizes["outputs"] > SMALL, of_transactions * _OF_A_BATCH > SMALL
+        self.many_decisions: bool = sizes.get("states", 0) * _OF_A_BATCH > SMALL
+        adapt(
+            spark,
+            rows=max(sizes["outputs"] // _OUTPUTS_OF_A_RANGE, of_transactions),
+            few=not (self._many_records or self._many_transactions),
+        )
 
     @property
     @cached
@@ -104,7 +120,7 @@ class Tables(Facts):
     @cached
     def observed(self) -> DataFrame | None:
         """Return the outputs that the live observer read during the run; None if there was no observer."""
-        if not any(self.folder.glob("ledger/*/observed-*.parquet")):
+        if not observed(self.folder):
             return None
         return self.parquet("ledger/*/observed-*.parquet", OBSERVED.spark).withColumn(
             "topic", self.role_of(F.col("topic"))
@@ -114,7 +130,7 @@ class Tables(Facts):
     @cached
     def batches(self) -> DataFrame:
         """Return the batch headers of every replica, as `collect.segments` describes them."""
-        return self.parquet("tables/batches.parquet", BATCHES.spark)
+        return self._read("tables/batches.parquet", BATCHES.spark)
 
     @property
     @cached
@@ -150,7 +166,7 @@ class Tables(Facts):
     @cached
     def all_commits(self) -> DataFrame:
         """Return the offsets that all groups of the pipeline committed, with the `topic` (on the cluster) they read."""
-        return self.gathered(self.parquet("tables/commits.parquet", COMMITS.spark))
+        return self.gathered(self._read("tables/commits.parquet", COMMITS.spark))
 
     def of_leaders(self, partitions: Iterable[Mapping[str, Any]]) -> DataFrame:
         """Return `batches` of the leaders of these partitions: entries of `pinned`, or of the fact `internal`."""
@@ -272,14 +288,30 @@ class Tables(Facts):
         last = done.groupBy("partition").agg(F.max("offset").alias("offset"))
         return found | {row["partition"]: row["offset"] + 1 for row in rows(last)}
 
+    def aggregated(self, name: str, shape: Shape, *by: str) -> DataFrame:
+        """Return the aggregates of the table `inputs` or `outputs`, from its summary if there is one."""
+        if self._summaries is None:  # speed
+            return shape.of_rows(getattr(self, name), *by)
+        path = self._summaries / f"{name}.parquet"
+        summary = self.spark.read.schema(", ".join([shape.columns, *(f"{each} string" for each in by)]))
+        many = sum(pq.read_metadata(part).num_rows for part in path.rglob("part-*")) > SMALL
+        return shape.of_summary(summary.parquet(str(path)).alias(_MANY if many else name), *by)
+
+    def reduced(self, frame: DataFrame) -> DataFrame:
+        """Keep an aggregate of many records in memory, as a small frame if it turns out to be one."""
+        kept = self.gathered(frame)
+        if self._many_transactions or not self._is_large(frame) or not in_one_process(self.spark):  # speed
+            return kept
+        return kept if kept.count() > SMALL else kept.coalesce(1).localCheckpoint(eager=False)  # speed
+
     def gathered(self, frame: DataFrame) -> DataFrame:
         """Keep a frame in memory that is smaller than the outputs.
 
-        In a small run it becomes a single partition, so that grouping, ordering and joining it take one task and no
-        exchange, and a checkpoint, so that queries on it do not plan its origin again. Executors of other processes may
-        be lost with their part of a checkpoint, which cannot be computed again.
+        One that is made of few rows becomes a single partition, so that grouping, ordering and joining it take one task
+        and no exchange, and a checkpoint, so that queries on it do not plan its origin again. Executors of other
+        processes may be lost with their part of a checkpoint, which cannot be computed again.
         """
-        if not self._is_small:  # speed
+        if self._is_large(frame):  # speed
             return frame.persist()
         whole = frame.coalesce(1)
         return whole.localCheckpoint(eager=False) if in_one_process(self.spark) else whole.persist()  # speed
@@ -291,17 +323,23 @@ class Tables(Facts):
     def hash_join_side(self, frame: DataFrame) -> DataFrame:
         """Mark a frame as the side of a join, with a gathered frame, from which the hash table is built.
 
-        In a large run the frame is partitioned and not broadcast, since there may be as many contiguous ranges as
+        A large frame is partitioned and not broadcast, since there may be as many contiguous ranges as
         outputs if the outputs are out of order.
         """
-        return (frame.coalesce(1) if self._is_small else frame).hint("shuffle_hash")  # speed
+        return (frame if self._is_large(frame) else frame.coalesce(1)).hint("shuffle_hash")  # speed
 
-    @property
-    def _is_small(self) -> bool:
-        return bool(self.facts["rows"]["outputs"] <= SMALL)
+    def _is_large(self, frame: DataFrame) -> bool:
+        """Return whether a frame is made of many rows."""
+        jvm: Any = self.spark._jvm
+        return bool(
+            self._many_transactions or (self._many_records and jvm.onceproof.tables.Plans.reads(frame._jdf, _MANY))
+        )
 
     def parquet(self, name: str, schema: str) -> DataFrame:
         """Return a table of the folder, by the name of its file or a pattern of such names; `schema` is Spark's DDL."""
+        return self._read(name, schema).alias(_MANY) if self._many_records else self._read(name, schema)  # speed
+
+    def _read(self, name: str, schema: str) -> DataFrame:
         return self.spark.read.schema(schema).parquet(self.at(name))
 
     def at(self, name: str) -> str:
