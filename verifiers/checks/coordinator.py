@@ -41,7 +41,8 @@ CLAIM = "each marker in a partition is that of its coordinator's decision, and e
 
 
 def _judge(tables: Tables) -> Judged:
-    log, open_at = spans.matched(tables), decisions.ongoing(spans.states(tables))
+    log = spans.matched(tables)
+    open_at = decisions.ongoing(spans.states(tables)) if log.lanes else {}  # speed
     told = {(each["topic"], each["partition"]) for each in tables.facts["open_transactions"] or ()}
     found: dict[str, list[Sample]] = {}
     incomplete = {(tables.topic(topic), partition) for topic, partition in incomplete_partitions.incomplete(tables)}
@@ -56,7 +57,7 @@ def _judge(tables: Tables) -> Judged:
         sample = {"topic": topic, "partition": int(partition), "offset": offset, **details}
         found.setdefault("zombie-write", []).append(sample)
     findings = [_finding(tables, cls, samples) for cls, samples in sorted(found.items())]
-    counted = {"spans": sum(len(lane.spans) for lane in log.lanes), "decisions": log.decisions}
+    counted = {"spans": log.spans, "decisions": log.decisions}
     compared = {**tables.sizes("batches"), **counted}
     return Judged(compared=compared, findings=findings + _sequences(tables), reasons=_unknown(tables, log))
 

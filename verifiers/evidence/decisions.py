@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 import pyarrow.parquet as pq
 
 _ROWS_AT_ONCE = 10_000
-_OFFSET_BITS = 40
+OFFSET_BITS = 40
 PREPARED = {"PrepareCommit": True, "PrepareAbort": False}
 OPEN = ("Ongoing", *PREPARED)
 
@@ -50,7 +50,7 @@ class Decision:
     @property
     def number(self) -> int:
         """A number that no other decision has: its place in __transaction_state."""
-        return (self.log << _OFFSET_BITS) + self.offset
+        return (self.log << OFFSET_BITS) + self.offset
 
     @property
     def data_epoch(self) -> int:

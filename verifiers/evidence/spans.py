@@ -13,21 +13,26 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.tables import STATES
-from onceproof.verifiers.evidence import decisions, matching, rules
+from onceproof.verifiers.evidence import decisions, matching, regular_lanes, rules
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.decisions import Lane, Span
 from onceproof.verifiers.evidence.tables import Tables
-from onceproof.verifiers.spark.frames import columns, rows, small
+from onceproof.verifiers.spark.frames import columns, small
 
 OFFSETS = "__consumer_offsets"
 
 
 @dataclass(frozen=True, kw_only=True)
 class Log:
-    """The matched lanes of a run, and the number of the decisions."""
+    """The matched lanes of a run, and the numbers of all decisions and spans.
+
+    Of many transactions, only the lanes that are not regular are in `lanes`, and `regular` is `owners` of the others.
+    """
 
     lanes: list[Lane]
     decisions: int
+    spans: int = 0
+    regular: DataFrame | None = None
 
 
 def states(tables: Tables) -> Iterator[dict[str, Any]]:
@@ -40,35 +45,47 @@ def states(tables: Tables) -> Iterator[dict[str, Any]]:
 @cached
 def matched(tables: Tables) -> Log:
     """Return the spans of the run, matched with the coordinators' decisions."""
-    decided = decisions.decisions(states(tables))
-    found = _spans(tables, set(decided))
     cut = {f"{each['topic']}/{each['partition']}" for each in tables.pinned if each["start"]}
     read = {f"{each['topic']}/{each['partition']}" for each in (*tables.pinned, *tables.facts["internal"])}
+    partial = tables.gone_from(rules.COORDINATORS) > 0
+    if tables.many_decisions and not partial:  # speed
+        return _matched_in_spark(tables, read, cut)
+    decided = decisions.decisions(states(tables))
+    found = _by_lane(_spans(tables, small(tables.spark, zip(decided), "producer_id bigint")))
     known = {
         producer: [each.within(read) for each in sorted(mine, key=lambda each: each.offset)]
         for producer, mine in decided.items()
     }
-    lanes = list(matching.lanes(found, known, partial=tables.gone_from(rules.COORDINATORS) > 0, cut=cut))
-    return Log(lanes=lanes, decisions=sum(map(len, known.values())))
+    lanes = list(matching.lanes(found, known, partial=partial, cut=cut))
+    return Log(lanes=lanes, decisions=sum(map(len, known.values())), spans=sum(map(len, found.values())))
 
 
-def _spans(tables: Tables, known: set[int]) -> dict[tuple[str, int], list[Span]]:
-    """Return ("topic/partition", producer id) → spans, in any order.
+def _matched_in_spark(tables: Tables, read: set[str], cut: set[str]) -> Log:
+    decided = regular_lanes.decisions(tables)
+    divided = regular_lanes.divide(tables, _spans(tables, decided.select("producer_id")), decided, read, cut)
+    known = {producer: sorted(mine, key=lambda each: each.offset) for producer, mine in divided.decided.items()}
+    lanes = list(matching.lanes(_by_lane(divided.spans), known, cut=cut))
+    return Log(lanes=lanes, decisions=divided.decision_count, spans=divided.span_count, regular=divided.owners)
+
+
+def _spans(tables: Tables, known: DataFrame) -> DataFrame:
+    """Return the spans of the run: topic, partition, and the fields of a `Span`.
 
     In a partition of __consumer_offsets, other groups' transactions are left out: those of producers that are neither
-    known to the coordinators as writers of the judged topics nor committed offsets for a group of the pipeline.
+    `known` to the coordinators as writers of the judged topics nor committed offsets for a group of the pipeline.
     """
-    whose = {row["producer_id"] for row in rows(tables.commits.select("producer_id").distinct())} | known
-    found = of_logs(tables.of_leaders((*tables.pinned, *tables.facts["internal"])))
-    return {
-        (place, producer): mine
-        for (place, producer), mine in found.items()
-        if producer in whose or not place.startswith(f"{OFFSETS}/")
-    }
+    whose = tables.commits.select("producer_id").unionAll(known).distinct().withColumn("ours", F.lit(True))
+    found = _of_batches(tables.of_leaders((*tables.pinned, *tables.facts["internal"])))
+    ours = found.join(F.broadcast(whose), "producer_id", "left").where(f"ours OR topic != '{OFFSETS}'")
+    return ours.select(*found.columns)
 
 
 def of_logs(batches: DataFrame) -> dict[tuple[str, int], list[Span]]:
     """Return ("topic/partition", producer id) → spans, in any order; `batches` are of one replica of each partition."""
+    return _by_lane(_of_batches(batches))
+
+
+def _of_batches(batches: DataFrame) -> DataFrame:
     lane = ["topic", "partition", "producer_id"]
     ended = batches.where("transactional OR control IS NOT NULL").selectExpr(
         *lane,
@@ -88,17 +105,20 @@ def of_logs(batches: DataFrame) -> dict[tuple[str, int], list[Span]]:
         F.max("epoch").alias("epoch"),
         F.max("coordinator_epoch").alias("coordinator_epoch"),
     )
-    spans = made.selectExpr(
+    return made.selectExpr(
         *lane,
-        "coalesce(first, marker)",
+        "coalesce(first, marker) AS first",
         "batches",
-        "coalesce(lowest, -1)",
-        "coalesce(highest, -1)",
+        "coalesce(lowest, -1) AS lowest",
+        "coalesce(highest, -1) AS highest",
         "marker",
-        "coalesce(control = 'commit', false)",
-        "coalesce(epoch, -1)",
-        "coalesce(coordinator_epoch, -1)",
+        "coalesce(control = 'commit', false) AS commit",
+        "coalesce(epoch, -1) AS epoch",
+        "coalesce(coordinator_epoch, -1) AS coordinator_epoch",
     )
+
+
+def _by_lane(spans: DataFrame) -> dict[tuple[str, int], list[Span]]:
     found: dict[tuple[str, int], list[Span]] = defaultdict(list)
     for topic, partition, producer_id, *of_span in zip(*columns(spans), strict=True):
         mine = found[f"{topic}/{partition}", producer_id]
@@ -108,12 +128,14 @@ def of_logs(batches: DataFrame) -> dict[tuple[str, int], list[Span]]:
 
 @cached
 def owners(tables: Tables) -> DataFrame:
-    """Return the transaction of each span that a decision ended, as a small frame.
+    """Return the transaction of each span that a decision ended.
 
     Columns: topic (the name on the cluster), partition, producer_id, marker, tx (the decision's `number`).
     """
     columns = "topic string, partition int, producer_id bigint, marker bigint, tx bigint"
-    return small(tables.spark, _owners(matched(tables).lanes), columns)
+    log = matched(tables)
+    found = small(tables.spark, _owners(log.lanes), columns)
+    return found if log.regular is None else log.regular.unionAll(found)
 
 
 def _owners(lanes: Iterable[Lane]) -> Iterator[tuple[str, int, int, int | None, int]]:
