@@ -23,6 +23,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.codecs import registry_client
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
+from onceproof.harness.codecs.encoders import encoder
 from tests.chaos import their_cluster
 from tests.chaos.their_cluster import PASSWORD, STORE_PASSWORD
 
@@ -227,6 +228,24 @@ def test_a_model_of_avro_inputs_and_outputs_on_another_cluster(theirs, tmp_path)
             assert {each["cls"]: each["count"] for each in found["results"]["findings"]} == expected
     finally:
         registry.close()
+
+
+@LONG
+def test_a_schema_that_only_an_early_record_names(theirs, tmp_path):
+    theirs.create("evolved-in", "evolved-out", partitions=1)
+    with closing(EmbeddedRegistry()) as registry:
+        values = []
+        for name, numbers in (("Old", range(1)), ("New", range(1, 300))):
+            schema = json.dumps({"type": "record", "name": name, "fields": [{"name": "id", "type": "int"}]})
+            encode = encoder(
+                Codec(format="avro", schema=schema, registry=True), registry_url=registry.url, subject=name
+            )
+            values += [encode({"id": each}) for each in numbers]
+        write(theirs, "evolved-in", values)
+        write(theirs, "evolved-out", [values[0], *values])
+        topics = ["--input", "evolved-in", "--output", "evolved-out", "--id", ID]
+        found = reconciled(tmp_path, *access(theirs), *topics, "--format", "avro", "--schema-registry", registry.url)
+    assert {each["cls"]: each["count"] for each in found["results"]["findings"]} == {"duplicate": 2}
 
 
 @pytest.mark.parametrize(

@@ -152,6 +152,30 @@ def test_decoded_values_have_their_json_form(spark):
     assert decoded(spark, DECODED) == [[None, as_json, as_text] for _, _, as_json, as_text in DECODED]
 
 
+def test_a_field_is_what_spark_selects_in_the_json(spark):
+    document = '{"s":"a\\"é\\n","half":"\\ud800","n":1.50,"i":-0,"o":{"s":"","0":"zero"},"a":["x"],"none":null}'
+    cases = [
+        *(
+            (JSON, document, path)
+            for path in ("s", "half", "n", "i", "o", "o.s", "o.0", "a", "a[0]", "a.0", "none", "x")
+        ),
+        *((avro(LOGICAL), LOGICAL_BYTES, name) for name in (*LOGICAL_VALUE, "x", "nan")),
+        *((avro(NULLABLE), avro_bytes(NULLABLE, {"n": -(2**63), "s": None}), name) for name in "ns"),
+        (SMALL, b"\x08\x01", "n"),
+        (JSON, '{"s":"a","s":"b"}', "s"),
+    ]
+    pairs = [
+        F.array(
+            values.at_path(decoder, binary(data), f"$.{path}"),
+            F.get_json_object(values.as_json(decoder, binary(data)), f"$.{path}"),
+        )
+        for decoder, data, path in cases
+    ]
+    ours, sparks = zip(*evaluate(spark.range(1), pairs), strict=True)
+    assert ours == sparks
+    assert {'a"é\n', "B", "1", str(-(2**63))} < set(ours)
+
+
 def test_bytes_in_another_format_are_a_problem_of_one_line(spark):
     for (_, _, begins), (problem, *texts) in zip(UNDECODABLE, decoded(spark, UNDECODABLE), strict=True):
         assert problem.startswith(begins)

@@ -6,12 +6,12 @@ An id that the registry does not have is left out, and its records cannot be dec
 """
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import asdict
 from pathlib import Path
 
 from pydantic import TypeAdapter
-from pyspark.sql import DataFrame
+from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.codecs import registry_client
@@ -33,13 +33,30 @@ def of_records(url: str, frames: Iterable[tuple[Endpoint, DataFrame]]) -> dict[i
     """Return the schemas that keys and values name. Raises HarnessError when the registry does not answer."""
     ids = set()
     for endpoint, frame in frames:
-        for part in (name for name, codec in (("key", endpoint.key), ("value", endpoint.value)) if codec.registry):
-            framed = frame.where(f"length({part}) >= 5 AND substring({part}, 1, 1) = X'00'")
-            counted = framed.groupBy(
-                F.expr(f"cast(conv(hex(substring({part}, 2, 4)), 16, 10) AS bigint) AS id")
-            ).count()
+        for named in _named_ids(endpoint):
+            counted = frame.select(named.alias("id")).where("id IS NOT NULL").groupBy("id").count()
             ids |= {row["id"] for row in rows(counted.orderBy(F.desc("count")).limit(_IDS_MAX))}
     return registry_client.schemas(url, sorted(each for each in ids if each < 2**31)) if ids else {}
+
+
+def _named_ids(endpoint: Endpoint) -> list[Column]:
+    """Return the schema ids of a record's key and value, as far as their formats have one; null without one."""
+    return [
+        F.expr(
+            f"IF(length({part}) >= 5 AND substring({part}, 1, 1) = X'00', "
+            f"cast(conv(hex(substring({part}, 2, 4)), 16, 10) AS bigint), NULL)"
+        )
+        for part, codec in (("key", endpoint.key), ("value", endpoint.value))
+        if codec.registry
+    ]
+
+
+def names_another(endpoint: Endpoint, known: Collection[int]) -> Column:
+    """Return whether the key or the value of a record may name a schema that is not known."""
+    headers = ", ".join(f"X'00{each:08X}'" for each in known) or "X'00'"
+    parts = (name for name, codec in (("key", endpoint.key), ("value", endpoint.value)) if codec.registry)
+    other = (f"substring({part}, 1, 1) = X'00' AND substring({part}, 1, 5) NOT IN ({headers})" for part in parts)
+    return F.expr(f"coalesce({' OR '.join(other) or 'false'}, false)")
 
 
 def collect(context: FaultContext, folder: Path, master: str) -> Path | None:

@@ -31,5 +31,5 @@ def text(selector: Selector, endpoint: Endpoint, schemas: Schemas) -> Column:
         return F.expr(f"cast((\n{selector.text if selector.kind == 'sql' else 'header'}\n) AS string)")
     decoder, data = decoders(endpoint, schemas)[selector.kind], F.col(selector.kind)
     if selector.text:
-        return F.get_json_object(values.as_json(decoder, data), selector.text)
+        return values.at_path(decoder, data, selector.text)
     return data.cast("string") if decoder.codec.format == "bytes" else values.as_text(decoder, data)

@@ -59,7 +59,10 @@ def count(inputs: DataFrame, outputs: DataFrame, *, kept: bool) -> Counts:
     columns: Sequence[str] = ("id", "place", "timestamp_ms")
     inputs = inputs.where("id IS NOT NULL").select(*columns, "least", "most", "inside")
     outputs = outputs.where("id IS NOT NULL").select(*columns)
-    ids = inputs.unionByName(outputs, allowMissingColumns=True).groupBy("id").agg(*map(F.expr, _BY_ID))
+    # speed: before the exchange each id is there once, and a partial aggregate would only fill the memory and be sorted
+    ids = (
+        inputs.unionByName(outputs, allowMissingColumns=True).repartition("id").groupBy("id").agg(*map(F.expr, _BY_ID))
+    )
     ids = ids.persist() if kept else ids
     sums = rows(ids.groupBy(F.expr(log_of("input")).alias("log")).agg(*map(F.expr, _BY_LOG)))
     return Counts(inputs=inputs, outputs=outputs, ids=ids, logs={row["log"]: row.asDict() for row in sums})

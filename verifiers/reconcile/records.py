@@ -5,6 +5,7 @@ number of the source or sink, the partition and the offset, so that Spark aggreg
 the *log* of a record.
 """
 
+import shutil
 from collections.abc import Sequence
 from functools import reduce
 from pathlib import Path
@@ -25,6 +26,7 @@ from onceproof.verifiers.reconcile.topics import Offsets, Topics, ranges
 from onceproof.verifiers.spark.frames import rows, small
 
 OFFSET_BITS, _PARTITION_BITS = 44, 15
+_SAMPLED = 100
 _CONTENT = ("key", "value", "header")
 
 
@@ -62,11 +64,29 @@ class Records:
         """Add these ranges of the topics. With `tables`, the tables of databases are read, anew."""
         parts = {f"part-{len(self.counts)}": self._of_topics(starts, ends)}
         parts["rows"] = [self._of_table(each) for each in self.endpoints if each.kind == "table" and tables]
+        # The last records of the partitions name all schemas, as a rule. If they do not, the topics are read for them.
+        last = {place: max(start, ends.get(place, 0) - _SAMPLED) for place, start in starts.items()}
+        self.schemas |= schemas.of_records(self._registry, self._of_topics(last, ends))
         for name, frames in ((name, frames) for name, frames in parts.items() if frames):
-            if (self._folder / name / "_SUCCESS").exists():
-                (self._folder / name / "_SUCCESS").unlink()
-            named = (self._identified(each, frame).select(*self._columns) for each, frame in frames)
-            self.counts[self._folder / name] = write(reduce(DataFrame.unionAll, named), self._folder / name)
+            self._write(self._folder / name, frames)
+            if self._names_other_schemas(self._folder / name):
+                self.schemas |= schemas.of_records(self._registry, frames)
+                self._write(self._folder / name, frames)
+
+    def _write(self, target: Path, frames: Sequence[tuple[Source | Sink, DataFrame]]) -> None:
+        shutil.rmtree(target, ignore_errors=True)
+        named = (
+            self._identified(each, frame).select(
+                *self._columns, schemas.names_another(each, self.schemas).alias("other")
+            )
+            for each, frame in frames
+        )
+        self.counts[target] = write(reduce(DataFrame.unionAll, named), target)
+
+    def _names_other_schemas(self, table: Path) -> bool:
+        if not any(each.key.registry or each.value.registry for each in self.endpoints):
+            return False
+        return not self._spark.read.schema("other boolean").parquet(str(table)).where("other").isEmpty()
 
     def frame(self, *only: Endpoint) -> DataFrame:
         """Return the rows so far, of all sources or sinks or of these."""
@@ -147,7 +167,6 @@ class Records:
         return sink, frame.withColumns({"place": self._place(sink), "timestamp_ms": F.lit(None).cast("bigint")})
 
     def _identified(self, endpoint: Source | Sink, frame: DataFrame) -> DataFrame:
-        self.schemas |= schemas.of_records(self._registry, [(endpoint, frame)])
         selector = endpoint.input if isinstance(endpoint, Sink) else endpoint.id
         found = F.lit(None).cast("string") if selector is None else selection.text(selector, endpoint, self.schemas)
         try:

@@ -21,6 +21,7 @@ A record is a struct with key, value and header (binary), and `computed` if a lo
 import hashlib
 import json
 import math
+import re
 import threading
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
@@ -44,6 +45,7 @@ _DIFFERENCES = "array<struct<index: int, expected: string, actual: string, field
 _RETURN_TYPES = {  # by class in Functions.java
     "Problem": "string",
     "AsJson": "string",
+    "PlainField": "string",
     "AsText": "string",
     "KeyOfModel": "string",
     "KeyOfOutput": "string",
@@ -51,6 +53,7 @@ _RETURN_TYPES = {  # by class in Functions.java
     "ReferenceDifferences": _DIFFERENCES,
     "VaryingPaths": "array<string>",
 }
+_FIELDS = re.compile(r"\$(\.\w+)+", re.ASCII)
 _lock = threading.Lock()
 _registered: WeakSet[SparkSession] = WeakSet()
 
@@ -101,6 +104,15 @@ def as_json(decoder: Decoder, data: Column) -> Column:
     Of the formats raw, text and json it is the text itself, without the header of the wire format.
     """
     return data.cast("string") if decoder.codec.format == "raw" else _call("AsJson", _decoder(decoder), data)
+
+
+def at_path(decoder: Decoder, data: Column, path: str) -> Column:
+    """Return what `get_json_object` selects in `as_json`."""
+    any_value = F.get_json_object(as_json(decoder, data), path)
+    if decoder.codec.format not in ("avro", "protobuf", "json") or not _FIELDS.fullmatch(path):
+        return any_value
+    plain = _call("PlainField", {**_decoder(decoder), "path": path.split(".")[1:]}, data)
+    return F.coalesce(plain, any_value)  # speed: an id is plain as a rule, and then no JSON is written and parsed
 
 
 def as_text(decoder: Decoder, data: Column) -> Column:

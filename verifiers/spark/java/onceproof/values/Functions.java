@@ -4,11 +4,13 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
+import onceproof.values.Values.Document;
 import onceproof.values.Values.Unreadable;
 import org.apache.spark.sql.Row;
 import org.apache.spark.sql.api.java.UDF2;
@@ -50,6 +52,22 @@ public final class Functions {
         @Override
         public String call(byte[] settings, byte[] data) {
             return configured(settings, Decoder::new).render(data, false);
+        }
+    }
+
+    private record FieldSettings(Decoder decoder, ValuePath path) {
+        static FieldSettings of(JsonNode settings) {
+            return new FieldSettings(new Decoder(settings), new ValuePath(settings.get("path")));
+        }
+    }
+
+    /** The text of a field that is a string or an integer; null for any other. */
+    public static final class PlainField implements UDF2<byte[], byte[], String> {
+        @Override
+        public String call(byte[] settings, byte[] data) {
+            FieldSettings field = configured(settings, FieldSettings::of);
+            Object found = field.decoder().decode(data) instanceof Document whole ? field.path().select(whole.value()) : null;
+            return found instanceof BigInteger || found instanceof String text && Json.wellFormed(text) ? found.toString() : null;
         }
     }
 

@@ -181,7 +181,12 @@ final class Json {
     }
 
     static boolean wellFormed(String text) {
-        return text.codePoints().noneMatch(Json::surrogate);
+        for (int at = 0; at < text.length(); at++) {
+            if (Character.isSurrogate(text.charAt(at))) {
+                return text.codePoints().noneMatch(Json::surrogate);
+            }
+        }
+        return true;
     }
 
     static String quote(String text) {
