@@ -12,7 +12,8 @@ import json
 import shutil
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from contextlib import closing
 from functools import partial
 from importlib.metadata import version
 from pathlib import Path
@@ -68,7 +69,7 @@ class Run:
         runs: Path,
         progress: Progress | None = None,
         command: str = "",
-        master: str = "local[2]",
+        master: str = "local[*]",
         mode: Mode = "full",
         faults: bool = True,
         replay: Replay | None = None,
@@ -97,6 +98,8 @@ class Run:
         self._exits: Exits | None = None
         self._started_wall = time.time()
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
+        self.before_load: Callable[[], None] = lambda: None  # called when the workers are ready
+        self._say, self._on_cluster = self.progress.say, True
 
     def all(self, at_rest: Callable[["Run"], Any] | None = None) -> Results:
         """Execute every step and return the results; `at_rest` is called between quiesce and collect.
@@ -109,14 +112,32 @@ class Run:
             self._record(at_rest)
             return self.verify()
 
-        return self._guarded(steps)
+        with closing(self):
+            return self._guarded(steps)
 
-    def record(self) -> Results | None:
+    def record(self, *, hidden: bool = False) -> Results | None:
         """Execute every step before the verdict, which needs the folder only. Return the results of a run that failed.
 
-        A KeyboardInterrupt is raised again after the results are written.
+        With `hidden`, aborted outputs are read as well, since a finding cannot ask for them when the topics are gone. A
+        KeyboardInterrupt is raised again after the results are written.
         """
-        return self._guarded(partial(self._record, None))
+
+        def steps() -> None:
+            self._record(None)
+            if hidden:
+                self._collect_hidden()
+
+        with closing(self):
+            return self._guarded(steps)
+
+    def judge(self, seconds: Mapping[str, float]) -> Results:
+        """Return the verdict of a run that `record` has ended, whose phases took so many `seconds`.
+
+        It shows no progress, and needs no cluster.
+        """
+        self.progress = Progress(quiet=True)
+        self.progress.seconds.update(seconds)
+        return self._guarded(self.verify)
 
     def _record(self, at_rest: Callable[["Run"], Any] | None) -> None:
         try:
@@ -168,8 +189,6 @@ class Run:
             self._room.release()
             keep(self.folder / "traceback.txt", self._redact(traceback.format_exc()), self.progress.say)
             return self.broken(error)
-        finally:
-            self.close()
 
     def work(self) -> None:
         """Create topics, start processes, send load and run the faults, until the load after the last heal is done.
@@ -191,6 +210,7 @@ class Run:
         self._monitor.start()
         ready.await_workers(self.context)
         ready.learn_groups(self.context, self.folder)
+        self.before_load()
         self.workers.send_load()
         self.history.wait(
             "the generator's first records",
@@ -277,7 +297,7 @@ class Run:
 
     def _collect_hidden(self) -> None:
         """Read the hidden records for a finding that asks for them; the finding is valid without them."""
-        if (self.folder / "tables" / "hidden.parquet").exists():
+        if not self._on_cluster or (self.folder / "tables" / "hidden.parquet").exists():
             return
         try:
             from onceproof.verifiers.collect.collect import collect_hidden
@@ -317,6 +337,7 @@ class Run:
         self.history.close()
 
     def _leave_cluster(self) -> None:
+        self._on_cluster = False
         self._nemesis.give_up()
         self._monitor.stop()
         if self._exits is not None:
@@ -348,7 +369,7 @@ class Run:
 
             report.write(self.folder)
         except Exception as error:
-            self.progress.say(f"the report was not written: {type(error).__name__}: {error}")
+            self._say(f"the report was not written: {type(error).__name__}: {error}")
 
     def _keep_phases(self) -> None:
-        keep(self.folder / "phases.json", json.dumps(self.progress.seconds, indent=1) + "\n", self.progress.say)
+        keep(self.folder / "phases.json", json.dumps(self.progress.seconds, indent=1) + "\n", self._say)

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
+from functools import partial
 from html import escape
 from pathlib import Path
 
@@ -25,6 +26,7 @@ from onceproof.harness.record.events import FaultInjected
 from onceproof.harness.record.results import Mode, Results
 from onceproof.run import failed, spark_warmup
 from onceproof.run.run import Run
+from onceproof.suite.overlapped import Overlapped
 
 _STARTS_MAX = 2  # failures in a row after which a cluster is not tried again
 
@@ -70,7 +72,7 @@ class Options:
     folder: Path
     progress: Progress
     command: Callable[[Scenario, int], str]
-    master: str = "local[2]"
+    master: str = "local[*]"
     mode: Mode = "full"
     keep: bool = False
     faults: bool = True
@@ -95,18 +97,28 @@ def run(
     *,
     not_started: Callable[[Results], None] | None = None,
     skip: Callable[[Scenario], bool] = lambda _: False,
+    overlap: bool = False,
 ) -> list[Line]:
     """Execute all runs and return their lines; `done` is called after each run.
 
     A file `stop` that is put into the folder of `options` ends the batch before its next run, and is removed. Raises
     HarnessError when a cluster does not come up, and BadInput when Spark does not accept a workload's SQL. With
     `not_started`, that is called in place of the HarnessError, and the batch goes on. `skip` is asked before each run.
+
+    With `overlap`, each run but the first is judged while the workers of the next one start. That one's load waits for
+    the verdict, so that no fault meets a machine that is busy with it.
     """
     lines: list[Line] = []
     failures: dict[str, list[HarnessError]] = {}  # of each cluster, since its last start
     began = time.monotonic()
     told_to_stop(options.folder)  # removes a file that an earlier batch has left
     clusters = Clusters(keep=options.keep, say=options.progress.say)
+
+    def add(one: Run, phases: dict[str, float], results: Results) -> None:
+        lines.append(line_of(one, results, phases))
+        done(one, results, lines[-1])
+
+    verdict = Overlapped()
     try:
         for number, (scenario, seed) in enumerate(runs):
             if told_to_stop(options.folder):
@@ -130,17 +142,26 @@ def run(
                 failures.setdefault(cluster, []).append(error)
                 not_started(_not_started(scenario, seed, options, error))
                 continue
+            verdict.start()
+            one.before_load = verdict.finish
             try:
-                results = one.all()
+                results = one.record(hidden=True) if overlap and number else one.all()
             except KeyboardInterrupt:
                 options.progress.say(f"interrupted: {one.folder}")
                 raise
+            verdict.finish()
             options.progress.phase("down")
-            line = line_of(one, results, dict(options.progress.seconds))
-            lines.append(line)
-            done(one, results, line)
+            phases = dict(options.progress.seconds)
+            if results is None:
+                verdict = Overlapped(partial(one.judge, phases), partial(add, one, phases))
+            else:
+                add(one, phases, results)
     finally:
-        clusters.close()
+        verdict.start()
+        try:
+            clusters.close()
+        finally:
+            verdict.finish()
     return lines
 
 

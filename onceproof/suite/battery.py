@@ -205,7 +205,7 @@ def battery(
         files.write(options.folder / "battery.md", done.page())
         say(f"{len(done.tried)}/{len(plans) - len(done.skipped)}  {plan}: {line.headline}")
 
-    batch.run(runs, options, after, skip=lambda each: plan_of[each.name] in done.skipped)
+    batch.run(runs, options, after, skip=lambda each: plan_of[each.name] in done.skipped, overlap=True)
     return done
 
 
