@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The images: a base with a Java runtime, Toxiproxy, Kafka on the base, and the request proxy on Kafka. Also the jars of
-# the default Kafka release and the sources that read topics and logs in Spark.
+# the default Kafka release and the sources that read topics and logs in Spark, and the archive of Spark's classes.
 #
 # Where a registry answers, the base is pulled by its digest in harness/artifacts/hashes.json (BASE_IMAGE chooses another
 # one, without a digest unless it names one); where none answers, it is made from packages of Debian or Ubuntu. Toxiproxy
@@ -94,7 +94,7 @@ toxiproxy_image() {
 inputs() {
   cat "$root"/compose/kafka/{Dockerfile,*.sh,log4j*} "$root"/harness/artifacts/{clients,images,jars}.py \
     "$root"/verifiers/{spark/sources,collect/internal}.py "$root"/verifiers/{spark/java,collect/java/log}/onceproof/*.java \
-    "$root"/verifiers/spark/java/onceproof/values/*.java "$root"/workloads/processes/java/onceproof/* | sha256sum
+    "$root"/verifiers/spark/java/onceproof/*/*.java "$root"/workloads/processes/java/onceproof/* | sha256sum
 }
 
 kafka_image_and_jars() {
@@ -120,6 +120,17 @@ sources.jars(), internal.jar(), observer.formatter(), jars.jdbc(), values.jars()
   echo "$now" >"$stamp"
 }
 
+# Nothing depends on the archive but the time that Spark takes to start. A Java runtime that makes none is asked once.
+spark_classes() {
+  local what="the archive of Spark's classes" refused=$home/setup-no-archive
+  if [ -e "$refused" ]; then return; fi
+  if "$python" -m onceproof.cli.archive --there 2>/dev/null; then there "$what"; return; fi
+  if would "make $what"; then return; fi
+  say "making $what"
+  "$python" -m onceproof.cli.archive >"$work/log" 2>&1 || failed "$what" "$work/log"
+  "$python" -m onceproof.cli.archive --there || touch "$refused"
+}
+
 # postgresql_image: POSTGRESQL_PULL, or one of packages where it cannot be pulled. A user who cannot make one pulls
 # postgres:17 by default. Only runs that keep outputs there need it, and make it then.
 postgresql_image() {
@@ -138,3 +149,4 @@ fi
 base_image
 toxiproxy_image
 kafka_image_and_jars
+spark_classes

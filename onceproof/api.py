@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from onceproof.verifiers.audit.audit import Audit
 
 StrPath = str | PathLike[str]
-_MASTER = "local[2]"
+_MASTER = "local[*]"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from onceproof.run.run import Run
 
 _RELEASE = pytest.StashKey[str | None]()
-_MASTER = "local[2]"
+_MASTER = "local[*]"
 _SEED = "onceproof_chaos_seed"  # in what a process of pytest-xdist is given
 _SELECTED = "onceproof_chaos_selected"  # in what it hands back
 _MARKER = (

@@ -25,7 +25,7 @@ from onceproof.harness.model import scenario
 from onceproof.suite import batch, battery, frameworks, preflight, repeat
 from onceproof.suite.frameworks import EXAMPLES, Cell
 
-_MASTER = "local[2]"
+_MASTER = "local[*]"
 
 
 def main(arguments: Sequence[str]) -> int:

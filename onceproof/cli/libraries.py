@@ -25,7 +25,7 @@ from onceproof.suite.explore import start
 from onceproof.suite.explore.explorer import Limits
 from onceproof.suite.libraries import NAMES
 
-_MASTER = "local[2]"
+_MASTER = "local[*]"
 
 
 def main(arguments: Sequence[str]) -> int:

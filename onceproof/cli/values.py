@@ -28,7 +28,7 @@ def between(low: int, high: int) -> Callable[[str], int]:
 def add_spark_master(parser: argparse.ArgumentParser, what: str = "that collects and judges") -> None:
     """Add the option `--spark-master` to the parser of a command; `what` says what the command needs it for."""
     parser.add_argument(
-        "--spark-master", default="local[2]", metavar="URL", help=f"Spark master {what} (default: local[2])"
+        "--spark-master", default="local[*]", metavar="URL", help=f"Spark master {what} (default: local[*])"
     )
 
 

@@ -1,6 +1,6 @@
 """Start Spark while the cluster starts and the run works, so that the session is there when collect needs it.
 
-analysed = spark_warmup.start_spark("local[2]", scenario)    returns immediately
+analysed = spark_warmup.start_spark("local[*]", scenario)    returns immediately
 analysed()                                                   waits until Spark has accepted the workload's SQL
 
 The SQL of a registered workload is not waited for, since the tests of the package that registers it have executed it.
@@ -21,7 +21,7 @@ _WARM_DEADLINE_S = 120.0
 _threads: list[threading.Thread] = []
 
 
-def start_spark(master: str = "local[2]", scenario: Scenario | None = None) -> Callable[[], None]:
+def start_spark(master: str = "local[*]", scenario: Scenario | None = None) -> Callable[[], None]:
     """Start the session and warm it up, in a thread.
 
     Its priority is not lowered: Spark would keep that for the verdict, and get almost no time on a busy machine.

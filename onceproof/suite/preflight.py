@@ -1,6 +1,6 @@
 """Refuse what would fail in a run, before a cluster is started: everything about a scenario that needs no brokers.
 
-    preflight.machine("local[2]")             Java, Spark's master
+    preflight.machine("local[*]")             Java, Spark's master
     preflight.check(scenario, "x.toml")       releases, features, clients, checks, disk
 
 Nothing is decided by a list of names that is kept here. The storage tool of the release says which features and levels
@@ -50,7 +50,7 @@ def machine(master: str) -> None:
     limit_s(0)
 
 
-def check(scenario: Scenario, where: str, master: str = "local[2]") -> None:
+def check(scenario: Scenario, where: str, master: str = "local[*]") -> None:
     """Raise BadInput, whose message begins with `where`, when the scenario cannot be run and collected by `master`.
 
     Missing jars and clients are downloaded. Raises HarnessError when that fails. The BadInput is an Unavailable if the

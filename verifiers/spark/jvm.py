@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base import paths
+from onceproof.verifiers.spark import archive
 
 FEW = 1_000_000  # records, up to which a verdict takes less time if HotSpot does not optimize the code
 # A small verdict executes most code a few times only. With two cores, optimizing it takes longer than all of the rest:
@@ -51,15 +52,15 @@ def options(*, few: bool) -> str:
 
     `few` is whether at most `FEW` records are judged.
     """
-    temporary = str(folder()).replace("\\", "\\\\").replace('"', '\\"')
-    return f'-XX:+UseParallelGC {_OF_FEW if few else _OF_MANY}{_huge_pages()} -Djava.io.tmpdir="{temporary}"'
+    given = ["-XX:+UseParallelGC", *(_OF_FEW if few else _OF_MANY).split(), *_huge_pages(), *archive.options()]
+    given.append(f"-Djava.io.tmpdir={folder()}")
+    return " ".join('"' + each.replace("\\", "\\\\").replace('"', '\\"') + '"' for each in given)
 
 
-def _huge_pages() -> str:
+def _huge_pages() -> list[str]:
     """Return the JVM option for huge pages if the kernel offers them; otherwise the JVM would print a warning."""
     offered = Path("/sys/kernel/mm/transparent_hugepage/enabled")
-    asked = offered.exists() and "[never]" not in offered.read_text()
-    return " -XX:+UseTransparentHugePages" if asked else ""
+    return ["-XX:+UseTransparentHugePages"] if offered.exists() and "[never]" not in offered.read_text() else []
 
 
 def encode_as_python_does() -> None:

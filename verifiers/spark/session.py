@@ -1,6 +1,6 @@
 """Start the Spark session: one for each process, with the data sources for topics and segments.
 
-spark = session()                                  local[2], 768 MiB
+spark = session()                                  local[*], as large as `size` allows
 spark = session("spark://host:7077")               a Spark cluster, with the same query plans
 """
 
@@ -24,7 +24,7 @@ from pyspark.java_gateway import launch_gateway
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import HarnessError, in_a_line
-from onceproof.verifiers.spark import executors
+from onceproof.verifiers.spark import executors, size
 from onceproof.verifiers.spark import jvm as spark_jvm
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark import settings as spark_settings
@@ -49,7 +49,7 @@ logging.getLogger().addFilter(lambda record: not record.pathname.endswith("py4j/
 GatewayConnection.shutdown_socket = lambda connection, *_: connection.close()
 
 
-def session(master: str = "local[2]", *, records: int = 0) -> SparkSession:
+def session(master: str = "local[*]", *, records: int = 0) -> SparkSession:
     """Return the session of this process. The first call starts it; later calls return it and ignore `master`.
 
     `records` is how many are going to be read or judged. A JVM that was started for few of them (`jvm.FEW`) is
@@ -70,7 +70,7 @@ def session(master: str = "local[2]", *, records: int = 0) -> SparkSession:
         spark_jvm.encode_as_python_does()
         atexit.register(_end_at_exit)
         settings = spark_settings.settings(master, few=few)
-        conf = SparkConf().setMaster(master).setAppName("onceproof").setAll(list(settings.items()))
+        conf = SparkConf().setMaster(size.resolved(master)).setAppName("onceproof").setAll(list(settings.items()))
         # We launch the JVM ourselves, so that its start-up messages do not mix with the progress on stderr.
         with spark_settings.address_in_environment(settings):
             gateway: Any = launch_gateway(conf=conf, popen_kwargs=spark_jvm.process())  # type: ignore[no-untyped-call]
@@ -163,7 +163,7 @@ def lives(spark: SparkSession) -> bool:
     return False
 
 
-def warm_up(master: str = "local[2]", *, records: int = 0) -> None:
+def warm_up(master: str = "local[*]", *, records: int = 0) -> None:
     """Start the session for so many records, and load the code of collect and verify by operations on a small table.
 
     Executors that run elsewhere are only started, since they do not share the folder of that table. Raises whatever
@@ -180,8 +180,9 @@ def warm_up(master: str = "local[2]", *, records: int = 0) -> None:
             "xxhash64(cast(cast(id AS string) AS binary)) AS digest",
             "id div 10L % 10L AS told",
         )
-        rows.write.parquet(f"{folder}/rows")
-        read = spark.read.schema(rows.schema).parquet(f"{folder}/rows")
+        java: Any = spark._jvm
+        java.onceproof.tables.TableWriter.write(rows._jdf, folder)
+        read = spark.read.schema(rows.schema).parquet(folder)
         read.unionAll(read).groupBy("offset").agg({"digest": "max", "told": "max"}).where("offset < 0").count()
 
 
@@ -190,14 +191,14 @@ def adapt(spark: SparkSession, *, rows: int, few: bool) -> None:
 
     `rows` is the most that a query exchanges. It is divided into tasks, of which the hash table of each has
     `_ROWS_OF_A_TASK` or fewer: Spark cannot write a hash table to disk, and the query fails if it does not fit into the
-    memory of its task. There are two tasks at least, and on a cluster one for each core.
+    memory of its task. There are two tasks at least, and one for each core.
 
     `few` is whether the run has few records. Then starting a task and compiling a stage of a query to Java take longer
     than its rows, so nothing is compiled, and in one process there may be a single task, since checks run at the same
     time, and one that reads small files.
     """
     here = in_one_process(spark)
-    cores = (1 if few else 2) if here else max(2, spark.sparkContext.defaultParallelism)
+    cores = 1 if few and here else max(2, spark.sparkContext.defaultParallelism)
     spark.conf.set("spark.sql.shuffle.partitions", max(cores, -(-rows // _ROWS_OF_A_TASK)))
     if here:  # a cluster's own setting stays
         spark.conf.set("spark.sql.leafNodeDefaultParallelism", 1 if few else spark.sparkContext.defaultParallelism)
@@ -231,13 +232,13 @@ def _end_at_exit() -> None:
     spark_jvm.remove_folder()
 
 
-def stop() -> None:
-    """Stop the session and its JVM, if there is one."""
+def stop(*, deadline_s: float = _STOP_DEADLINE_S) -> None:
+    """Stop the session and its JVM, if there is one; kill a JVM that has not ended after `deadline_s`."""
     with _lock:
-        _end()
+        _end(deadline_s)
 
 
-def _end() -> None:
+def _end(deadline_s: float = _STOP_DEADLINE_S) -> None:
     """Stop the session and the JVM, as far as they were started, whether the JVM is still alive or not."""
     spark = _started.pop() if _started else None
     while _gateways:
@@ -249,7 +250,7 @@ def _end() -> None:
                 gateway.shutdown()
         gateway.proc.stdin.close()  # the JVM exits when its stdin is closed
         try:
-            gateway.proc.wait(_STOP_DEADLINE_S)
+            gateway.proc.wait(deadline_s)
         except subprocess.TimeoutExpired:
             gateway.proc.kill()
             gateway.proc.wait(_STOP_DEADLINE_S)

@@ -1,6 +1,6 @@
 """The settings of the Spark session, which depend on where its executors run.
 
-    local[2]                   in the JVM of the driver
+    local[*]                   in the JVM of the driver
     spark://10.213.0.2:7077    elsewhere: they fetch the jars from the driver, and connect to its address
 
 What a cluster needs besides (memory of executors, an image for Kubernetes, the keys of an object store) comes from
@@ -16,10 +16,9 @@ import pyspark
 
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base import paths
-from onceproof.verifiers.spark import jvm, sources, values
+from onceproof.verifiers.spark import jvm, size, sources, values
 from onceproof.verifiers.spark import master as masters
 
-_MEMORY = "768m"
 _LOOPBACK = "127.0.0.1"
 _VARIABLE, _ADDRESS = "SPARK_LOCAL_IP", "spark.driver.host"
 
@@ -29,7 +28,7 @@ def settings(master: str, *, few: bool = True) -> dict[str, str]:
 
     Raises HarnessError when jars are missing and cannot be made.
     """
-    return {**_everywhere(few), **_addresses(master)}
+    return {**_everywhere(few), "spark.driver.memory": f"{size.heap_mb(master)}m", **_addresses(master)}
 
 
 def own_address(master: str) -> str:
@@ -64,7 +63,6 @@ def _everywhere(few: bool) -> dict[str, str]:
     own = *sources.jars(), *values.jars(), *values.module_jars()
     return {
         "spark.jars": ",".join(map(str, [*own, *jars.jdbc(), *paths.client_jars()])),
-        "spark.driver.memory": _MEMORY,
         "spark.driver.extraJavaOptions": jvm.options(few=few),
         "spark.local.dir": str(jvm.folder()),
         "spark.ui.enabled": "false",
@@ -72,6 +70,7 @@ def _everywhere(few: bool) -> dict[str, str]:
         # Spark keeps each query with its plan for its user interface, even if the user interface is disabled; a session
         # that gives many verdicts would fill the heap.
         "spark.sql.ui.retainedExecutions": "1",
+        "spark.sql.ui.explainMode": "simple",  # each plan is put into words for it, which takes time
         "spark.ui.retainedJobs": "20",
         "spark.ui.retainedStages": "20",
         "spark.ui.retainedTasks": "200",

@@ -1,6 +1,6 @@
 """Copy run folders to and from storage that a Spark cluster shares, through Hadoop's file systems.
 
-    storage = Storage("local[2]", "s3a://bucket/runs/copy-1")
+    storage = Storage("local[*]", "s3a://bucket/runs/copy-1")
     storage.put(folder)                              the whole run folder, in place of an earlier copy
     storage.fetch(folder)                            the other way round
     storage.check_unchanged()                        since then
