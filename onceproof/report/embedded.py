@@ -62,7 +62,7 @@ def of(events: Events, told: Sequence[Transaction], spans: Sequence[FaultSpan], 
 
 def _packed(data: Json) -> str:
     raw = json.dumps(data, separators=(",", ":"), ensure_ascii=True).encode()
-    return base64.b64encode(gzip.compress(raw, 6, mtime=0)).decode()
+    return base64.b64encode(gzip.compress(raw, 4, mtime=0)).decode()
 
 
 def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
@@ -140,20 +140,15 @@ def _outputs(folder: Folder) -> Json:
     `place` and `made` are indices of `places`, such as "output/3", and `makers`, the transactions of the outputs. Rows
     of tables have no offset, and their place is the name of the table.
     """
-    rows = folder.rows("tables/outputs.parquet", None, ("topic", "partition", "offset"))
-    places, makers = dict[str, int](), dict[str, int]()
-    of_table = [row["topic"] in folder.pipeline.tables for row in rows]
-    named = [
-        row["topic"] if table else f"{row['topic']}/{row['partition']}"
-        for row, table in zip(rows, of_table, strict=True)
-    ]
+    rows = list(folder.ordered("tables/outputs.parquet", None, ("topic", "partition", "offset", "number", "told_1")))
+    places, makers, tables = dict[tuple[str, int | None], int](), dict[int | None, int](), set(folder.pipeline.tables)
     return {
-        "number": [row["number"] for row in rows],
-        "place": [places.setdefault(name, len(places)) for name in named],
-        "offset": [None if table else row["offset"] for row, table in zip(rows, of_table, strict=True)],
-        "made": [makers.setdefault(trace.made_by(row), len(makers)) for row in rows],
-        "places": list(places),
-        "makers": list(makers),
+        "number": [number for *_, number, _ in rows],
+        "place": [places.setdefault((topic, None if topic in tables else at), len(places)) for topic, at, *_ in rows],
+        "offset": [None if topic in tables else offset for topic, _, offset, *_ in rows],
+        "made": [makers.setdefault(row[-1], len(makers)) for row in rows],
+        "places": [topic if partition is None else f"{topic}/{partition}" for topic, partition in places],
+        "makers": [trace.made_by({"told_1": each}) for each in makers],
     }
 
 

@@ -10,6 +10,8 @@ record in them without the tables.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
 import pyarrow.dataset as ds
@@ -136,28 +138,22 @@ def _read(folder: Folder) -> Iterator[Fact]:
 def _observed(folder: Folder, place: Place | None) -> Iterator[Fact]:
     """Yield what the observers read during the run; offsets that one poll returned are one fact."""
     condition = None if place is None else _at(folder, place) & (ds.field("offset") == place[2])
-    order = ("topic", "partition", "offset")
-    rows = folder.rows("ledger/*/observed-*.parquet", condition, order, (*order, "at"))
-    begun = 0
-    for index, row in enumerate(rows):
-        after = rows[index + 1] if index + 1 < len(rows) else None
-        if after is not None and _one_poll(row, after):
-            continue
+    read = folder.ordered("ledger/*/observed-*.parquet", condition, ("topic", "partition", "offset", "at"))
+    polls = groupby(
+        (((topic, partition, at, offset - nth), offset) for nth, (topic, partition, offset, at) in enumerate(read)),
+        itemgetter(0),
+    )
+    for (topic, partition, at, _), poll in polls:
+        offsets = [offset for _, offset in poll]
         yield Fact(
-            topic=folder.role(row["topic"]),
-            partition=row["partition"],
-            first=rows[begun]["offset"],
-            last=row["offset"],
+            topic=folder.role(topic),
+            partition=partition,
+            first=offsets[0],
+            last=offsets[-1],
             witness="observer",
             says="read it under read_committed",
-            at=row["at"] - folder.start,
+            at=at - folder.start,
         )
-        begun = index + 1
-
-
-def _one_poll(row: Row, after: Row) -> bool:
-    same = all(row[name] == after[name] for name in ("topic", "partition", "at"))
-    return same and bool(after["offset"] == row["offset"] + 1)
 
 
 def _covered(folder: Folder, place: Place | None) -> Iterator[Fact]:

@@ -1,6 +1,6 @@
 """A run's folder, of which single rows are read with PyArrow and its filters, without Spark."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -33,15 +33,25 @@ class Folder:
         self, pattern: str, condition: Any = None, order: Sequence[str] = (), columns: Sequence[str] | None = None
     ) -> list[Row]:
         """Return the rows of a table's files for which a condition of PyArrow holds; all if it is None."""
-        found: list[Row] = []
-        for table in sorted(
-            self.evidence.path.glob(pattern)
-        ):  # Spark writes a table as a folder, with one for each topic in it
-            frame = ds.dataset(
-                str(table), format="parquet", partitioning=_BY_TOPIC if table.name == "outputs.parquet" else "hive"
-            )
-            found += frame.to_table(filter=condition, columns=None if columns is None else list(columns)).to_pylist()
+        found = [row for table in self.tables(pattern, condition, columns) for row in table.to_pylist()]
         return sorted(found, key=lambda row: [row[name] for name in order]) if order else found
+
+    def tables(self, pattern: str, condition: Any = None, columns: Sequence[str] | None = None) -> list[pa.Table]:
+        """Return the same rows as columns, one table for each file or folder."""
+        found = []
+        for path in sorted(self.evidence.path.glob(pattern)):  # Spark writes a folder, with one for each topic in it
+            by_folder = _BY_TOPIC if path.name == "outputs.parquet" else "hive"
+            frame = ds.dataset(str(path), format="parquet", partitioning=by_folder)
+            found.append(frame.to_table(filter=condition, columns=None if columns is None else list(columns)))
+        return found
+
+    def ordered(self, pattern: str, condition: Any, columns: Sequence[str]) -> Iterator[tuple[Any, ...]]:
+        """Yield the values of some columns, in the order of these columns; for many rows it is faster than `rows`."""
+        if tables := self.tables(pattern, condition, columns):
+            whole = pa.concat_tables(tables, promote_options="permissive").sort_by(
+                [(name, "ascending") for name in columns]
+            )
+            yield from zip(*(column.to_pylist() for column in whole.columns), strict=True)
 
     def topic(self, role: str) -> str:
         """Return the name on the cluster of a topic, from the workload's own name of it."""
