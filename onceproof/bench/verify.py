@@ -9,6 +9,8 @@ the start of Spark's JVM. The time in which our source reads both topics and dis
 since it is a lower bound for collect. The topics have one replica each, so that ten million records of a kilobyte fit
 on a disk twice. The topics of the coordinators have one replica as well.
 
+With `--keep`, the topics stay for the next call (`fillings`).
+
     <folder>/verify.json    every measured number, and the targets
 """
 

@@ -15,8 +15,10 @@ _CODECS = ["none", "gzip", "lz4", "snappy", "zstd"]
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    bench = subcommands.add_parser("bench", help="measure verdicts, the request proxy, copies, or transactions")
-    bench.add_argument("what", choices=["verify", "wire", "transactions", "copy"])
+    bench = subcommands.add_parser(
+        "bench", help="measure verdicts, reconciliations, the request proxy, copies, or transactions"
+    )
+    bench.add_argument("what", choices=["verify", "reconcile", "wire", "transactions", "copy"])
     bench.add_argument(
         "--records",
         type=values.records,
@@ -34,8 +36,8 @@ def add(subcommands: Any) -> None:
         "--rounds",
         type=values.positive,
         metavar="N",
-        help="measurements of each reader of verify, or pairs of copy and of each cell of transactions, at least 6 "
-        "(default: 3; copy and transactions: 9)",
+        help="measurements of each reader of verify and reconcile, or pairs of copy and of each cell of transactions, "
+        "at least 6 (default: 3; copy and transactions: 9)",
     )
     bench.add_argument(
         "--runs", type=Path, default=Path("runs/bench"), help="parent of the runs' folders (default: runs/bench)"
@@ -86,6 +88,8 @@ def command(options: argparse.Namespace) -> int:
         return _copy(options)
     options.records, options.sizes = options.records or 1_000_000, options.sizes or [100, 1000]
     options.rounds = options.rounds or 3
+    if options.what == "reconcile":
+        return _reconcile(options)
     if options.what == "wire":
         with Progress(quiet=options.quiet) as progress:
             rates = wire.wire(
@@ -113,6 +117,19 @@ def command(options: argparse.Namespace) -> int:
         )
     commands.say(verified.table(found))
     return commands.AS_EXPECTED if all(each.held for each in verified.targets(found)) else commands.NOT_AS_EXPECTED
+
+
+def _reconcile(options: argparse.Namespace) -> int:
+    """Measure `reconcile` and a stock job of Spark, and print their table."""
+    from onceproof.bench import reconcile
+
+    with Progress(quiet=options.quiet) as progress:
+        found = reconcile.reconcile(
+            records=options.records, rounds=options.rounds, progress=progress, keep=options.keep
+        )
+    commands.say(reconcile.table(found))
+    held = all(each.ratio <= reconcile.AT_MOST for each in found)
+    return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
 
 
 def _transactions(options: argparse.Namespace) -> int:

@@ -11,6 +11,7 @@ onceproof check FILE…                   say whether scenarios can be run, with
 onceproof matrix SCENARIO… --kafka V,V --client C,C     run all combinations and print one table
 onceproof soak [--count N] [--seed S]   run many plans with random faults and summarise them
 onceproof bench verify [--records N]    measure how long a verdict takes, compared with other readers of the topics
+onceproof bench reconcile               measure `reconcile`, compared with a job of stock Spark
 onceproof bench wire                    measure what the request proxy costs a pipeline
 onceproof bench transactions            measure what transactions cost a producer and a reader
 onceproof bench copy                    measure how fast our workers and others copy a topic in transactions

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from onceproof.bench import claims, verify
+from onceproof.bench import claims, fillings, verify
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool
 
@@ -23,6 +23,18 @@ def test_what_the_fillers_wrote_is_valid(tmp_path: Path) -> None:
     found = {check.name: check.compared for check in results.checks}
     assert (results.verdict, results.findings, results.reasons) == ("valid", [], [])
     assert found["exactly-once"]["inputs"] == 5_000
+
+
+@pytest.mark.chaos
+def test_a_filling_is_used_again_until_it_is_not_kept() -> None:
+    work = verify.SPEC.workload.model_copy(update={"records": 1_000, "observer": False})
+    scenario, topics = verify.SPEC.model_copy(update={"workload": work}), []
+    with pool.lease(scenario.cluster, keep=False) as cluster:
+        for keep in (True, False):
+            with fillings.filled(scenario, cluster, Progress(quiet=True), keep=keep) as filled:
+                topics.append(filled.context.names.input)
+                assert topics[-1] in cluster.admin.topics()
+        assert topics[0] == topics[1] and not filled.folder.exists()
 
 
 @pytest.mark.chaos

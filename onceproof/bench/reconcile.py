@@ -1,0 +1,131 @@
+"""Measure `onceproof reconcile` on an application's records, beside the job that a user would write (`stock_job`).
+
+    onceproof bench reconcile --records 5_000_000
+
+For JSON and for Avro, this fills two topics with the same orders. Each turn is a whole command, with the start of its
+JVM. Neither finds anything. The cluster is that of `bench verify`, and a kept one keeps the topics.
+"""
+
+import json
+import statistics
+import sys
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from importlib.metadata import version
+
+from confluent_kafka import Producer
+
+from onceproof.bench import baselines
+from onceproof.bench.verify import SPEC
+from onceproof.harness.artifacts import jars
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.progress import Progress
+from onceproof.harness.cluster import pool, topology
+from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
+from onceproof.harness.codecs.encoders import encoder
+from onceproof.run import ready
+from onceproof.verifiers.spark import values
+
+AT_MOST = 0.7
+_PARTITIONS, _AT_ONCE = 6, 100_000
+_FLUSH_DEADLINE_S = 120.0
+_ID = "order-%012d"
+_ORDER = {"id": _ID % 0, "customer": "customer-004711", "sku": "sku-0815", "quantity": 3, "cents": 12_999, "paid": True}
+_TYPES = {str: "string", int: "long", bool: "boolean"}
+_FIELDS = [{"name": name, "type": _TYPES[type(value)]} for name, value in _ORDER.items()]
+_SCHEMA = json.dumps({"type": "record", "name": "Order", "fields": _FIELDS})
+
+
+@dataclass(frozen=True, kw_only=True)
+class Compared:
+    """The median seconds of both commands on `records` inputs and as many outputs in a format."""
+
+    format: str
+    records: int
+    ours: float
+    stock: float
+
+    @property
+    def ratio(self) -> float:
+        """The time of `reconcile` relative to that of the stock job."""
+        return self.ours / self.stock
+
+
+def reconcile(*, records: int, rounds: int, progress: Progress, keep: bool) -> list[Compared]:
+    """Measure both formats. Raises HarnessError when a command fails, finds something, or compares too little."""
+    source = jars.artifacts([f"org.apache.spark:spark-sql-kafka-0-10_2.13:{version('pyspark')}"])
+    needed = ",".join(map(str, [*sorted(source.glob("*.jar")), *values.module_jars()]))
+    with pool.lease(SPEC.cluster, keep=keep, say=progress.say) as cluster, closing(EmbeddedRegistry()) as registry:
+        found, bootstrap = [], cluster.bootstrap(topology.OBSERVER_LANE)
+        for codec in (Codec(format="json"), Codec(format="avro", schema=_SCHEMA, registry=True)):
+            topics = [f"bench-{codec.format}-{records}-{name}" for name in ("orders", "invoices")]
+            _fill(
+                cluster, topics, records, encoder(codec, registry_url=registry.url, subject="orders")(_ORDER), progress
+            )
+            progress.phase(f"measure {records:,} records of {codec.format}")
+            options = ["--format", "avro", "--schema-registry", registry.url] if codec.registry else []
+            stock = [needed, bootstrap, *topics, *([_SCHEMA] if codec.registry else [])]
+            turns = [(_ours(bootstrap, topics, options, records), _stock(stock, records)) for _ in range(rounds)]
+            ours, theirs = map(statistics.median, zip(*turns, strict=True))
+            found.append(Compared(format=codec.format, records=records, ours=ours, stock=theirs))
+        return found
+
+
+def _fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | None, progress: Progress) -> None:
+    """Write the orders into those of the topics that do not have them all. `first` is the value of the first one."""
+    assert first is not None
+    admin, (before, _, after) = cluster.patient_admin, first.partition((_ID % 0).encode())
+    producer = Producer({"bootstrap.servers": cluster.bootstrap(topology.OBSERVER_LANE), "enable.idempotence": True})
+    for topic in topics:
+        if topic not in admin.topics():
+            admin.create_topics([topic], partitions=_PARTITIONS, replicas=1, config={})
+            ready.await_leaders(admin, [topic], partitions=_PARTITIONS, replicas=1)
+        ends = admin.offsets([(topic, each) for each in range(_PARTITIONS)], "latest", "read_uncommitted")
+        if sum(ends.values()) < records:
+            progress.phase(f"fill {topic}")
+        for (_, partition), end in ends.items():  # an interrupted filling goes on where it has ended
+            for some in _parts(range(partition + end * _PARTITIONS, records, _PARTITIONS)):
+                for number in some:
+                    key = (_ID % number).encode()
+                    producer.produce(topic, before + key + after, key, partition)
+                if producer.flush(_FLUSH_DEADLINE_S):
+                    raise HarnessError(f"{topic}: records were not acknowledged within {_FLUSH_DEADLINE_S:g} s")
+
+
+def _parts(numbers: range) -> Iterator[range]:
+    return (numbers[first : first + _AT_ONCE] for first in range(0, len(numbers), _AT_ONCE))
+
+
+def _ours(bootstrap: str, topics: Sequence[str], options: Sequence[str], records: int) -> float:
+    command = [sys.executable, "-P", "-m", "onceproof.cli.main", "reconcile", "--bootstrap", bootstrap, *options]
+    with tempfile.TemporaryDirectory() as runs:
+        described = ["--input", topics[0], "--output", topics[1], "--id", "json: $.id", "--runs", runs]
+        said, seconds, _ = baselines.run([*command, *described])
+    if f"{records:,} inputs, {records:,} outputs" not in said:
+        raise HarnessError(f"reconcile did not compare {records:,} records: {said[:300]}")
+    return seconds
+
+
+def _stock(arguments: Sequence[str], records: int) -> float:
+    said, seconds, _ = baselines.run([sys.executable, "-P", "-m", "onceproof.bench.stock_job", *arguments])
+    if json.loads(said.splitlines()[-1]) != [records, 0, 0]:
+        raise HarnessError(f"the stock job found ids, lost and duplicate ones: {said[-300:]}")
+    return seconds
+
+
+def table(found: Sequence[Compared]) -> str:
+    """Return the medians and the target as a table in Markdown."""
+    lines = [
+        "| records | format | reconcile, seconds | stock job, seconds | ratio | at most | result |",
+        "|---" * 7 + "|",
+    ]
+    lines += [
+        f"| {each.records:,} | {each.format} | {each.ours:.1f} | {each.stock:.1f} | {each.ratio:.2f} | {AT_MOST:g} | "
+        f"{'met' if each.ratio <= AT_MOST else '**missed**'} |"
+        for each in found
+    ]
+    return "\n".join(lines) + "\n"

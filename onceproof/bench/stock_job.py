@@ -1,0 +1,33 @@
+"""The job that a user would write instead of `onceproof reconcile`: Spark's own Kafka source, and a full outer join.
+
+    python -m onceproof.bench.stock_job JARS BOOTSTRAP INPUT OUTPUT [AVRO_SCHEMA]
+
+It has Spark's default settings, and prints the numbers of ids, of those without an output, and of those with several.
+"""
+
+import json
+import sys
+
+from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import functions as F
+from pyspark.sql.avro.functions import from_avro
+
+
+def main(jars: str, bootstrap: str, inputs: str, outputs: str, schema: str = "") -> None:
+    """Compare two topics by the field `id` of their values: JSON, or Avro in the Schema Registry's wire format."""
+    spark = SparkSession.builder.master("local[*]").config("spark.jars", jars).getOrCreate()
+
+    def ids(topic: str) -> DataFrame:
+        options = {"kafka.bootstrap.servers": bootstrap, "subscribe": topic, "kafka.isolation.level": "read_committed"}
+        records = spark.read.format("kafka").options(**options).load()
+        if schema:
+            return records.select(from_avro(F.expr("substring(value, 6)"), schema)["id"].alias("id"))
+        return records.select(F.get_json_object(F.col("value").cast("string"), "$.id").alias("id"))
+
+    both = ids(inputs).join(ids(outputs).groupBy("id").count(), "id", "full")
+    [found] = both.selectExpr("count(*)", "count_if(count IS NULL)", "count_if(count > 1)").collect()
+    sys.stdout.write(json.dumps(list(found)) + "\n")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
