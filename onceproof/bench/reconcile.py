@@ -79,7 +79,7 @@ def _fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | 
     """Write the orders into those of the topics that do not have them all. `first` is the value of the first one."""
     assert first is not None
     admin, (before, _, after) = cluster.patient_admin, first.partition((_ID % 0).encode())
-    producer = Producer({"bootstrap.servers": cluster.bootstrap(topology.OBSERVER_LANE), "enable.idempotence": True})
+    producer = Producer({**cluster.connection(topology.OBSERVER_LANE).librdkafka(), "enable.idempotence": True})
     for topic in topics:
         if topic not in admin.topics():
             admin.create_topics([topic], partitions=_PARTITIONS, replicas=1, config={})

@@ -12,14 +12,17 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 from pyspark.sql.avro.functions import from_avro
 
+from onceproof.harness.base.connection import Connection
+
 
 def main(jars: str, bootstrap: str, inputs: str, outputs: str, schema: str = "") -> None:
     """Compare two topics by the field `id` of their values: JSON, or Avro in the Schema Registry's wire format."""
     spark = SparkSession.builder.master("local[*]").config("spark.jars", jars).getOrCreate()
 
     def ids(topic: str) -> DataFrame:
-        options = {"kafka.bootstrap.servers": bootstrap, "subscribe": topic, "kafka.isolation.level": "read_committed"}
-        records = spark.read.format("kafka").options(**options).load()
+        client = {**Connection(bootstrap=bootstrap).java(), "isolation.level": "read_committed"}
+        options = {f"kafka.{name}": value for name, value in client.items()}
+        records = spark.read.format("kafka").options(subscribe=topic, **options).load()
         if schema:
             return records.select(from_avro(F.expr("substring(value, 6)"), schema)["id"].alias("id"))
         return records.select(F.get_json_object(F.col("value").cast("string"), "$.id").alias("id"))

@@ -21,6 +21,7 @@ from onceproof.verifiers.collect.final_offsets import standing
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.pinned import pin
 from onceproof.verifiers.collect.records import read_inputs, read_outputs
+from onceproof.verifiers.collect.summaries import Summaries
 from onceproof.verifiers.spark import executors, reading
 from tests.kafka_writer import (
     batch,
@@ -42,7 +43,10 @@ def no_topic_is_read(monkeypatch: pytest.MonkeyPatch, spark: SparkSession) -> No
     monkeypatch.setattr(module, "session", lambda master, **_: spark)
     monkeypatch.setattr(module, "read_outputs", lambda *_: {"output": None})
     monkeypatch.setattr(module, "read_inputs", lambda *_: None)
-    monkeypatch.setattr(module, "write", lambda frame, target: 5 if frame is None else write(frame, target))
+    summarised = Summaries.write
+    monkeypatch.setattr(
+        Summaries, "write", lambda made, frame, name: 5 if frame is None else summarised(made, frame, name)
+    )
 
     class Watch:
         def __init__(self, *_: object, **__: object) -> None: ...
@@ -256,12 +260,12 @@ def test_an_offset_that_moved_while_the_topics_were_read(
     still = StillContext(capabilities=[])
     place = still.names.topic("output"), 1
 
-    def moving(frame: object, target: Path) -> int:
+    def moving(*_: object) -> int:
         if moves:
             getattr(still.admin, moves)[place] = 4
         return 0
 
-    monkeypatch.setattr(module, "write", moving)
+    monkeypatch.setattr(Summaries, "write", moving)
     moved = collected(still, tmp_path / "run", mode="ledger")["moved"]
     assert [each.partition(": ")[2].partition(" ")[0] for each in moved] == names
 
@@ -271,15 +275,15 @@ def test_an_interruption_does_not_wait_for_the_topics(tmp_path: Path, monkeypatc
     begun, killed = threading.Event(), threading.Event()
     in_time: list[bool] = []
 
-    def interrupted(frame: object, target: Path) -> int:
-        if target.name != "inputs.parquet":  # the result of the outputs is awaited first
+    def interrupted(_: object, frame: object, name: str) -> int:
+        if name != "inputs.parquet":  # the result of the outputs is awaited first
             begun.wait(30)
             raise KeyboardInterrupt
         begun.set()
         in_time.append(killed.wait(30))
         return 0
 
-    monkeypatch.setattr(module, "write", interrupted)
+    monkeypatch.setattr(Summaries, "write", interrupted)
     monkeypatch.setattr("onceproof.verifiers.spark.session.kill", killed.set)
     with pytest.raises(KeyboardInterrupt):
         collected(StillContext(capabilities=[]), tmp_path / "run")
@@ -376,12 +380,12 @@ def test_spark_is_started_again_only_if_its_process_has_ended(
 ) -> None:
     failures = [RuntimeError("the topic is gone")]
 
-    def fails_once(_: object, __: object) -> int:
+    def fails_once(*_: object) -> int:
         if failures:
             raise failures.pop()
         return 5
 
-    monkeypatch.setattr(module, "write", fails_once)
+    monkeypatch.setattr(Summaries, "write", fails_once)
     monkeypatch.setattr(module, "lives", lambda _: alive)
     still = StillContext(capabilities=[])
     if not alive:

@@ -173,6 +173,7 @@ def test_setup_says_what_it_would_do_and_does_nothing(site: Path, tmp_path: Path
         "would pull eclipse-temurin:17-jre as onceproof/jre:17",
         "would make onceproof/toxiproxy:2.12.0 from its Go module",
         "would fetch Kafka's jars and build onceproof/kafka:4.3.1",
+        "would make the archive of Spark's classes",
     ]
     assert {each.name for each in tmp_path.iterdir()} == {"bin"}
     assert {each.name for each in (tmp_path / "bin").iterdir()} == set(_STUBS)
@@ -194,15 +195,16 @@ def test_setup_says_first_what_it_will_do_and_uses_only_what_has_the_right_hash(
     path = stubs(tmp_path / "bin", **{**_STUBS, "docker": _PULLS, "go": go})
     done = run(site, tmp_path, "-m", "onceproof.cli.main", "setup", PATH=path, BASE_IMAGE=base)
     says = [line.removeprefix("setup: ") for line in done.stdout.splitlines()]
-    assert [line.split(",")[0] for line in says[:3]] == [
+    assert [line.split(",")[0] for line in says[:4]] == [
         f"will pull {base} as onceproof/jre:17",
         "will make onceproof/toxiproxy:2.12.0 from its Go module",
         "will fetch Kafka's jars and build onceproof/kafka:4.3.1",
+        "will make the archive of Spark's classes",
     ]
     digest = json.loads((site / "onceproof/harness/artifacts/hashes.json").read_text())["images"].get(base)
     pulled = f"{base.partition(':')[0]}@{digest}" if digest else base
     unpinned = [] if digest else [f"image {base} is not pinned: onceproof has no hash of it to compare with"]
-    assert says[3:] == [
+    assert says[4:] == [
         *unpinned,
         f"pulled {pulled} as onceproof/jre:17",
         "making onceproof/toxiproxy:2.12.0 from its Go module",
@@ -223,6 +225,7 @@ def test_setup_without_installing_says_what_is_missing(site: Path, tmp_path: Pat
         "setup: not done: pull eclipse-temurin:17-jre as onceproof/jre:17",
         "setup: not done: make onceproof/toxiproxy:2.12.0 from its Go module",
         "setup: not done: fetch Kafka's jars and build onceproof/kafka:4.3.1",
+        "setup: not done: make the archive of Spark's classes",
     ]
     assert {each.name for each in tmp_path.iterdir()} == {"bin"}
     assert {each.name for each in (tmp_path / "bin").iterdir()} == set(_STUBS)

@@ -7,6 +7,7 @@ from onceproof.bench import made_run
 from onceproof.harness.record import manifest
 from onceproof.harness.record.tables import INPUTS, OUTPUTS
 from onceproof.verifiers.collect import parquet, summaries
+from onceproof.verifiers.evidence import tables
 from onceproof.verifiers.spark.frames import rows
 from onceproof.verifiers.verify import verify
 
@@ -87,7 +88,9 @@ def test_a_summary_has_the_aggregates_of_the_rows(spark, tmp_path):
     [("digest", set()), ("IF(number = 9, 0, digest)", {"inconsistent-read"})],
     ids=["same", "changed"],
 )
-def test_the_verdict_is_the_same_with_and_without_summaries(spark, tmp_path, digest, classes):
+def test_the_verdict_is_the_same_with_and_without_summaries(spark, tmp_path, monkeypatch, digest, classes):
+    monkeypatch.setattr(tables, "SMALL", 60)  # many records in few transactions
+    monkeypatch.setattr(tables, "_OF_A_BATCH", 0)
     collected(spark, tmp_path, lambda outputs: outputs.selectExpr("* EXCEPT (digest)", f"{digest} AS digest"))
     assert summaries.taken(tmp_path) is not None
     first = verify(tmp_path)

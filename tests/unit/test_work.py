@@ -48,7 +48,7 @@ class Standing(Run):
         names = ("preload", "start", "send_load", "finish_generator")
         workers = {name: getattr(everything, name) for name in names}
         self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, replay=None))
-        self._faults = True
+        self._faults, self.before_load = True, lambda: None
         self.context = SimpleNamespace(plan=self.plan, created=None)  # type: ignore[assignment]
         self.folder, self._command = Path("/nowhere"), ""
 
