@@ -52,7 +52,7 @@ def finding(
 
 def explained(tables: Tables, cls: str, samples: Sequence[Sample]) -> list[Sample]:
     """Return the samples of a finding, the first ten of them with their surroundings in the log and in the history."""
-    first = _with_batches(tables, [_with_transactions(tables, sample) for sample in samples[:SAMPLES_MAX]])
+    first = _with_batches(tables, _with_transactions(tables, samples[:SAMPLES_MAX]))
     return [*hidden_records.beside(tables, cls, first), *samples[SAMPLES_MAX:]]
 
 
@@ -108,18 +108,30 @@ def position(tables: Tables, row: Any) -> Sample:
     }
 
 
-def _with_transactions(tables: Tables, sample: Sample) -> Sample:
-    """Return the sample with the events of the transactions that read its input."""
+def _with_transactions(tables: Tables, samples: Sequence[Sample]) -> list[Sample]:
+    """Return the samples with the events of the transactions that read their inputs.
+
+    The events are gone through once for all samples, since those of a long history are read from its file.
+    """
+    inputs = {nth: place for nth, sample in enumerate(samples) if (place := _input_of(tables, sample))}
+    found: dict[int, list[Sample]] = {nth: [] for nth in inputs}
+    for event in tables.events.each(OfTransaction) if inputs else ():  # speed
+        for nth, (index, offset) in inputs.items():
+            first, after = event.sources.get(index, (0, 0))
+            if first <= offset < after and tables.reads_input(event):
+                found[nth].append(_said(event))
+    return [
+        {**sample, "transactions": found[nth][:_AROUND_MAX]} if nth in found else sample
+        for nth, sample in enumerate(samples)
+    ]
+
+
+def _input_of(tables: Tables, sample: Sample) -> tuple[str, int] | None:
+    """Return the partition index, as events name it, and the offset of a sample's input; None if it has none."""
     place = sample.get("input") if tables.input_index(sample["topic"], 0) is None else sample
     if place is None or place["offset"] is None:
-        return sample
-    index = tables.input_index(place.get("topic", tables.input_topic), place["partition"])
-    found: list[Sample] = []
-    for event in tables.events.each(OfTransaction):
-        first, after = event.sources.get(str(index), (0, 0))
-        if first <= place["offset"] < after and tables.reads_input(event):
-            found.append(_said(event))
-    return {**sample, "transactions": found[:_AROUND_MAX]}
+        return None
+    return str(tables.input_index(place.get("topic", tables.input_topic), place["partition"])), place["offset"]
 
 
 def _said(event: OfTransaction) -> Sample:
