@@ -33,28 +33,24 @@ def of_records(url: str, frames: Iterable[tuple[Endpoint, DataFrame]]) -> dict[i
     """Return the schemas that keys and values name. Raises HarnessError when the registry does not answer."""
     ids = set()
     for endpoint, frame in frames:
-        for named in _named_ids(endpoint):
-            counted = frame.select(named.alias("id")).where("id IS NOT NULL").groupBy("id").count()
+        for part in parts_with_ids(endpoint):
+            framed = frame.where(f"length({part}) >= 5 AND substring({part}, 1, 1) = X'00'")
+            counted = framed.groupBy(
+                F.expr(f"cast(conv(hex(substring({part}, 2, 4)), 16, 10) AS bigint) AS id")
+            ).count()
             ids |= {row["id"] for row in rows(counted.orderBy(F.desc("count")).limit(_IDS_MAX))}
     return registry_client.schemas(url, sorted(each for each in ids if each < 2**31)) if ids else {}
 
 
-def _named_ids(endpoint: Endpoint) -> list[Column]:
-    """Return the schema ids of a record's key and value, as far as their formats have one; null without one."""
-    return [
-        F.expr(
-            f"IF(length({part}) >= 5 AND substring({part}, 1, 1) = X'00', "
-            f"cast(conv(hex(substring({part}, 2, 4)), 16, 10) AS bigint), NULL)"
-        )
-        for part, codec in (("key", endpoint.key), ("value", endpoint.value))
-        if codec.registry
-    ]
+def parts_with_ids(endpoint: Endpoint) -> list[str]:
+    """Return those of `key` and `value` whose format begins with the id of a schema."""
+    return [name for name, codec in (("key", endpoint.key), ("value", endpoint.value)) if codec.registry]
 
 
 def names_another(endpoint: Endpoint, known: Collection[int]) -> Column:
     """Return whether the key or the value of a record may name a schema that is not known."""
     headers = ", ".join(f"X'00{each:08X}'" for each in known) or "X'00'"
-    parts = (name for name, codec in (("key", endpoint.key), ("value", endpoint.value)) if codec.registry)
+    parts = parts_with_ids(endpoint)
     other = (f"substring({part}, 1, 1) = X'00' AND substring({part}, 1, 5) NOT IN ({headers})" for part in parts)
     return F.expr(f"coalesce({' OR '.join(other) or 'false'}, false)")
 
@@ -62,7 +58,7 @@ def names_another(endpoint: Endpoint, known: Collection[int]) -> Column:
 def collect(context: FaultContext, folder: Path, master: str) -> Path | None:
     """Write the file for the load and the outputs in a run folder, and return it; None if no schema has an id."""
     pipeline, spark, folder = context.names.pipeline, session(master), folder.resolve()
-    if not any(each.key.registry or each.value.registry for each in pipeline.endpoints.values()):
+    if not any(map(parts_with_ids, pipeline.endpoints.values())):
         return None
     load = spark.read.schema(LOAD.spark).parquet(str(folder / "ledger" / "load-*.parquet"))
     frames: list[tuple[Endpoint, DataFrame]] = [(each, of_source(load, each)) for each in pipeline.sources]

@@ -84,7 +84,7 @@ class Records:
         self.counts[target] = write(reduce(DataFrame.unionAll, named), target)
 
     def _names_other_schemas(self, table: Path) -> bool:
-        if not any(each.key.registry or each.value.registry for each in self.endpoints):
+        if not any(map(schemas.parts_with_ids, self.endpoints)):
             return False
         return not self._spark.read.schema("other boolean").parquet(str(table)).where("other").isEmpty()
 
