@@ -17,7 +17,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base import files
@@ -109,8 +108,9 @@ def verify(
             spark = session(master, records=work(collected.read(evidence.path)["rows"]))
             uri = None if at is None or evidence.migrated else at.uri
             made = None if evidence.migrated else summaries.taken(folder)
-            options: dict[str, Any] = {"look": look, "at": uri, "samples_max": samples_max, "summaries": made}
-            tables = Tables(evidence.path, spark, planned, events, **options)
+            tables = Tables(
+                evidence.path, spark, planned, events, look=look, at=uri, samples_max=samples_max, summaries=made
+            )
             if masters.elsewhere(master):
                 executors.check_run(spark, tables.at("manifest.json"), folder / "manifest.json")
             if not evidence.workload_known:

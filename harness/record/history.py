@@ -60,7 +60,8 @@ class Tally:
             self.numbers.setdefault(event.process, array("q")).append(event.n)
         if isinstance(event, Outcome):
             self.outcomes[event.type] += 1
-            self.commits.extend([event.at] if event.type == "ok" else [])
+            if event.type == "ok":
+                self.commits.append(event.at)
 
 
 class Events(tuple[Event, ...]):

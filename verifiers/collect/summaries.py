@@ -150,8 +150,9 @@ class Summaries:
     def keep(self) -> None:
         """Keep them for the verdict, if every table has one. The folder has been sealed."""
         if self._whole:
-            shutil.rmtree(place(self._folder), ignore_errors=True)
-            self._made.rename(place(self._folder))
+            kept = place(self._folder)
+            shutil.rmtree(kept, ignore_errors=True)
+            self._made.rename(kept)
 
 
 def taken(folder: Path) -> Path | None:
