@@ -6,4 +6,4 @@ has the runs `app-level-1` and `app-each` of `tests/mutants/record.py` in the sa
 (tables 7, workload 1, results 2).
 """
 
-RELEASES = ("1034e51", "09c7219")
+RELEASES = ("1034e51", "09c7219", "f8fcbb4")

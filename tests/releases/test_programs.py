@@ -13,7 +13,23 @@ import onceproof
 from onceproof.cli import parser
 from onceproof.harness.model import registry
 from tests import extras, fresh
-from tests.releases import RELEASES
+from tests.releases import RELEASES, surface
+
+
+def resolves(name):
+    try:
+        pkgutil.resolve_name(name)
+    except (ImportError, AttributeError):
+        return False
+    return True
+
+
+def takes(found, parameters):
+    """Return whether a call with these parameters, by position or by name, is still right."""
+    now = inspect.signature(found).parameters
+    named = [each for each in now.values() if each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY)]
+    required = {each.name for each in named if each.default is each.empty}
+    return [each for each in now if each in parameters] == parameters and required <= set(parameters)
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -29,20 +45,34 @@ def test_scenarios_load_and_keep_their_names(unpack, monkeypatch, release):
 
 @pytest.mark.parametrize("release", RELEASES)
 def test_every_command_has_its_options(unpack, release):
-    commands = parser.parser()._subparsers._group_actions[0].choices
+    now = dict(surface.options())
     for name, options in json.loads((unpack(release) / "surface.json").read_text())["options"].items():
-        assert set(options) <= set(commands[name]._option_string_actions), name
+        assert set(options) <= set(now[name]), name
 
 
 @pytest.mark.parametrize("release", RELEASES[1:])
 def test_every_function_and_class_is_where_it_was_with_its_parameters(unpack, release):
-    for name, parameters in json.loads((unpack(release) / "surface.json").read_text())["names"].items():
-        found = pkgutil.resolve_name(name)
-        if inspect.isfunction(found):
-            now = inspect.signature(found).parameters
-            assert [each for each in now if each in parameters] == parameters, name
-            named = [each for each in now.values() if each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY)]
-            assert {each.name for each in named if each.default is each.empty} <= set(parameters), name
+    names = json.loads((unpack(release) / "surface.json").read_text())["names"]
+    assert [name for name in names if not resolves(name)] == []
+    functions = {name: found for name in names if inspect.isfunction(found := pkgutil.resolve_name(name))}
+    assert [name for name, found in functions.items() if not takes(found, names[name])] == []
+
+
+@pytest.mark.parametrize("release", RELEASES[2:])
+def test_every_constant_member_and_constructor_is_as_it_was(unpack, release):
+    then = json.loads((unpack(release) / "surface.json").read_text())
+    assert [name for name in then["constants"] if not resolves(name)] == []
+    classes = {name: pkgutil.resolve_name(name) for name in then["members"]}
+    lost = {name: set(members) - set(dir(classes[name])) for name, members in then["members"].items()}
+    assert {name: each for name, each in lost.items() if each} == {}
+    assert [name for name, each in then["arguments"].items() if each and not takes(classes[name], each)] == []
+
+
+@pytest.mark.parametrize("release", RELEASES[2:])
+@pytest.mark.parametrize("part", ["keys", "fixtures", "pytest_options"])
+def test_every_scenario_key_fixture_and_pytest_option_is_there(unpack, release, part):
+    then = json.loads((unpack(release) / "surface.json").read_text())[part]
+    assert then and set(then) <= set(getattr(surface, part)())
 
 
 @pytest.mark.parametrize(
