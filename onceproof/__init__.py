@@ -7,9 +7,8 @@ The names in `__all__` are the Python API (docs/python-api.md). Each is imported
 """
 
 import importlib
-import sys
 
-from onceproof import _moved
+from onceproof.compat import finder as _finder
 
 TYPE_CHECKING = False  # `typing` would delay the moment from which the command handles Ctrl-C
 if TYPE_CHECKING:
@@ -99,7 +98,7 @@ _MODULES = {
     "verifiers.evidence.findings": ("finding",),
     "verifiers.evidence.tables": ("Tables",),
 }
-sys.meta_path.append(_moved.Finder())
+_finder.install()
 
 
 def __getattr__(name: str) -> object:

@@ -1,27 +1,41 @@
 """The import paths of modules that have moved keep working."""
 
 import importlib
+import pkgutil
 from importlib.metadata import EntryPoint
 
 import pytest
 
-from onceproof import _moved
+from onceproof.compat import names
+from onceproof.compat.names import MODULES, NAMES
 from onceproof.verifiers.checks import atomicity
 from onceproof.verifiers.evidence import input_ledger, unprotected_writes, visibility
 from onceproof.verifiers.evidence.tables import Tables
 from tests import fresh
 
 
-@pytest.mark.parametrize("old", _moved.MODULES)
+@pytest.mark.parametrize("old", MODULES)
 def test_an_old_module_has_the_names_of_its_successors(old):
     module = importlib.import_module(f"onceproof.{old}")
-    successors = [importlib.import_module(f"onceproof.{each}") for each in _moved.MODULES[old]]
-    assert [each.__spec__.name for each in successors] == [f"onceproof.{each}" for each in _moved.MODULES[old]]
-    assert (module is successors[0]) == (len(successors) == 1 and old not in _moved.NAMES)
-    names = {name: value for each in reversed(successors) for name, value in vars(each).items() if name[0] != "_"}
-    names |= {was: names[now] for was, now in _moved.NAMES.get(old, {}).items()}
-    assert [name for name, value in names.items() if getattr(module, name) is not value] == []
+    successors = [importlib.import_module(f"onceproof.{each}") for each in MODULES[old]]
+    assert [each.__spec__.name for each in successors] == [f"onceproof.{each}" for each in MODULES[old]]
+    alone = len(successors) == 1 and old not in NAMES and not hasattr(module, "__path__")
+    assert (module is successors[0]) == alone
+    names = {name: getattr(each, name) for each in reversed(successors) for name in dir(each) if name[0] != "_"}
+    moved = names.keys() - NAMES.get(old, {}).keys()
+    assert [name for name in moved if getattr(module, name) is not names[name]] == []
     assert set(names) <= set(dir(module))
+
+
+@pytest.mark.parametrize("module", NAMES)
+def test_every_old_name_stands_for_something(module):
+    for old in NAMES[module]:
+        assert pkgutil.resolve_name(f"onceproof.{module}:{old}") is not None
+
+
+def test_no_module_is_in_two_tables():
+    for table in ("MODULES", "NAMES", "HOOKS"):
+        assert sum(len(getattr(part, table)) for part in names._PARTS) == len(getattr(names, table))
 
 
 def test_every_form_of_import_works_in_a_new_process():
@@ -70,4 +84,8 @@ sys.modules.pop("typing", None)
 import onceproof
 print(*sorted(name for name in sys.modules if name.startswith("onceproof") or name == "typing"))
 """
-    assert fresh.printed(program) == "onceproof onceproof._moved\n"
+    tables = [part.__name__ for part in names._PARTS]
+    assert fresh.printed(program).split() == [
+        *("onceproof", "onceproof.compat", "onceproof.compat.finder", "onceproof.compat.names"),
+        *tables,
+    ]

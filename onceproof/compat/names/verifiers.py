@@ -1,23 +1,6 @@
-"""Keep the import paths of earlier releases working after modules have moved.
+"""Old names of the collector, the checks and the audit."""
 
-    import onceproof.verifiers.evidence.spark    the module onceproof.verifiers.spark.session itself
-    import onceproof.verifiers.atomicity         a module that looks each name up in the two that it was split into
-
-`Finder` is the last on `sys.meta_path`, so it is asked only for a module that has no file. Assigning to a name of a
-module that was split does not change the new modules. Like `onceproof`, this module does not import `typing`.
-"""
-
-import importlib
-import sys
-from importlib.machinery import ModuleSpec
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from types import ModuleType
-
-# Old module → the new modules in which its names are looked up, in this order. All are below `onceproof`.
 MODULES: dict[str, tuple[str, ...]] = {
-    "harness.record.narrator": ("harness.record.transaction_tracker",),
     "verifiers.acknowledged": ("verifiers.checks.acknowledged",),
     "verifiers.aggregate": ("verifiers.checks.aggregate",),
     "verifiers.atomicity": ("verifiers.checks.atomicity", "verifiers.evidence.visibility"),
@@ -57,42 +40,8 @@ MODULES: dict[str, tuple[str, ...]] = {
     "verifiers.written": ("verifiers.checks.written",),
     "verifiers.zombies": ("verifiers.checks.zombies", "verifiers.evidence.zombie_writes"),
 }
-# Old module → old name → new name.
 NAMES: dict[str, dict[str, str]] = {
-    "harness.record.narrator": {"Narrator": "TransactionTracker"},
     "verifiers.inputs": {"strangers": "records_not_in_ledger"},
     "verifiers.protection": {"strays": "in_wrong_transaction"},
 }
-_PREFIX = "onceproof."
-
-
-class Finder:
-    """Finds and loads the old modules of `MODULES`."""
-
-    def find_spec(self, name: str, _path: object = None, _target: object = None, /) -> ModuleSpec | None:
-        """Return the spec of an old module; None for any other name."""
-        if not name.startswith(_PREFIX) or name.removeprefix(_PREFIX) not in MODULES:
-            return None
-        return ModuleSpec(name, self)  # type: ignore[arg-type]  # importlib.abc, with `Loader`, imports `typing`
-
-    def create_module(self, _spec: ModuleSpec) -> None:
-        """Let Python create an empty module."""
-
-    def exec_module(self, module: "ModuleType") -> None:
-        """Replace the module with its only successor, or let it look its names up in its successors."""
-        old = module.__name__.removeprefix(_PREFIX)
-        successors = [importlib.import_module(_PREFIX + each) for each in MODULES[old]]
-        renamed = NAMES.get(old, {})
-        if len(successors) == 1 and not renamed:
-            sys.modules[module.__name__] = successors[0]
-            return
-        public = sorted({name for each in successors for name in vars(each) if not name.startswith("_")} | set(renamed))
-
-        def look_up(name: str) -> object:
-            new = renamed.get(name, name)
-            for each in successors:
-                if new in vars(each) and not name.startswith("__"):
-                    return getattr(each, new)
-            raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
-
-        vars(module).update(__doc__=successors[0].__doc__, __all__=public, __dir__=public.copy, __getattr__=look_up)
+HOOKS: dict[str, str] = {}

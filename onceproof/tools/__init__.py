@@ -1,0 +1,1 @@
+"""Scripts that maintain this repository: its generated pages and its pinned hashes."""
