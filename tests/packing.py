@@ -19,9 +19,9 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.model import plan
 from onceproof.harness.record import history
-from onceproof.verifiers import verify
 from onceproof.verifiers.evidence import incomplete_partitions, tables
 from onceproof.verifiers.evidence.check import Check
+from onceproof.verifiers.judge import all_checks, in_threads
 from onceproof.verifiers.spark.session import let_go
 from tests.rundata import Row, RunData
 
@@ -111,10 +111,10 @@ def judge_each(folder: Path, spark: SparkSession, cases: int, checks: Sequence[C
     """As `judge`, apart: a check's name → what it finds in each case."""
     planned, events = plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")
     run = tables.Tables(folder, spark, planned, events, samples_max=_SAMPLES_MAX)
-    checks = checks or verify.all_checks()
+    checks = checks or all_checks()
     each = {check.name: [Found() for _ in range(cases)] for check in checks}
     try:
-        results = verify.in_threads(lambda check: check.judge(run), checks)
+        results = in_threads(lambda check: check.judge(run), checks)
         for check, result in zip(checks, results, strict=True):
             found = each[check.name]
             found[0].reasons += [f"{reason.kind}: {reason.says}" for reason in result.reasons]

@@ -1,6 +1,6 @@
 """Keep the result of each check until the verdict is reached, so that a verdict that was interrupted can be resumed.
 
-    kept = Kept(folder)
+    kept = ResultCache(folder)
     kept.of(check) or kept.keep(check, check.judge(tables))
     kept.forget()                                                  the verdict is reached
 
@@ -36,7 +36,7 @@ _OURS = f"{__name__.rpartition('.')[0]}.checks."
 _RESULT = TypeAdapter(CheckResult)
 
 
-class Kept:
+class ResultCache:
     """The results of the checks of one run folder.
 
     Those that an interrupted verdict has left are read at once; `resumed` is the number of them that were taken.

@@ -22,7 +22,7 @@ from onceproof.harness.migration import tables_5
 from onceproof.harness.model import declaration, plan, registry
 from onceproof.harness.model.legacy.protocols import built_in
 from onceproof.harness.model.workload import Declaration, one_on_each
-from onceproof.harness.record import collected
+from onceproof.harness.record import snapshot
 
 _UNCHANGED = (
     "plan.json",
@@ -42,7 +42,7 @@ class Evidence:
 
     def __init__(self, folder: Path, *, workload: str | None = None, parent: Path | None = None) -> None:
         self.path, self.migrated, self.workload_known = folder, False, True
-        facts = collected.stored(folder)
+        facts = snapshot.stored(folder)
         if facts["schema_version"] != tables_5.VERSION:
             if workload is not None:
                 raise BadInput(f"--workload: {folder} has its workload.json; allowed: for a run folder without one")

@@ -106,6 +106,7 @@ def _read(path: Path) -> pa.Table:
 
 def _write(old: pa.Table, table: Table, path: Path, **added: Sequence[Any] | None) -> pa.Table:
     """Write and return the rows of a table with the columns that it lacked; None is a column of nulls."""
+    added = {**dict.fromkeys(table.added), **added}
     columns = {name: (added[name] or [None] * len(old)) if name in added else old[name] for name in table.columns}
     new = pa.Table.from_pydict(columns, table.arrow)
     path.parent.mkdir(parents=True, exist_ok=True)

@@ -24,8 +24,8 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 8
-READ_AS_THEY_ARE = (7, SCHEMA_VERSION)  # version 8 has further columns, which are null in tables of version 7
+SCHEMA_VERSION = 9
+READ_AS_THEY_ARE = (7, 8, SCHEMA_VERSION)  # each version has further columns, which are null in older tables
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
 _ARROW = {
@@ -42,10 +42,11 @@ _ARROW = {
 
 @dataclass(frozen=True)
 class Table:
-    """A table: its name, and its columns with the names of their Spark types."""
+    """A table: its name, and its columns with the names of their Spark types. Older files lack those in `added`."""
 
     name: str
     columns: Mapping[str, str]
+    added: tuple[str, ...] = ()
 
     @cached_property
     def arrow(self) -> pa.Schema:
@@ -76,7 +77,8 @@ class Table:
             version = told.get(_KEY, b"none").decode()
             if _SPARK not in told:
                 documents.check_version(str(path), int(version) if version.isdecimal() else version, READ_AS_THEY_ARE)
-            if missing := [name for name in self.columns if name not in footer.schema.to_arrow_schema().names]:
+            known = {*footer.schema.to_arrow_schema().names, *self.added}
+            if missing := [name for name in self.columns if name not in known]:
                 raise BadInput(f"{path}: the table {self.name} has no column {', '.join(missing)}")
             footers[path] = footer
         return footers
@@ -90,8 +92,9 @@ def _parts(path: Path) -> list[Path]:
     raise BadInput(f"{path}: no Parquet file in this folder")
 
 
-def _table(name: str, columns: str) -> Table:
-    return Table(name, dict(column.split() for column in columns.split(", ")))
+def _table(name: str, columns: str, added: str = "") -> Table:
+    first, later = (dict(column.split() for column in each.split(", ") if column) for each in (columns, added))
+    return Table(name, first | later, tuple(later))
 
 
 # The inputs that the generator sent. `offset` is null if the acknowledgement had no offset or, with `acknowledged`
@@ -118,12 +121,14 @@ OBSERVED = _table("observed", "topic string, partition int, offset bigint, numbe
 # The headers of the record batches of every replica, with their first and last offsets. `producer_id` is -1 without an
 # idempotent producer. `control` is "commit" or "abort" for a transaction marker, otherwise null. `fate` is "visible",
 # "aborted", "control" or "open", and `marker` the offset of the marker that decided it. `intact` says whether the bytes
-# have the header's CRC; it is null if they were not read.
+# have the header's CRC; it is null if they were not read. `timestamp_ms` is the highest timestamp of its records, and
+# `rewritten` says whether the cleaner has given it a delete horizon (KIP-534). An audit has no `marker` and no `fate`.
 BATCHES = _table(
     "batches",
     "topic string, partition int, broker string, first bigint, last bigint, records int, producer_id bigint, "
     "producer_epoch smallint, sequence int, transactional boolean, control string, crc bigint, coordinator_epoch int, "
     "marker bigint, intact boolean, fate string",
+    added="timestamp_ms bigint, leader_epoch int, rewritten boolean",
 )
 # The offsets that the groups of the pipeline committed on the topics that they read, in the order of each group's
 # partition of `__consumer_offsets`, which is `log`. `offset` is the offset of the commit in that partition, `position`
@@ -136,12 +141,15 @@ COMMITS = _table(
 )
 # The records of `__transaction_state` about the transactional ids of the run, in the order of their partition, which is
 # `log`. `state` is as Kafka spells it (PrepareCommit, …) or "Tombstone"; `partitions` are the "topic/partition" of the
-# transaction, `version` is the transaction version of the client (KIP-890).
+# transaction, `version` is the transaction version of the client (KIP-890), and `broker` has the replica that was read.
 STATES = _table(
     "states",
     "log int, offset bigint, transactional_id string, producer_id bigint, producer_epoch smallint, state string, "
     "partitions array<string>, version smallint",
+    added="timestamp_ms bigint, timeout_ms int, broker string",
 )
+# What an audit could not read of a segment: it ends in `rest` bytes that are no batch, or a record cannot be decoded.
+DAMAGE = _table("damage", "topic string, partition int, broker string, segment string, rest bigint, damage string")
 # The requests that the workers' clients sent, as the request proxy saw them. `at` and `answered` are the times of the
 # request and of its response, which is null if none came. `request` and `response` are JSON, by the names of Kafka's
 # message definitions; of a Produce, `batches` has the headers of the record batches in place of the records.

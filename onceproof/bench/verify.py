@@ -31,17 +31,16 @@ from onceproof.bench.fillings import FillRun as FillRun
 from onceproof.bench.verified import FULL, KAFKA, LEDGER, PLAIN, READERS, SOURCE, Measured, Turn, targets
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster import pool, topology
+from onceproof.harness.cluster import pool
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import judged
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
 from onceproof.harness.record.results import Mode
+from onceproof.run import source
 from onceproof.run.room import new_folder
-from onceproof.verifiers.collect import collect, records
-from onceproof.verifiers.collect.pinned import pin
+from onceproof.verifiers.collect import collect, offset_snapshot, records
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import session as spark
-from onceproof.verifiers.verify import verify as judge
 
 SCHEMA_VERSION = 1
 # Replicating the records of the coordinators would slow down each transaction of the fillers.
@@ -142,10 +141,10 @@ def read_only(context: FaultContext, *, master: str) -> None:
 
     The time that this takes is a lower bound for `collect`.
     """
-    session, connection = spark.session(master), context.cluster.connection(topology.OBSERVER_LANE)
-    pinned = pin(context.cluster.admin, judged(context))
-    outputs = records.read_outputs(session, connection, context, pinned, "read_committed", Path()).values()
-    frames = [records.read_inputs(session, connection, context, pinned), *outputs]
+    session, pipeline, run = spark.session(master), context.names.pipeline, source.of(context, Path())
+    partitions = offset_snapshot.take(run.admin, pipeline.partitions(*pipeline.endpoints))
+    outputs = records.outputs(session, pipeline, run, partitions, "read_committed", Path()).values()
+    frames = [records.inputs(session, run.connection, pipeline, partitions), *outputs]
     with ThreadPoolExecutor(len(frames)) as threads:
         list(threads.map(lambda frame: frame.write.format("noop").mode("overwrite").save(), frames))
 
@@ -158,16 +157,19 @@ def _ours(filled: Filling, runs: Path, master: str, mode: Mode) -> Turn:
     """Measure collect and verify in a copy of the run's folder. Raises HarnessError unless the verdict is valid."""
     folder = new_folder(runs, f"{SPEC.name}-{mode}")
     shutil.copytree(filled.folder, folder, dirs_exist_ok=True)
+    pipeline = filled.context.names.pipeline
     try:
         return _timed(
-            collect=lambda: collect.collect(filled.context, folder, mode=mode, master=master),
+            collect=lambda: collect.write_tables(
+                pipeline, source.of(filled.context, folder), folder, mode=mode, master=master
+            ),
             verify=lambda: _judge(folder, master),
         )
     finally:
         shutil.rmtree(folder)
 
 
-def _timed(**parts: Callable[[], None]) -> Turn:
+def _timed(**parts: Callable[[], object]) -> Turn:
     """Execute the parts in this process, one after the other, and return their seconds and the peak memory."""
     seconds = {}
     with baselines.peak(os.getpid()) as highest:

@@ -50,7 +50,7 @@ def add(subcommands: Any) -> None:
         help="with --bootstrap: read at most so much a second, such as 20M (default: no limit)",
     )
     audit.add_argument("--kafka", metavar="VERSION", help=argparse.SUPPRESS)  # it has no effect
-    audit.add_argument("--runs", type=Path, help="parent of the folder with the report (default: runs)")
+    audit.add_argument("--runs", type=Path, help="parent of the folder with tables and report (default: runs)")
     machine.add_json(audit, "findings, reasons and transactional ids")
     values.add_spark_master(audit, "whose executors read the logs, at the same paths")
     audit.add_argument("--quiet", action="store_true", help="print the verdict only")
@@ -68,6 +68,8 @@ def command(options: argparse.Namespace) -> int:
     preflight.machine(options.spark_master)
     if options.runs:
         preflight.writable(options.runs)
+    subject = options.bootstrap or ", ".join(map(str, options.paths or [options.run]))
+    folder = auditing.AuditFolder(options.runs or Path("runs"), subject=subject, command=options.line)
     with Progress(quiet=options.quiet or machine.alone(options)) as progress:
         done = auditing.execute(
             options.paths,
@@ -79,12 +81,12 @@ def command(options: argparse.Namespace) -> int:
             since_ms=options.since,
             bytes_per_s=options.rate,
             say=progress.far,
+            folder=folder,
         )
     told = AuditDocument(verdict=done.verdict, **{each.name: getattr(done, each.name) for each in fields(done)})
     machine.write_json(options, asdict(told))
-    subject = options.bootstrap or ", ".join(map(str, options.paths or [options.run]))
     try:
-        report = str(auditing.save(done, options.runs or Path("runs"), subject=subject, command=options.line))
+        report = str(folder.report(done))
     except OSError as error:  # the verdict does not depend on it
         report = f"not written: {error}"
     if not machine.alone(options):

@@ -15,14 +15,14 @@ from onceproof.harness.base.progress import Progress
 if TYPE_CHECKING:
     from onceproof.verifiers.spark.storage import Storage
 
-_WRITTEN = ("results.json", "report.html", "manifest.json")
+_WRITTEN = ("results.json", "report.html", "manifest.json", "examination.json")
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    verify = subcommands.add_parser("verify", help="judge a run's folder again, without a cluster")
+    verify = subcommands.add_parser("verify", help="judge the folder of a run or an audit again, without a cluster")
     verify.add_argument(
-        "run", type=values.place, help="a run's folder, or the URI of one, such as s3a://bucket/runs/copy-1"
+        "run", type=values.place, help="the folder, or the URI of one, such as s3a://bucket/runs/copy-1"
     )
     values.add_spark_master(verify, "that judges")
     verify.add_argument(
@@ -48,7 +48,12 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Judge a run's folder again, print the verdict, and write its report."""
     if isinstance(options.run, Path):
-        commands.run_folder(options.run)
+        commands.run_folder(options.run, or_examination=True)
+        if (options.run / "examination.json").exists() and not (options.run / "tables").is_dir():
+            allowed = "the folder of a run, or of an audit with tables/"
+            raise BadInput(
+                f"{options.run}: `audit` or `reconcile` wrote this folder without tables; allowed: {allowed}"
+            )
     elif options.storage:
         raise BadInput(f"--storage: not with {options.run}, which executors read where it is; allowed with a folder")
     from onceproof.suite import preflight
@@ -62,8 +67,8 @@ def command(options: argparse.Namespace) -> int:
     if not isinstance(options.run, Path):
         return _judge_stored(options, Storage(options.spark_master, options.run))
     folder = options.run.resolve()
-    if not ((folder / "plan.json").is_file() and (folder / "tables").is_dir()):
-        raise BadInput(f"{folder}: no plan.json or no tables/ in this folder; allowed: a run's folder with tables")
+    if not (folder / "tables").is_dir():
+        raise BadInput(f"{folder}: no tables/ in this folder; allowed: a run's folder with tables")
     storage = Storage(options.spark_master, f"{options.storage}/{folder.name}")
     with Progress(quiet=machine.alone(options)) as progress:
         progress.say(f"copying the run folder to {storage.uri}")
@@ -91,12 +96,12 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
     """Judge a folder on this machine, write its report, and print the verdict; return the exit status."""
     from onceproof.report import report
     from onceproof.report.documents import JudgedRun
-    from onceproof.verifiers.verify import verify
+    from onceproof.verifiers.judge import judge
 
     told = problem = ""
     with Progress(quiet=machine.alone(options)) as progress:
         try:
-            results = verify(
+            results = judge(
                 folder,
                 master=options.spark_master,
                 checks=options.check,

@@ -7,7 +7,6 @@ it: `onceproof serve` reads the run's folder.
 import base64
 import gzip
 import json
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
@@ -80,13 +79,13 @@ def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
         if each in folder.pipeline.sources or (each.first_index and each.name in folder.pipeline.read_topics)
     )
     yield "the transactional ids", {"ids": _ids(folder), "indexes": [[each.name, each.first_index] for each in read]}
-    rows = defaultdict(int, folder.facts["rows"])
-    if rows["batches"] + rows["commits"] + len(folder.events) < _FACTS_MAX:
-        told = facts.of(folder, observed=rows["outputs"] < ROWS_MAX)
+    rows = folder.snapshot.rows
+    if rows.batches + rows.commits + len(folder.events) < _FACTS_MAX:
+        told = facts.of(folder, observed=rows.outputs < ROWS_MAX)
         yield "the batches of the logs", {"facts": _by_place(told), "grouped": facts.without_cover(folder)}
     else:
         yield "the batches of the logs", None
-    if max(rows["outputs"], rows["inputs"]) < ROWS_MAX:
+    if max(rows.outputs, rows.inputs) < ROWS_MAX:
         yield "the single records", {"sent": _sent(folder), "outputs": _outputs(folder), "found": _found(folder)}
     else:
         yield "the single records", None

@@ -10,7 +10,7 @@ import pyarrow.dataset as ds
 
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.migration.run_folder import Evidence
-from onceproof.harness.record import collected, history, results
+from onceproof.harness.record import history, results, snapshot
 
 Row = Mapping[str, Any]
 _BY_TOPIC = ds.partitioning(pa.schema([("topic", pa.string())]), flavor="hive")  # a name may look like a number
@@ -23,10 +23,9 @@ class Folder:
         """Open a folder; `events` is its history, if that was read already."""
         self.path = path
         self.evidence = Evidence(path)
-        self.facts = collected.read(self.evidence.path)
+        self.snapshot = snapshot.read(self.evidence.path)
         self.events = history.read(path / "history.jsonl") if events is None else events
         self.pipeline = pipeline_file.read(self.evidence.path)
-        self.workload = self.pipeline  # its earlier name
         self.start = self.events[0].at if self.events else 0.0
 
     def rows(
@@ -70,7 +69,7 @@ class Folder:
     @cached_property
     def leaders(self) -> Mapping[tuple[str, int], str | None]:
         """The brokers whose logs are those of the leaders, by the workload's own name of a topic, and partition."""
-        return {(self.role(each["topic"]), each["partition"]): each["leader"] for each in self.facts["partitions"]}
+        return {(self.role(each.topic), each.partition): each.leader for each in self.snapshot.partitions}
 
     @cached_property
     def findings(self) -> Sequence[results.Finding]:

@@ -1,21 +1,77 @@
-"""Execute an audit of logs in Spark, within the time limit that their size allows."""
+"""Execute an audit: read the logs in Spark, record them in a folder, and have it judged."""
 
+import logging
+import shutil
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
+from typing import TypeVar
 
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.connection import Connection
-from onceproof.harness.record.examination import Examination
-from onceproof.harness.record.results import CheckResult
+from onceproof.harness.base.errors import BadInput, HarnessError, in_a_line
+from onceproof.harness.record import examination
+from onceproof.report import report
 from onceproof.run.room import new_folder
-from onceproof.suite import examining
+from onceproof.verifiers import examining, judge
 from onceproof.verifiers.audit import clusters, copies
-from onceproof.verifiers.audit.audit import CLAIM, Audit, audit
+from onceproof.verifiers.audit import folder as audit_folder
+from onceproof.verifiers.audit.audit import Audit, audit
+from onceproof.verifiers.audit.copies import LogCopies
 from onceproof.verifiers.spark import executors
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark.session import session
 from onceproof.verifiers.spark.time_limit import limit_s
+
+_BATCHES_MAX = 50_000_000  # that are recorded
+_BATCH_BYTES = 100  # on the disk, at most
+T = TypeVar("T")
+_log = logging.getLogger(__name__)
+
+
+class AuditFolder:
+    """Where an audit is recorded: a new folder below `runs`, which is made when there is something to write."""
+
+    def __init__(self, runs: Path, *, subject: str, command: str) -> None:
+        self._runs, self._about = runs, {"subject": subject, "command": command}
+        self._path: Path | None = None
+
+    def judge(self, logs: LogCopies, batches: int, master: str, say: Callable[[str], None] | None) -> Audit | None:
+        """Record the logs and return the outcome of their folder; None, and no folder is left, if they do not fit."""
+        try:
+            folder = self._path = new_folder(self._runs, "audit")
+            if batches > min(_BATCHES_MAX, shutil.disk_usage(folder).free // _BATCH_BYTES):
+                raise HarnessError(f"{batches:,} batches are too many")
+            if masters.elsewhere(master):
+                executors.check_folder(logs.batches.sparkSession, folder.absolute())
+            write, limit = partial(audit_folder.write, logs, folder, **self._about), limit_s(batches)
+            examining.in_spark("audit's tables", write, logs.batches.sparkSession, limit_s=limit, say=None)
+            results = judge.judge(folder, master=master, say=say)
+        except BaseException as error:
+            if self._path is not None:
+                shutil.rmtree(self._path, ignore_errors=True)
+            self._path = None
+            if not isinstance(error, OSError | BadInput | HarnessError):
+                raise
+            _log.warning("the audit's folder gets no tables, so it cannot be judged again: %s", in_a_line(error))
+            return None
+        found = examination.read(folder)
+        return Audit(
+            findings=list(results.findings),
+            reasons=list(results.reasons),
+            compared=results.counts,
+            ids=list(found.ids),
+            limits=results.limits,
+            window=found.window,
+        )
+
+    def report(self, done: Audit) -> Path:
+        """Write the report, with the results unless the folder was judged, and return its path. Raises OSError."""
+        if self._path is None:
+            self._path = new_folder(self._runs, "audit")
+            judge.write_audit(done, self._path, **self._about)
+        return report.write(self._path)
 
 
 def execute(
@@ -29,10 +85,12 @@ def execute(
     since_ms: int = 0,
     bytes_per_s: int = 0,
     say: Callable[[str], None] | None = None,
+    folder: AuditFolder | None = None,
 ) -> Audit:
     """Audit the cluster of `connection`, or the logs in the folder `run`, or else copied log directories.
 
-    Raises BadInput when there is nothing to read, and HarnessError when Spark cannot read it.
+    Without a `folder`, or one that can take the tables, they are judged where Spark keeps them. Raises BadInput when
+    there is nothing to read, and HarnessError when Spark cannot read it.
     """
 
     def start(*, records: int) -> SparkSession:
@@ -49,19 +107,11 @@ def execute(
     else:
         read = copies.of_directories(paths, start, stopped=stopped, topics=topics)
     limit = limit_s(0, read_bytes=read.size) + (1_000 * read.size / bytes_per_s if bytes_per_s else 0)
-    secured = [connection] if connection else []
-    return examining.in_spark("audit", lambda: audit(read), read.batches.sparkSession, *secured, limit_s=limit, say=say)
+    spark, secured = read.batches.sparkSession, [connection] if connection else []
 
+    def in_spark(work: Callable[[], T]) -> T:
+        return examining.in_spark("audit", work, spark, *secured, limit_s=limit, say=say)
 
-def save(done: Audit, runs: Path, *, subject: str, command: str) -> Path:
-    """Write an audit into a new folder below `runs`, and return the path of its report."""
-    check = CheckResult(
-        name="audit",
-        claim=CLAIM,
-        findings=done.findings,
-        reasons=done.reasons,
-        compared=done.compared,
-        limits=done.limits,
-    )
-    examination = Examination(kind="audit", subject=subject, window=done.window, ids=done.ids)
-    return examining.save(new_folder(runs, "audit"), examination, examining.results(check, level=0, command=command))
+    logs, batches = in_spark(lambda: (copies.with_reasons_of_topics(read), read.batches.count()))
+    done = folder.judge(logs, batches, master, say) if folder else None
+    return done or in_spark(partial(audit, logs))

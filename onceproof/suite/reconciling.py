@@ -12,8 +12,9 @@ from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.model.reconciliation import Reconciliation
 from onceproof.harness.record.examination import Examination
 from onceproof.harness.record.results import CheckResult, Results
+from onceproof.report import report
 from onceproof.run.room import new_folder
-from onceproof.suite import examining
+from onceproof.verifiers import examining
 from onceproof.verifiers.reconcile import outcome
 from onceproof.verifiers.reconcile.reading import Options
 from onceproof.verifiers.reconcile.reconcile import reconcile
@@ -80,9 +81,10 @@ def execute(
     judged = examining.results(
         check, level=1 + bool(wanted.expectation.model), command=command, guarantee=wanted.guarantee
     )
-    examining.save(
+    examining.write(
         folder, Examination(kind="reconciliation", subject=_subject(wanted, source, target), window=done.window), judged
     )
+    report.write(folder)
     return folder, judged
 
 

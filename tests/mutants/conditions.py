@@ -13,7 +13,7 @@ that a table names for a condition, and for those beside it in its module, are j
 mutant needs is listed, exit 1. At first every folder is judged once with probes at the conditions: a condition that has
 a value of its own is tried only where that value decided something.
 
-The modules that `removed` names are judged by their own tests.
+`removed` finds the modules, and says which ones are judged by their own tests.
 """
 
 import argparse
@@ -42,46 +42,10 @@ from onceproof.verifiers.levels import FOUND_BY
 from onceproof.verifiers.spark import session as sessions
 from tests.mutants.catalogue import MUTANTS, Mutant
 from tests.mutants.probes import Probes
-from tests.mutants.removed import TESTED, failing
+from tests.mutants.removed import MODULES, TESTED, failing
 from tests.mutants.run import Packs
 from tests.mutants.variants import Variant, load, module_of, variants
 from tests.packing import Found, judge_each, together
-
-MODULES = (
-    "checks.acknowledged",
-    "checks.aggregate",
-    "checks.atomicity",
-    "checks.completeness",
-    "checks.coordinator",
-    "checks.exactly_once",
-    "checks.history",
-    "checks.inputs",
-    "checks.model",
-    "checks.offsets",
-    "checks.order",
-    "checks.protection",
-    "checks.readers",
-    "checks.replicas",
-    "checks.transactions",
-    "checks.zombies",
-    "evidence.causes",
-    "evidence.facts",
-    "evidence.fingerprints",
-    "evidence.incomplete_partitions",
-    "evidence.inconsistent_reads",
-    "evidence.input_ledger",
-    "evidence.membership",
-    "evidence.non_transactional",
-    "evidence.replica_divergence",
-    "evidence.sequence_numbers",
-    "evidence.spans",
-    "evidence.suspects",
-    "evidence.tables",
-    "evidence.unprotected_writes",
-    "evidence.visibility",
-    "evidence.zombie_writes",
-    *TESTED,
-)
 
 _NOBODY = "**nobody**"
 _BESIDE = 8  # mutants of conditions beside this one
@@ -91,9 +55,8 @@ _HEAD = """# Conditions
 
 Removing any one condition from a verifier must change the result for at least one mutant ([mutants](mutants.md)). `make
 conditions` removes them one by one and writes this table. A condition that no mutant needs has **nobody** in the last
-column, and the command fails. A condition of a module that reads the logs, pins offsets, waits until a run is at rest,
-matches spans with decisions, judges what is matched, or follows inputs through a chain must change the result of a unit
-test instead, which the last column names.
+column, and the command fails. A condition of a module that no check rests on, such as those of the collector, the
+audit and the causes, must change the result of a test instead, which the last column names.
 "(what is said of 16 together)" means that the reasons for `unknown` of 16 mutants in one folder change; "(fails: …)"
 means that a check raises. Lines marked `# speed` in the source decide how fast a verdict is reached and not which one,
 and are not removed. {judged} of {all} conditions have been judged.

@@ -1,9 +1,8 @@
 """Mutants of what the transaction coordinators decided, and of the markers that should say the same."""
 
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 
-from onceproof.verifiers.evidence import decisions, matching
-from onceproof.verifiers.evidence.decisions import Span
 from tests.mutants.catalogue import (
     ABORTS,
     OFFSETS,
@@ -11,8 +10,10 @@ from tests.mutants.catalogue import (
     mutant,
     pick,
 )
+from tests.oracle.alignment import Decision, Marker, align
 from tests.rundata import STRANGER, Row, RunData
 
+PREPARED = {"PrepareCommit": "commit", "PrepareAbort": "abort"}
 _LEADERS = ("broker1", "broker2", "broker3")
 
 
@@ -30,7 +31,7 @@ def at(run: RunData, topic: str, partition: int, offset: int) -> list[Row]:
 
 def decided(run: RunData, producer: int, place: str) -> list[Row]:
     """The decisions of a producer's coordinator that name a partition, in order."""
-    mine = [each for each in run.states if each["producer_id"] == producer and each["state"] in decisions.PREPARED]
+    mine = [each for each in run.states if each["producer_id"] == producer and each["state"] in PREPARED]
     return [each for each in sorted(mine, key=lambda each: int(each["offset"])) if place in each["partitions"]]
 
 
@@ -81,9 +82,7 @@ def decision_without_its_marker(run: RunData) -> Expected:
     """The coordinator decided a transaction of one partition more, and says that all markers are written."""
     batch, _ = last_of_partition(run, "stock", 0)
     producer = batch["producer_id"]
-    everything = [
-        each for each in run.states if each["producer_id"] == producer and each["state"] in decisions.PREPARED
-    ]
+    everything = [each for each in run.states if each["producer_id"] == producer and each["state"] in PREPARED]
     run.decide(max(everything, key=lambda each: int(each["offset"])), [batch["topic"] + "/0"])
     return {"hung-transaction": {("stock", 0, markers(run, "stock", 0, producer)[-1] + 1)}}
 
@@ -146,46 +145,36 @@ def markers_without_the_transactional_flag(run: RunData) -> Expected:
 # Transaction version 2 (KIP-890): each transaction has an epoch of its own.
 
 
+def decisions_of_markers(run: RunData) -> dict[tuple[str, int, int], Row]:
+    """The decision of each marker of a run in which nothing is wrong, by "topic/partition", producer id and offset."""
+    ended = {(*_lane(each), each["marker"]) for each in run.batches if each["control"] is None}
+    logs: dict[tuple[str, int, int], dict[int, Marker]] = {}
+    for each in sorted((each for each in run.batches if each["control"]), key=lambda each: int(each["first"])):
+        marker = Marker(each["control"], each["producer_epoch"], (*_lane(each), each["first"]) not in ended)
+        logs.setdefault(_lane(each), {})[each["first"]] = marker
+    found = {}
+    for (topic, partition, producer), there in logs.items():
+        told = decided(run, producer, f"{topic}/{partition}")
+        own = align(list(there.values()), [Decision(PREPARED[each["state"]], each["producer_epoch"]) for each in told])
+        found |= {
+            (f"{topic}/{partition}", producer, offset): told[nth]
+            for offset, nth in zip(there, own.of, strict=True)
+            if nth is not None
+        }
+    return found
+
+
 def version_2(run: RunData) -> RunData:
     """Give each transaction an epoch of its own: data has it, and marker and decision have the next one."""
-    held = [each for each in run.batches if each["transactional"] or each["control"]]
-    spans: dict[tuple[str, int], list[Span]] = {}
-    for batch in held:
-        marker = batch["first"] if batch["control"] else batch["marker"]
-        lane = spans.setdefault((f"{batch['topic']}/{batch['partition']}", batch["producer_id"]), [])
-        if any(each.marker == marker for each in lane):
-            continue
-        mine = [each for each in held if _lane(each) == _lane(batch)]
-        ended = [each for each in mine if each["marker"] == marker]
-        [(kind, epoch)] = {
-            (each["control"], each["producer_epoch"]) for each in mine if each["control"] and each["first"] == marker
-        }
-        lane.append(
-            Span(
-                producer_id=batch["producer_id"],
-                first=min((each["first"] for each in ended), default=marker),
-                batches=len(ended),
-                lowest=epoch,
-                highest=epoch,
-                marker=marker,
-                commit=kind == "commit",
-                epoch=epoch,
-                coordinator_epoch=0,
-            )
-        )
-    told = decisions.decisions(run.states)
-    number = {
-        (each.log, each.offset): count
-        for mine in told.values()
-        for count, each in enumerate(sorted(mine, key=lambda each: each.offset))
-    }
-    epochs: dict[tuple[str, int, int | None], int] = {}
-    for lane_ in matching.lanes(spans, told):
-        latest = 0
-        for span, decision in zip(lane_.spans, lane_.of, strict=True):
-            if decision is not None:
-                latest = number[decision.log, decision.offset]
-            epochs[lane_.place, span.producer_id, span.marker] = latest  # a repeated marker has that of the first one
+    held, of_markers = (
+        [each for each in run.batches if each["transactional"] or each["control"]],
+        decisions_of_markers(run),
+    )
+    done: Counter[int] = Counter()
+    for state in sorted(run.states, key=lambda each: int(each["offset"])):
+        done[state["producer_id"]] += state["state"] in PREPARED
+        state |= {"version": 2, "producer_epoch": done[state["producer_id"]]}
+    epochs = defaultdict(int, {key: decision["producer_epoch"] - 1 for key, decision in of_markers.items()})
     for batch in held:
         marker = batch["first"] if batch["control"] else batch["marker"]
         epoch = epochs[f"{batch['topic']}/{batch['partition']}", batch["producer_id"], marker]
@@ -195,16 +184,6 @@ def version_2(run: RunData) -> RunData:
     renumber(held)
     for commit in run.commits:
         commit["producer_epoch"] = epochs[f"{OFFSETS}/{commit['log']}", commit["producer_id"], commit["marker"]]
-    for state in run.states:
-        state["version"] = 2
-    for producer, decided_ in told.items():
-        done = 0
-        for state in sorted(
-            (s for s in run.states if s["producer_id"] == producer), key=lambda each: int(each["offset"])
-        ):
-            state["producer_epoch"] = done + (state["state"] in decisions.PREPARED)
-            done += state["state"] in decisions.PREPARED
-        assert done == len(decided_)
     return run
 
 

@@ -2,50 +2,62 @@
 
     ONCEPROOF_REMOVED=collect.commits:3 pytest -p tests.mutants.removed tests/unit/test_kafka_readers.py
 
-Some modules run before there is a run's folder that a mutant could change: those that read the logs, and those that
-wait until a run is at rest. Their conditions are judged by their own tests, and so are the matching of spans with
-decisions, the rules for what is matched, and what is known of the records between the services of a chain.
+Mutants judge the checks and what they rest on. Other modules run before there is a run's folder that a mutant could
+change, or on none, as an audit does. Their conditions are judged by their own tests.
 """
 
 import os
 import re
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from pathlib import Path
 
 from tests.mutants.variants import load, module_of, variants
 
 _REMOVED = "ONCEPROOF_REMOVED"
-_LIMIT_S = 120
-# Module → its tests, in tests/unit.
-TESTED: Mapping[str, tuple[str, ...]] = {
-    "evidence.alignment": ("test_decisions",),
-    "evidence.decisions": ("test_decisions", "test_rules"),
-    "evidence.intermediate": ("test_intermediate",),
-    "evidence.matching": ("test_decisions",),
-    "evidence.rules": ("test_rules",),
-    "collect.commits": ("test_kafka_readers",),
-    "collect.states": ("test_kafka_readers", "test_collect"),
-    "collect.collect": ("test_collect", "test_hidden"),
-    "collect.logs": ("test_collect",),
-    "collect.final_offsets": ("test_collect",),
-    "collect.parquet": ("test_collect",),
-    "lints": ("test_lints", "test_lints_of_designs"),
+_LIMIT_S = 1_800
+_ROOT = Path(__file__).parents[2]
+_BY_MUTANTS = ("checks", "evidence")
+_OF_THE_TRACKER = ("unit/test_transaction_tracker", "unit/test_witnesses", "unit/test_memberships")
+# A module, or a package of the verifiers → patterns of its test files. Any other is judged by `unit/test_NAME*`.
+_TESTS: Mapping[str, tuple[str, ...]] = {
+    "checks.witnesses": ("unit/test_witnesses",),
+    "checks.written": ("unit/test_written",),
+    "collect": ("unit/test_collect", "unit/test_hidden", "unit/test_kafka_readers", "unit/test_table_writer"),
+    "evidence.intermediate": ("unit/test_intermediate",),
+    "examining": ("unit/test_audit*",),
+    "judge": ("unit/test_verifiers", "unit/test_broken_runs", "unit/test_audit_of_old_logs"),
+    "markers": ("unit/test_audit*", "mutants/test_one_matcher"),
+    "reconcile": ("chaos/test_existing_clusters",),
+    "run_summary": ("unit/test_verifiers", "unit/test_broken_runs"),
     **{
-        f"lints.{name}": ("test_lints", "test_lints_of_designs")
-        for name in ("design", "fencing", "offsets", "records", "transactions")
+        f"onceproof.harness.record.{name}": _OF_THE_TRACKER
+        for name in ("transaction_tracker", "assignments", "transaction_state", "memberships", "refusals")
     },
-    "checks.witnesses": ("test_witnesses",),
-    "checks.written": ("test_written",),
-    "onceproof.harness.record.transaction_tracker": ("test_transaction_tracker", "test_witnesses"),
-    "onceproof.harness.record.assignments": ("test_memberships", "test_transaction_tracker"),
-    "onceproof.harness.record.transaction_state": ("test_transaction_tracker",),
-    "onceproof.harness.record.memberships": ("test_memberships", "test_transaction_tracker"),
-    "onceproof.harness.record.refusals": ("test_transaction_tracker",),
-    "onceproof.harness.context.settled": ("test_settled",),
-    "onceproof.run.quiesce": ("test_settled",),
-    "onceproof.run.done": ("test_settled",),
+    **dict.fromkeys(
+        ("onceproof.harness.context.settled", "onceproof.run.quiesce", "onceproof.run.done"), ("unit/test_settled",)
+    ),
 }
+
+
+def _modules() -> Iterator[str]:
+    """Yield every module of the verifiers but those that only run Spark, and the modules of others that decide."""
+    for path in sorted((_ROOT / "verifiers").rglob("*.py")):
+        name = ".".join(path.relative_to(_ROOT / "verifiers").with_suffix("").parts).removesuffix(".__init__")
+        if name.partition(".")[0] not in ("spark", "__init__"):
+            yield name
+    yield from (name for name in _TESTS if name.startswith("onceproof."))
+
+
+def _tests(module: str) -> list[Path]:
+    package = module.partition(".")[0]
+    patterns = _TESTS.get(module) or _TESTS.get(package) or (f"unit/test_{package}*",)
+    return [path for each in patterns for path in sorted(_ROOT.glob(f"tests/{each}.py"))]
+
+
+MODULES = tuple(_modules())
+TESTED = {name: _tests(name) for name in MODULES if name in _TESTS or name.partition(".")[0] not in _BY_MUTANTS}
 
 
 def pytest_configure() -> None:
@@ -56,11 +68,10 @@ def pytest_configure() -> None:
 
 def failing(module: str, number: int) -> str:
     """Return the first test of a module that fails without its condition of this number; empty if none does."""
-    files = [f"tests/unit/{name}.py" for name in TESTED[module]]
     command = [sys.executable, "-m", "pytest", "-x", "-q", "-p", "tests.mutants.removed", "-p", "no:cacheprovider"]
     try:
         done = subprocess.run(
-            [*command, *files],
+            [*command, *TESTED[module]],
             env={**os.environ, _REMOVED: f"{module}:{number}"},
             capture_output=True,
             text=True,

@@ -19,7 +19,7 @@ from tests.releases import RELEASES
 RUNS = ("aborts", "bank", "chain", "deletes", "totals", "twice", "zombie")
 GATE = {("1034e51", "totals"), ("1034e51", "zombie"), ("09c7219", "zombie")}
 EACH = [(release, name) for release in RELEASES for name in RUNS]
-APPLICATIONS = "0.2.0-applications"
+APPLICATIONS, STORED = "0.2.0-applications", "f8fcbb4-stored"
 
 
 def evidence(folder):
@@ -109,6 +109,30 @@ def test_a_record_of_an_application_is_traced(unpack, capsys, level):
         [story] = json.loads(capsys.readouterr().out)
         assert {"generator", "outputs", "observer", "group"} <= {step["witness"] for step in story["steps"]}
         assert any(f"output/{partition} offset {offset}" in step["says"] for step in story["steps"])
+
+
+@pytest.mark.parametrize(
+    ("name", "headline"), [("run", "invalid: lost"), pytest.param("application", "valid", marks=pytest.mark.long)]
+)
+def test_a_run_of_0_2_0_has_the_same_verdict(spark, unpack, name, headline):
+    folder = unpack(STORED) / name
+    before, then = evidence(folder), onceproof.read_results(folder)
+    now = onceproof.verify(folder)
+    assert (then.headline, now.headline, now.classes, now.counts) == (headline, headline, then.classes, then.counts)
+    assert (now.findings, now.lints, now.limits) == (then.findings, then.lints, then.limits)
+    assert evidence(folder) == before
+
+
+@pytest.mark.parametrize(
+    ("name", "headline", "shown"), [("audit", "valid", "invoicing"), ("reconciliation", "invalid: lost", "orders")]
+)
+def test_an_audit_and_a_reconciliation_of_0_2_0_are_shown(unpack, capsys, name, headline, shown):
+    folder = unpack(STORED) / name
+    assert onceproof.read_results(folder).headline.startswith(headline)
+    assert main.main(["report", str(folder)]) == 0
+    page = (folder / "report.html").read_text()
+    assert headline in page and shown in page
+    assert main.main(["verify", str(folder)]) == 2 and "without tables" in capsys.readouterr().err
 
 
 @pytest.mark.long

@@ -13,8 +13,6 @@ import pytest
 from onceproof.cli import commands, main
 from onceproof.harness.base import coordinators
 from onceproof.verifiers.audit import audit, copies
-from onceproof.verifiers.collect import segments
-from onceproof.verifiers.spark.frames import rows
 from onceproof.verifiers.spark.session import session
 from tests.kafka_writer import batch, marker, plain_batch, transaction_state, transactional_id
 from tests.mutants import of_coordinators, of_sequences, of_zombies
@@ -55,8 +53,6 @@ def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tm
         each.cls: {(s["topic"].removeprefix(run.prefix), s["partition"], s["offset"]) for s in each.samples}
         for each in done.findings
     }
-    if name == "marker-of-a-stranger-that-nobody-decided":  # outside of a run, somebody may have aborted it
-        expected = {"hung-transaction": {(*place[:2], place[2] - 1) for place in expected["torn-transaction"]}}
     assert found == expected
 
 
@@ -354,13 +350,3 @@ def test_the_command_prints_places_and_ids(tmp_path: Path, capsys: pytest.Captur
         == 0
     )
     assert capsys.readouterr().out == "audit: valid\n"
-
-
-def test_the_readers_of_09c7219(tmp_path):
-    path = directory(tmp_path / "b1", out=committed(3)[:-30], states=decided(3))
-    found = copies.of_directories([path], session, stopped=True)
-    copies.read_states(found, lambda place: ["broker 2", "broker 1"])
-    assert [each["state"] for each in found.states].count("PrepareCommit") == 3
-    replica = segments.Replica(topic="out", partition=0, broker="broker 1", folder=path / "out-0")
-    read = rows(segments.read_with_ends(found.batches.sparkSession, [replica]))
-    assert [(each["first"], each["rest"]) for each in read if each["segment"]] == [(None, 48)] and len(read) == 6

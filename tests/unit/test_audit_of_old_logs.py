@@ -1,10 +1,13 @@
 """`onceproof audit` of logs that retention and compaction have cut, with and without timestamps."""
 
 import json
+import shutil
 
 import pytest
 
+import onceproof
 from onceproof.cli import main
+from onceproof.suite import auditing
 from onceproof.verifiers.audit import audit, copies
 from onceproof.verifiers.spark.session import session
 from tests import aged_logs
@@ -97,8 +100,22 @@ def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
     assert f"to abort it: {command}" in told and "were aborted without a decision" in told and "again/0" not in told
     [page] = (tmp_path / "runs").glob("*/report.html")
     assert command in page.read_text() and "invalid: hung-transaction" in page.read_text()
-    assert main.main(["report", str(page.parent)]) == 0 and main.main(["verify", str(page.parent)]) == 2
-    assert "`audit` or `reconcile` wrote this folder" in capsys.readouterr().err
+    first = {name: (page.parent / name).read_text() for name in ("results.json", "examination.json", "report.html")}
+    shutil.rmtree(path)
+    assert main.main(["report", str(page.parent)]) == 0 and main.main(["verify", str(page.parent)]) == 1
+    assert {name: (page.parent / name).read_text() for name in first} == first, "it is judged again without the logs"
+    next(page.parent.glob("tables/states.parquet/*.parquet")).unlink()
+    assert onceproof.verify(page.parent).headline == "unknown: harness-error"
+
+
+def test_logs_that_do_not_fit_into_the_folder_are_judged_all_the_same(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(auditing, "_BATCHES_MAX", 10)
+    path = written(tmp_path / "b1", [(history("old", late=3)[0], 0)])
+    assert main.main(["audit", str(path), "--runs", str(tmp_path / "runs")]) == 1
+    assert "old/0 offset 7" in capsys.readouterr().out
+    [folder] = {each.parent.resolve() for each in tmp_path.glob("runs/*/report.html")}
+    assert main.main(["verify", str(folder)]) == 2
+    assert "wrote this folder without tables" in capsys.readouterr().err
 
 
 def test_what_a_running_broker_leaves_in_its_folders(tmp_path):

@@ -1,9 +1,10 @@
-"""What is pinned before the topics are read, and which of the logs' records become rows of the tables."""
+"""What is noted before the topics are read, and which of the logs' records become rows of the tables."""
 
 import json
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -11,16 +12,16 @@ import pyarrow.parquet as pq
 import pytest
 from pyspark.sql import SparkSession
 
-from onceproof.harness.model import registry
+from onceproof.harness.base.connection import Connection
+from onceproof.harness.model import plan, registry
+from onceproof.harness.model.names import names
+from onceproof.harness.model.scenario import parse
 from onceproof.harness.record import manifest, provenance
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.collect import collect as module
-from onceproof.verifiers.collect import owners, records, topics
-from onceproof.verifiers.collect.collect import collect
-from onceproof.verifiers.collect.final_offsets import standing
+from onceproof.verifiers.collect import database, final_offsets, offset_snapshot, owners, records, topics
 from onceproof.verifiers.collect.parquet import write
-from onceproof.verifiers.collect.pinned import pin
-from onceproof.verifiers.collect.records import read_inputs, read_outputs
+from onceproof.verifiers.collect.source import BrokerLogs, RunSource
 from onceproof.verifiers.collect.summaries import Summaries
 from onceproof.verifiers.spark import executors, reading
 from tests.kafka_writer import (
@@ -32,17 +33,42 @@ from tests.kafka_writer import (
     transaction_state,
     transactional_id,
 )
-from tests.unit.still_cluster import COORDINATORS, OFFSETS, StillContext, held, stuck, transaction
+from tests.unit.still_cluster import COORDINATORS, OFFSETS, StillAdmin, held, stuck, transaction
 
 BROKERS = ("broker1", "broker2", "broker3")
+_WITHOUT_LOGS = {"outputs": 5, "inputs": 5, "batches": 0, "commits": 0, "states": 0, "requests": 0}
+_INPUTS, _OUTPUTS = records.inputs, records.outputs
+
+
+class StillRun:
+    """A pipeline on a cluster at rest. `hung` counts how often the source was told of a hung transaction."""
+
+    def __init__(self, workload="copy", *, reports=True, **more):
+        raw = {"name": "still", "about": "at rest", "workload": {"name": workload, "partitions": 2}}
+        made = plan.make(parse(raw, where="test"), 1)
+        self.names, self.hung = names(made.digest, 1, made.scenario.pipeline), []
+        self.pipeline, self.admin, connection = (
+            self.names.pipeline,
+            StillAdmin(names=self.names),
+            Connection(bootstrap="none"),
+        )
+        on_hung = (lambda: self.hung.append(True)) if reports else None
+        self.source = RunSource(
+            admin=self.admin, connection=connection, connect=lambda _: nullcontext(connection), on_hung=on_hung, **more
+        )
+
+    def with_logs(self, folder, *, starts=None, **options):
+        found = BrokerLogs(folder=folder, directories=logs(folder, self, **options), starts=starts or {})
+        self.source = replace(self.source, logs=found)
+        return self
 
 
 @pytest.fixture(autouse=True)
 def no_topic_is_read(monkeypatch: pytest.MonkeyPatch, spark: SparkSession) -> None:
     """Spark reads the logs only: `test_topics` and the scenarios read topics, on real clusters."""
     monkeypatch.setattr(module, "session", lambda master, **_: spark)
-    monkeypatch.setattr(module, "read_outputs", lambda *_: {"output": None})
-    monkeypatch.setattr(module, "read_inputs", lambda *_: None)
+    monkeypatch.setattr(records, "outputs", lambda *_: {"output": None})
+    monkeypatch.setattr(records, "inputs", lambda *_: None)
     summarised = Summaries.write
     monkeypatch.setattr(
         Summaries, "write", lambda made, frame, name: 5 if frame is None else summarised(made, frame, name)
@@ -62,7 +88,7 @@ def no_topic_is_read(monkeypatch: pytest.MonkeyPatch, spark: SparkSession) -> No
     monkeypatch.setattr(module, "Watch", Watch)
 
 
-def logs(folder: Path, still: StillContext, *, topic: str = "output", internal: str = "broker2") -> dict[str, Path]:
+def logs(folder: Path, still: StillRun, *, topic: str = "output", internal: str = "broker2") -> dict[str, Path]:
     """The data directories of three brokers: a topic, and the records of internal topics of this run and of others.
 
     Only the broker `internal` has the records of the internal topics; the others lag behind.
@@ -86,10 +112,10 @@ def logs(folder: Path, still: StillContext, *, topic: str = "output", internal: 
     return {broker: folder / broker for broker in BROKERS}
 
 
-def collected(still: StillContext, folder: Path, **options: Any) -> dict[str, Any]:
+def collected(still: StillRun, folder: Path, **options: Any) -> dict[str, Any]:
     (folder / "history.jsonl").parent.mkdir(parents=True, exist_ok=True)
     (folder / "history.jsonl").write_text("")
-    collect(still.context, folder, **options)
+    module.write_tables(still.pipeline, still.source, folder, **options)
     found: dict[str, Any] = json.loads((folder / "tables" / "collect.json").read_text())
     return found
 
@@ -100,11 +126,11 @@ def rows(folder: Path, table: str) -> list[dict[str, Any]]:
 
 
 def test_what_is_pinned_of_a_partition() -> None:
-    still = StillContext()
+    still = StillRun()
     topic = still.names.topic("output")
     still.admin.starts, still.admin.stable, still.admin.high = {(topic, 1): 2}, {(topic, 1): 8}, {(topic, 1): 9}
     still.admin.states = held(topic, leader=None, isr=(1, 3))
-    [first, second] = pin(still.admin, [(topic, 0), (topic, 1)])  # type: ignore[arg-type]
+    [first, second] = map(asdict, offset_snapshot.take(still.admin, [(topic, 0), (topic, 1)]))
     assert (first["leader"], first["isr"], first["replicas"]) == ("broker2", list(BROKERS), list(BROKERS))
     assert second == {
         "topic": topic,
@@ -120,15 +146,16 @@ def test_what_is_pinned_of_a_partition() -> None:
 
 @pytest.mark.parametrize("mode", ["full", "ledger"])
 def test_the_logs_of_this_run_become_rows(tmp_path: Path, mode: str) -> None:
-    still = StillContext(logs={})
-    still.context.cluster.log_dirs = lambda: logs(tmp_path / "data", still)  # type: ignore[method-assign]
+    still = StillRun()
+    still.with_logs(tmp_path / "data")
     still.admin.committed = {
         still.names.group: {(still.names.input, 0): (10, "0,1,1"), ("another", 0): (3, "")},
     }
     facts = collected(still, tmp_path / "run", mode=mode)
     assert facts["rows"] == {
         "outputs": 5,
-        **({"inputs": 5} if mode == "full" else {}),
+        "inputs": 5 if mode == "full" else 0,
+        "requests": 0,
         "batches": 7,
         "commits": 1,
         "states": 2,
@@ -158,22 +185,19 @@ def test_what_is_read_of_how_many_records_is_told(
         yield
 
     monkeypatch.setattr(reading, "told", telling)
-    collected(StillContext(capabilities=["transaction-state"]), tmp_path / "run", mode=mode)
+    collected(StillRun(), tmp_path / "run", mode=mode)
     assert told == [total]
 
 
-@pytest.mark.parametrize("capabilities", [("log-access", "transaction-state"), ("transaction-state",)])
+@pytest.mark.parametrize("reads", [True, False])
 def test_executors_elsewhere_are_asked_for_the_folders(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capabilities: tuple[str, ...]
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reads: bool
 ) -> None:
     asked: list[Path] = []
     for check in ("check_folder", "check_reads"):
         monkeypatch.setattr(executors, check, lambda _, folder: asked.append(folder))
-    still = StillContext(logs={}, capabilities=capabilities)
-    cluster: Any = still.context.cluster
-    cluster.folder, cluster.log_dirs = tmp_path / "cluster", lambda: logs(tmp_path / "data", still)
+    still = StillRun().with_logs(tmp_path / "cluster") if reads else StillRun()
     collected(still, tmp_path / "run", master="yarn")
-    reads = "log-access" in capabilities
     assert asked == [tmp_path / "run", *([tmp_path / "cluster"] if reads else [])]
 
 
@@ -185,8 +209,8 @@ def test_crcs_are_checked_where_no_consumer_has_read(
     tmp_path: Path, mode: str, topic: str, follower: bool | None
 ) -> None:
     """The leader of a topic that is read has had its CRCs checked; nobody needs those of an unread input."""
-    still = StillContext()
-    still.context.cluster.log_dirs = lambda: logs(tmp_path / "data", still, topic=topic)  # type: ignore[method-assign]
+    still = StillRun()
+    still.with_logs(tmp_path / "data", topic=topic)
     collected(still, tmp_path / "run", mode=mode)
     name = still.names.topic(topic)
     intact = {row["broker"]: row["intact"] for row in rows(tmp_path / "run", "batches") if row["topic"] == name}
@@ -194,34 +218,40 @@ def test_crcs_are_checked_where_no_consumer_has_read(
 
 
 def test_the_crcs_of_an_intermediate_topic_are_all_checked(tmp_path: Path) -> None:
-    still = StillContext("chain")
-    still.context.cluster.log_dirs = lambda: logs(tmp_path / "data", still, topic="middle")  # type: ignore[method-assign]
+    still = StillRun("chain")
+    still.with_logs(tmp_path / "data", topic="middle")
     collected(still, tmp_path / "run")
     middle = still.names.topic("middle")
     assert {row["intact"] for row in rows(tmp_path / "run", "batches") if row["topic"] == middle} == {True}
 
 
+def test_what_the_internal_topics_had_before_the_run_is_left_out(tmp_path):
+    starts = {(COORDINATORS, 1): 1, (OFFSETS, 0): 3}
+    facts = collected(StillRun().with_logs(tmp_path / "data", starts=starts), tmp_path / "run")
+    assert [row["state"] for row in rows(tmp_path / "run", "states")] == ["Tombstone"]
+    assert (facts["rows"]["commits"], facts["rows"]["batches"]) == (0, 6)
+
+
 def test_a_system_without_logs_or_transaction_states(tmp_path: Path) -> None:
-    still = StillContext(capabilities=[])
+    still = StillRun(reports=False)
     facts = collected(still, tmp_path / "run")
     assert facts["open_transactions"] is None and "internal" not in facts
-    assert facts["rows"] == {"outputs": 5, "inputs": 5}
+    assert facts["rows"] == _WITHOUT_LOGS
 
 
 def test_a_cluster_without_transactions_has_no_coordinators_log(tmp_path: Path) -> None:
-    still = StillContext()
+    still = StillRun()
     still.admin.internal = {OFFSETS}
-    still.context.cluster.log_dirs = lambda: logs(tmp_path / "data", still)  # type: ignore[method-assign]
+    still.with_logs(tmp_path / "data")
     facts = collected(still, tmp_path / "run")
     assert [each["topic"] for each in facts["internal"]] == [OFFSETS]
     assert facts["rows"]["states"] == 0
 
 
 def test_an_offsets_partition_without_a_leader_is_read_from_a_replica(tmp_path: Path) -> None:
-    still = StillContext()
+    still = StillRun()
     still.admin.states = held(COORDINATORS, leader=None)
-    data = logs(tmp_path / "data", still, internal="broker1")
-    still.context.cluster.log_dirs = lambda: data  # type: ignore[method-assign]
+    still.with_logs(tmp_path / "data", internal="broker1")
     collected(still, tmp_path / "run")
     assert [row["transactional_id"] for row in rows(tmp_path / "run", "states")] == ["mine", "mine"]
 
@@ -230,18 +260,18 @@ def test_an_offsets_partition_without_a_leader_is_read_from_a_replica(tmp_path: 
     ("state", "known"), [("Ongoing", True), ("PrepareCommit", True), ("CompleteCommit", False), (None, False)]
 )
 def test_an_open_transaction_is_known_to_its_coordinator(tmp_path: Path, state: str | None, known: bool) -> None:
-    still = StillContext(capabilities=["transaction-state"])
+    still = StillRun()
     place = still.names.topic("output"), 0
     still.admin.producers = [stuck(7, place)]
     if state:
         still.admin.transactions["id"] = transaction("id", state, place)
     [told] = collected(still, tmp_path / "run")["open_transactions"]
     assert told["known_as"] == ("id" if known else None)
-    assert still.context.cluster.used_up == (not known)
+    assert bool(still.hung) == (not known)
 
 
 def test_a_transaction_that_ended_between_two_questions_is_not_known_as_open(tmp_path: Path) -> None:
-    still = StillContext(capabilities=["transaction-state"])
+    still = StillRun()
     place = still.names.topic("output"), 0
     still.admin.producers = [stuck(7, place)]
     still.admin.transactions["id"] = transaction("id", "CompleteCommit", place)
@@ -257,7 +287,7 @@ def test_a_transaction_that_ended_between_two_questions_is_not_known_as_open(tmp
 def test_an_offset_that_moved_while_the_topics_were_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, moves: str, names: list[str]
 ) -> None:
-    still = StillContext(capabilities=[])
+    still = StillRun(reports=False)
     place = still.names.topic("output"), 1
 
     def moving(*_: object) -> int:
@@ -286,7 +316,7 @@ def test_an_interruption_does_not_wait_for_the_topics(tmp_path: Path, monkeypatc
     monkeypatch.setattr(Summaries, "write", interrupted)
     monkeypatch.setattr("onceproof.verifiers.spark.session.kill", killed.set)
     with pytest.raises(KeyboardInterrupt):
-        collected(StillContext(capabilities=[]), tmp_path / "run")
+        collected(StillRun(reports=False), tmp_path / "run")
     assert in_time == [True]
 
 
@@ -315,11 +345,10 @@ class Columns:
 def test_the_columns_that_a_workload_needs(
     monkeypatch: pytest.MonkeyPatch, workload: str, inputs: list[str], outputs: dict[str, list[str]]
 ) -> None:
-    still = StillContext(workload)
+    still = StillRun(workload)
     monkeypatch.setattr(topics, "read", lambda *_, **__: Columns())
-    where: Any = (None, "lane-0", still.context, [])
-    read: Any = read_inputs(*where)
-    written: dict[str, Any] = dict(read_outputs(*where, "read_committed", Path()))  # type: ignore[call-arg]
+    read = _INPUTS(None, still.source.connection, still.pipeline, [])
+    written = _OUTPUTS(None, still.pipeline, still.source, [], "read_committed", Path())
     common = ["partition", "offset", "number", "digest", "told_0", "told_1"]
     assert list(read) == [*common[:4], *inputs]
     assert {role: sorted(set(each) - set(common)) for role, each in written.items()} == {
@@ -330,34 +359,22 @@ def test_the_columns_that_a_workload_needs(
         assert each.get("total") == (right and (right.state if role == "balances" else right.total))
 
 
-class Requests:
-    """A journal of three requests."""
-
-    def write(self, path: Path, names: dict[str, str]) -> int:
-        return 3
-
-
 def test_requests_are_a_table_where_a_scenario_wants_them(tmp_path: Path) -> None:
-    still = StillContext(capabilities=[], collect={"requests": True})
-    still.context.requests = Requests()  # type: ignore[misc, assignment]
-    still.admin.topic_names = dict  # type: ignore[attr-defined]
-    assert collected(still, tmp_path / "run")["rows"] == {"outputs": 5, "inputs": 5, "requests": 3}
+    still = StillRun(reports=False, write_requests=lambda _: 3)
+    assert collected(still, tmp_path / "run")["rows"] == {**_WITHOUT_LOGS, "requests": 3}
 
 
 def test_what_an_application_wrote_is_named_by_its_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     named: list[Any] = []
     read: list[None] = []
-    monkeypatch.setattr(module, "read_inputs", lambda *_: read.append(None))
+    monkeypatch.setattr(records, "inputs", lambda *_: read.append(None))
     monkeypatch.setattr(owners, "named", lambda *about: named.append(about[2]))
     monkeypatch.setattr(owners, "places", lambda *_: None)
-    still = StillContext()
-    data = logs(tmp_path / "data", still)
-    still.context.cluster.log_dirs = lambda: data  # type: ignore[method-assign]
-    still.context.requests = Requests()  # type: ignore[misc, assignment]
-    still.admin.topic_names = dict  # type: ignore[attr-defined]
+    still = StillRun()
+    still.with_logs(tmp_path / "data")
     output = still.names.topic("output")
     tracker = TransactionTracker(read=lambda _: still.names.input, emit=lambda *_: None)
-    still.context.workers.tracker = tracker  # type: ignore[misc]
+    still.source = replace(still.source, tracker=tracker, write_requests=lambda _: 3)
     facts = collected(still, tmp_path / "first")
     assert (facts["rows"]["requests"], facts["rows"]["batches"], named) == (3, 7, [[]])
     batch_of = {row["topic"]: row for row in rows(tmp_path / "first", "batches") if row["control"] is None}
@@ -387,20 +404,20 @@ def test_spark_is_started_again_only_if_its_process_has_ended(
 
     monkeypatch.setattr(Summaries, "write", fails_once)
     monkeypatch.setattr(module, "lives", lambda _: alive)
-    still = StillContext(capabilities=[])
+    still = StillRun(reports=False)
     if not alive:
-        assert collected(still, tmp_path / "run")["rows"] == {"outputs": 5, "inputs": 5}
+        assert collected(still, tmp_path / "run")["rows"] == _WITHOUT_LOGS
         return
     with pytest.raises(RuntimeError, match="the topic is gone"):
         collected(still, tmp_path / "run")
 
 
 def test_the_positions_of_a_database_are_those_in_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(records, "positions", lambda *_: {1: 9, 0: 7})
-    still = StillContext("database", capabilities=[])
+    monkeypatch.setattr(database, "positions", lambda *_: {1: 9, 0: 7})
+    still = StillRun("database", reports=False)
     spark: Any = None
-    found = standing(spark, still.context, tmp_path, [])
-    assert [(each["partition"], each["offset"]) for each in found["positions"]] == [(0, 7), (1, 9)]
+    found = final_offsets.committed(spark, still.pipeline, still.source)
+    assert [(each.partition, each.offset) for each in found] == [(0, 7), (1, 9)]
 
 
 def test_a_table_that_is_whole_is_kept_and_one_that_is_not_is_written_anew(spark: SparkSession, tmp_path: Path) -> None:
@@ -414,7 +431,7 @@ def test_a_table_that_is_whole_is_kept_and_one_that_is_not_is_written_anew(spark
 
 @pytest.mark.parametrize(("open_at", "ends"), [(None, (11, 11)), (7, (7, 11))])
 def test_a_record_that_is_appended_while_the_ends_are_read(monkeypatch, open_at, ends):
-    admin, place = StillContext().admin, ("__consumer_offsets", 0)
+    admin, place = StillRun().admin, ("__consumer_offsets", 0)
     offsets = admin.offsets
     admin.stable |= {place: open_at} if open_at else {}
 
@@ -424,5 +441,5 @@ def test_a_record_that_is_appended_while_the_ends_are_read(monkeypatch, open_at,
         return offsets(partitions, which, isolation)
 
     monkeypatch.setattr(admin, "offsets", appending)
-    [pinned] = pin(admin, [place])
-    assert (pinned["end"], pinned["high_watermark"]) == ends
+    [pinned] = offset_snapshot.take(admin, [place])
+    assert (pinned.end, pinned.high_watermark) == ends

@@ -4,16 +4,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from onceproof.verifiers.verify import verify
 from pyspark.sql import SparkSession
 
 from onceproof.harness.record import manifest
 from onceproof.harness.record.results import Results
 from onceproof.harness.record.tables import OUTPUTS
-from onceproof.verifiers.collect import collect
+from onceproof.verifiers.collect import collect, records
 from onceproof.verifiers.spark.frames import rows
-from onceproof.verifiers.verify import verify
 from tests.unit.good_run import GoodRun
-from tests.unit.still_cluster import StillContext
+from tests.unit.test_collect import StillRun
 
 
 def samples(results: Results, cls: str) -> list[dict[str, Any]]:
@@ -77,8 +77,9 @@ def test_hidden_records_are_those_that_no_read_committed_reader_saw(
     folder = good_run.write(tmp_path / "run")
     seen = spark.read.schema(OUTPUTS.spark).parquet(str(folder / "tables" / "outputs.parquet")).drop("topic")
     other = seen.where("partition = 1 AND offset = 3").selectExpr("* EXCEPT (offset)", "99L AS offset")
-    monkeypatch.setattr(collect, "read_outputs", lambda *_: {"output": seen.unionByName(other)})
-    collect.collect_hidden(StillContext().context, folder)
+    monkeypatch.setattr(records, "outputs", lambda *_: {"output": seen.unionByName(other)})
+    still = StillRun()
+    collect.write_hidden(still.pipeline, still.source, folder)
     hidden = spark.read.parquet(str(folder / "tables" / "hidden.parquet"))
     assert [(row["topic"], row["partition"], row["offset"]) for row in rows(hidden)] == [("output", 1, 99)]
     assert manifest.damage(folder) == []

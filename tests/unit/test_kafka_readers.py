@@ -71,18 +71,27 @@ def test_a_changed_byte_is_seen_by_its_crc(spark: SparkSession, tmp_path: Path) 
     assert [row["intact"] for row in read(spark, tmp_path)] == [False, True]
     assert [row["intact"] for row in read(spark, tmp_path, crcs=False)] == [None, None]
     with pytest.raises(ValueError, match=r"00000\.log: .*corrupt"):
-        list(internal.records(tmp_path, "transactions"))
+        list(internal.offsets(tmp_path, None))
+    with pytest.raises(ValueError, match="/3 on broker1: the batch at offset 0 does not have its CRC"):
+        states_in(spark, tmp_path)
+
+
+def states_in(spark, folder, topics=("out",), producers=()):
+    replica = Replica(topic="__transaction_state", partition=3, broker="broker1", folder=folder)
+    return [row.asDict() for row in rows(states.of_topics(spark, [replica], topics, producers).orderBy("offset"))]
 
 
 @pytest.mark.parametrize("codec", CODECS)
 @pytest.mark.parametrize("version", [0, 1])
-def test_states_of_transactional_ids(tmp_path: Path, codec: str, version: int) -> None:
+def test_states_of_transactional_ids(spark, tmp_path: Path, codec: str, version: int) -> None:
     key, client_version = transactional_id("orders-1"), 2 if version else None
     value = transaction_state(2, partitions=(2, 5), producer=4000, epoch=9, client_version=client_version)
     written = batch(0, [(key, value), (key, None)], codec)
     (tmp_path / "00000000000000000000.log").write_bytes(written)
-    first, tombstone = states.read(tmp_path, 3)
+    first, tombstone = states_in(spark, tmp_path)
+    assert first.pop("timestamp_ms") > 0 and first.pop("timeout_ms") > 0
     assert first == {
+        "broker": "broker1",
         "log": 3,
         "offset": 0,
         "transactional_id": "orders-1",
@@ -96,11 +105,11 @@ def test_states_of_transactional_ids(tmp_path: Path, codec: str, version: int) -
 
 
 @pytest.mark.parametrize("state", [-1, 8])
-def test_a_state_that_is_not_known_is_refused(tmp_path: Path, state: int) -> None:
+def test_a_state_that_is_not_known_is_refused(spark, tmp_path: Path, state: int) -> None:
     written = batch(0, [(transactional_id("orders-1"), transaction_state(state))], "none")
     (tmp_path / "00000000000000000000.log").write_bytes(written)
-    with pytest.raises(ValueError, match=f"offset 0: unknown state {state}$"):
-        list(states.read(tmp_path, 3))
+    with pytest.raises(ValueError, match=f"offset 0 could not be decoded: its state is {state};"):
+        states_in(spark, tmp_path)
 
 
 @pytest.mark.parametrize("codec", CODECS)
@@ -182,7 +191,7 @@ def test_offsets_without_a_record(tmp_path: Path) -> None:
     assert internal.compacted(tmp_path / "none") == 0
 
 
-def test_whose_states_are_of_the_run(tmp_path: Path) -> None:
+def test_whose_states_are_of_the_run(spark, tmp_path: Path) -> None:
     """An instance may be killed before it has an output: its transactions have offsets, or topics of its own."""
     everything = [
         ("writes", transaction_state(1, producer=1, topic="__consumer_offsets", partitions=(0,))),
@@ -197,12 +206,11 @@ def test_whose_states_are_of_the_run(tmp_path: Path) -> None:
         (tmp_path / f"{offset:020d}.log").write_bytes(plain_batch(offset, [(transactional_id(name), value)]))
 
     def offsets(*producers: int) -> list[int]:
-        return [row["offset"] for row in states.of_run({0: tmp_path}, lambda topic: topic == "run-output", producers)]
+        return [row["offset"] for row in states_in(spark, tmp_path, ["run-output"], producers)]
 
     assert offsets(1, 2) == [0, 1, 2, 3, 4, 5]
     assert offsets(3) == [0, 1, 2, 3, 6]
-    assert not list(states.of_run({0: tmp_path}, lambda _: False, ()))
-    assert [each["offset"] for each in internal.records(tmp_path, "firsts")] == [0, 1, 3, 4, 5, 6]
+    assert not states_in(spark, tmp_path, [])
 
 
 def test_commits_and_markers_of_other_groups_are_not_parsed(tmp_path: Path) -> None:
@@ -211,16 +219,16 @@ def test_commits_and_markers_of_other_groups_are_not_parsed(tmp_path: Path) -> N
 
     written = commit(0, "group", 7) + commit(1, "another", 8) + marker(2, True, 8) + marker(3, True, 7)
     (tmp_path / "00000000000000000000.log").write_bytes(written)
-    assert [each["offset"] for each in internal.records(tmp_path, "offsets", ["group"])] == [0, 3]
+    assert [each["offset"] for each in internal.offsets(tmp_path, ["group"])] == [0, 3]
 
 
 def test_a_segment_that_grows_while_it_is_read(tmp_path):
     segment = tmp_path / f"{0:020}.log"
     record = group_partition("orders", "input", 0), committed_offset(5)
     segment.write_bytes(plain_batch(0, [record]))
-    read = internal.records(tmp_path, "offsets")
+    read = internal.offsets(tmp_path, None)
     assert next(read)["offset"] == 0
     with segment.open("ab") as file:
         file.write(plain_batch(1, [record]))
     assert list(read) == []
-    assert [each["offset"] for each in internal.records(tmp_path, "offsets")] == [0, 1]
+    assert [each["offset"] for each in internal.offsets(tmp_path, None)] == [0, 1]

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
+from onceproof.verifiers.verify import verify
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base import paths
@@ -15,8 +16,7 @@ from onceproof.harness.record.results import CheckResult, Finding, Limit
 from onceproof.verifiers import result_cache
 from onceproof.verifiers.checks import completeness
 from onceproof.verifiers.evidence.check import Check, Judged
-from onceproof.verifiers.result_cache import Kept
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.result_cache import ResultCache
 from tests.unit.good_run import GoodRun
 
 _DIES = """
@@ -66,37 +66,37 @@ def test_a_killed_verdict_is_resumed(
 def test_what_a_check_depends_on(good_run: GoodRun, tmp_path: Path) -> None:
     """Another history, other tables, or another version of the code: none of them has the result."""
     folder = good_run.write(tmp_path / "run")
-    Kept(folder).keep(completeness.CHECK, _ONE)
-    assert Kept(folder).of(completeness.CHECK) == _ONE
-    assert Kept(good_run.write(tmp_path / "another")).of(completeness.CHECK) is None
+    ResultCache(folder).keep(completeness.CHECK, _ONE)
+    assert ResultCache(folder).of(completeness.CHECK) == _ONE
+    assert ResultCache(good_run.write(tmp_path / "another")).of(completeness.CHECK) is None
     with (folder / "manifest.json").open("a") as file:  # a verdict writes it
         file.write("\n")
-    assert Kept(folder).of(completeness.CHECK) == _ONE
+    assert ResultCache(folder).of(completeness.CHECK) == _ONE
     for name in ("history.jsonl", "plan.json", "tables/batches.parquet", "ledger/sent-00000.parquet"):
         told, was = (folder / name).stat(), (folder / name).read_bytes()
         (folder / name).write_bytes(was)
         os.utime(folder / name, ns=(told.st_atime_ns, told.st_mtime_ns))
-        assert Kept(folder).of(completeness.CHECK) is None, name
-        Kept(folder).keep(completeness.CHECK, _ONE)
+        assert ResultCache(folder).of(completeness.CHECK) is None, name
+        ResultCache(folder).keep(completeness.CHECK, _ONE)
     (folder / "tables" / "more").write_text("")
-    assert Kept(folder).of(completeness.CHECK) is None
-    Kept(folder).keep(completeness.CHECK, _ONE)
+    assert ResultCache(folder).of(completeness.CHECK) is None
+    ResultCache(folder).keep(completeness.CHECK, _ONE)
     code = tmp_path / "code"
     (code / "verifiers").mkdir(parents=True)
     (code / "verifiers" / "check.py").write_text("")
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(result_cache, "_CODE", code)
-        assert Kept(folder).of(completeness.CHECK) is None
-    assert Kept(folder).of(completeness.CHECK) == _ONE
+        assert ResultCache(folder).of(completeness.CHECK) is None
+    assert ResultCache(folder).of(completeness.CHECK) == _ONE
 
 
 @pytest.mark.parametrize("damage", ["", "{", '{"schema_version": 1}', '{"schema_version": 2, "result": {}}'])
 def test_a_result_that_is_not_whole_is_none(good_run: GoodRun, tmp_path: Path, damage: str) -> None:
     folder = good_run.write(tmp_path / "run")
-    Kept(folder).keep(completeness.CHECK, _ONE)
+    ResultCache(folder).keep(completeness.CHECK, _ONE)
     [file] = paths.verdicts_dir().rglob("*.json")
     file.write_text(damage)
-    assert Kept(folder).of(completeness.CHECK) is None
+    assert ResultCache(folder).of(completeness.CHECK) is None
 
 
 def test_the_results_of_other_peoples_checks_are_not_kept(good_run: GoodRun, tmp_path: Path) -> None:
@@ -105,8 +105,8 @@ def test_the_results_of_other_peoples_checks_are_not_kept(good_run: GoodRun, tmp
 
     theirs.__module__ = "their.checks"
     folder, check = good_run.write(tmp_path / "run"), Check(name="theirs", claim="c", run=theirs)
-    assert Kept(folder).keep(check, _ONE) is _ONE
-    assert Kept(folder).of(check) is None
+    assert ResultCache(folder).keep(check, _ONE) is _ONE
+    assert ResultCache(folder).of(check) is None
 
 
 def test_a_check_with_the_name_of_another_one_is_judged(good_run: GoodRun, tmp_path: Path) -> None:
@@ -115,24 +115,24 @@ def test_a_check_with_the_name_of_another_one_is_judged(good_run: GoodRun, tmp_p
 
     theirs.__module__ = "their.checks"
     folder = good_run.write(tmp_path / "run")
-    Kept(folder).keep(completeness.CHECK, _ONE)
-    assert Kept(folder).of(Check(name="completeness", claim="c", run=theirs)) is None
+    ResultCache(folder).keep(completeness.CHECK, _ONE)
+    assert ResultCache(folder).of(Check(name="completeness", claim="c", run=theirs)) is None
 
 
 def test_what_is_kept_during_a_verdict_is_not_taken_in_it(good_run: GoodRun, tmp_path: Path) -> None:
-    now = Kept(good_run.write(tmp_path / "run"))
+    now = ResultCache(good_run.write(tmp_path / "run"))
     now.keep(completeness.CHECK, _ONE)
     assert now.of(completeness.CHECK) is None
 
 
 def test_what_is_not_resumed_is_removed_after_a_week(good_run: GoodRun, tmp_path: Path) -> None:
     folder = good_run.write(tmp_path / "run")
-    Kept(folder).keep(completeness.CHECK, _ONE)
+    ResultCache(folder).keep(completeness.CHECK, _ONE)
     [left] = paths.verdicts_dir().iterdir()
     os.utime(left, (0, time.time() - 6 * 86_400))
-    assert Kept(folder).of(completeness.CHECK) == _ONE
+    assert ResultCache(folder).of(completeness.CHECK) == _ONE
     os.utime(left, (0, time.time() - 8 * 86_400))
-    assert Kept(folder).of(completeness.CHECK) is None
+    assert ResultCache(folder).of(completeness.CHECK) is None
 
 
 def test_a_home_that_is_full_keeps_nothing(good_run: GoodRun, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -141,5 +141,5 @@ def test_a_home_that_is_full_keeps_nothing(good_run: GoodRun, tmp_path: Path, mo
 
     folder = good_run.write(tmp_path / "run")
     monkeypatch.setattr("onceproof.harness.base.files.write", full)
-    assert Kept(folder).keep(completeness.CHECK, _ONE) is _ONE
-    assert Kept(folder).of(completeness.CHECK) is None
+    assert ResultCache(folder).keep(completeness.CHECK, _ONE) is _ONE
+    assert ResultCache(folder).of(completeness.CHECK) is None

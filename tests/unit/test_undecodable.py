@@ -6,6 +6,7 @@ from pathlib import Path
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
+from onceproof.verifiers.verify import verify
 
 from onceproof.harness.artifacts import decoders, pins, versions
 from onceproof.harness.base.errors import UndecodableRecord
@@ -13,9 +14,9 @@ from onceproof.harness.record import manifest, undecodable
 from onceproof.harness.record.tables import REQUESTS
 from onceproof.run import failed
 from onceproof.verifiers.collect import internal
-from onceproof.verifiers.verify import verify
 from tests.kafka_writer import batch, committed_offset, group_partition, transaction_state, transactional_id
 from tests.unit.described_run import DescribedRun
+from tests.unit.test_kafka_readers import states_in
 from tests.unit.test_lints import END, JOIN, OFFSET_FETCH, PRODUCE, TXN_OFFSET, ended, linted, started
 
 UNREADABLE = {"unreadable": "too new"}
@@ -63,13 +64,13 @@ def test_a_commit_that_was_not_decoded_is_no_aborted_read(spark, tmp_path, broke
 @pytest.mark.parametrize(
     ("kind", "part", "says"),
     [
-        ("transactions", 0, "its key has the unknown type 99"),
-        ("transactions", 1, "it is TransactionLogValue v99"),
+        ("transactions", 0, "the type of its key is 99"),
+        ("transactions", 1, "the version of its value is 99"),
         ("offsets", 0, "its key has the unknown type 99"),
         ("offsets", 1, "it is OffsetCommitValue v99"),
     ],
 )
-def test_a_record_of_a_newer_version_is_not_skipped(tmp_path, release, kind, part, says):
+def test_a_record_of_a_newer_version_is_not_skipped(spark, tmp_path, release, kind, part, says):
     record = {
         "transactions": [transactional_id("orders"), transaction_state(2, client_version=2)],
         "offsets": [group_partition("group", "in", 0), committed_offset(7, version=4)],
@@ -77,7 +78,7 @@ def test_a_record_of_a_newer_version_is_not_skipped(tmp_path, release, kind, par
     record[part] = b"\0\x63" + record[part][2:]
     (tmp_path / "00000000000000000000.log").write_bytes(batch(5, [record], "none"))
     with pytest.raises(UndecodableRecord, match=f"offset 5 could not be decoded: {says}") as error:
-        list(internal.records(tmp_path, kind, release=release))
+        list(internal.offsets(tmp_path, None, release=release)) if kind == "offsets" else states_in(spark, tmp_path)
     assert failed.reason(error.value, (), str).kind == "indeterminate"
 
 

@@ -6,7 +6,7 @@
     lost, duplicate       the sequence numbers of a producer have a gap, or repeat
     replica-divergence    replicas hold different batches, or bytes that do not have their CRC, below the high watermark
 
-`coordinator` describes the rules. Neither history nor ledger is used, so nothing is said about the records' content,
+`verifiers/markers` has the rules. Neither history nor ledger is used, so nothing is said about the records' content,
 nor about commits that the client never asked for (KAFKA-17754): the log is consistent then.
 
 The verdict is about a window. In each log it begins behind the last offset that retention or compaction has removed,
@@ -15,7 +15,6 @@ and it ends where the log was read. What is outside is counted in `limits`, and 
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from pathlib import Path
 from typing import Any
 
 from pyspark.sql import DataFrame, Row
@@ -23,13 +22,16 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.examination import OffsetRange, Window, iso
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason, Verdict, decide
-from onceproof.verifiers.audit import lanes, logs, sequences, states, transactions
+from onceproof.harness.record.snapshot import COORDINATORS
+from onceproof.verifiers.audit import coordinators, logs, sequences
 from onceproof.verifiers.audit.checkpoints import Place
-from onceproof.verifiers.audit.copies import Copies
-from onceproof.verifiers.audit.logs import Log, first_of, unknown
-from onceproof.verifiers.audit.open_spans import OpenSpans
+from onceproof.verifiers.audit.copies import LogCopies, with_reasons_of_topics
+from onceproof.verifiers.audit.logs import Log
 from onceproof.verifiers.evidence import replica_divergence
-from onceproof.verifiers.evidence.rules import COORDINATORS
+from onceproof.verifiers.markers import findings as markers
+from onceproof.verifiers.markers import matching
+from onceproof.verifiers.markers.findings import first_of, unknown
+from onceproof.verifiers.markers.logs import PRODUCER, DataLog, TransactionLogs
 from onceproof.verifiers.spark.frames import rows, small
 from onceproof.verifiers.spark.session import SMALL, adapt
 
@@ -57,18 +59,18 @@ class Audit:
         return decide(self.findings, self.reasons)
 
 
-def audit(copies: Copies) -> Audit:
+def audit(copies: LogCopies) -> Audit:
     """Judge what was read. Raises whatever Spark raises when it cannot read the logs."""
     spark = copies.batches.sparkSession
     try:
         count = copies.batches.count()
         adapt(spark, rows=count // _ROWS_EACH, few=count <= SMALL)
-        return _audit(copies, count)
+        return _audit(with_reasons_of_topics(copies), count)
     finally:
         spark.catalog.clearCache()
 
 
-def _audit(copies: Copies, count: int) -> Audit:
+def _audit(copies: LogCopies, count: int) -> Audit:
     held = logs.logs(copies)
     damage = _damage(copies, held)
     undecodable = {(each["topic"], each["partition"]) for each in damage if each["rest"] is None}
@@ -81,46 +83,56 @@ def _audit(copies: Copies, count: int) -> Audit:
     torn |= with_losses
     judged = {place: log for place, (_, log) in best.items() if place[0] != COORDINATORS}
     settled = {place for place in judged if copies.stopped and place not in torn and place[0] not in copies.unsettled}
-    batches = _whole_parts(copies, {place: best[place] for place in judged})
-    known = states.read(copies, best)
-    matched = lanes.judge(
-        copies, known, _with_open(copies, batches, {place: best[place] for place in judged}), judged, settled
+    of_data = {place: best[place] for place in judged}
+    of_states = {number: each for (topic, number), each in best.items() if topic == COORDINATORS}
+    batches, states = _whole_parts(copies, of_data), coordinators.states(copies, of_states)
+    ids = coordinators.ids(states)
+    transactions = TransactionLogs(
+        batches=_with_open(copies, batches, of_data),
+        states=states,
+        partitions={
+            place: DataLog(whole_from=log.whole_from, ends_early=place not in settled) for place, log in judged.items()
+        },
+        coordinators=coordinators.logs(copies, of_states),
+        stopped=copies.stopped,
+        missing=not copies.own and coordinators.missing(ids, sorted(of_states)),
+        of_run=copies.own,
+        committers=copies.committers,
+        bootstrap=copies.bootstrap,
+        now_ms=copies.now_ms,
     )
-    markers = transactions.tally(matched)
-    spans = OpenSpans(copies=copies, states=known, batches=batches, settled=settled, logs=judged, clocks=markers.clocks)
-    transactions.judge(matched, markers, spans)
-    findings = markers.findings + sequences.findings(batches, matched, own=copies.own)
+    matched = matching.match(transactions)
+    tally = matching.tally(matched)
+    found = markers.judge(transactions, matched, tally)
+    findings = found.findings + sequences.findings(batches, matched, own=copies.own)
     ranges = list(logs.compared(copies, held))
     differ, first = logs.divergence(copies, ranges, SAMPLES_MAX)
     if differ:
         findings.append(Finding(cls="replica-divergence", count=differ, says=replica_divergence.SAYS, samples=first))
     reasons = [
         *copies.reasons,
-        *markers.reasons,
+        *found.reasons,
         *logs.reasons(held, with_losses),
         *logs.uncompared(copies, held, ranges),
     ]
-    reasons += states.overdue(copies, known, judged)
-    if copies.of_topics is not None:
-        reasons += copies.of_topics({row[0] for row in rows(known.decisions.select("topic").distinct())})
-    decisions = known.records.where("offset >= whole_from AND startswith(state, 'Prepare')").count()
+    reasons += coordinators.overdue(transactions)
     return Audit(
         findings=sorted(findings, key=lambda each: each.cls),
-        reasons=[*reasons, *(unknown(f"damaged: {_line(each)}") for each in damage)],
+        reasons=[*reasons, *(unknown(f"damaged: {each['segment']}: {each['damage']}") for each in damage)],
         compared={
-            "spans": markers.tally["spans"],
-            "decisions": decisions,
+            "spans": tally.spans,
+            "decisions": tally.decisions,
             "partitions": len(judged),
             "replicas": len({(each.place, broker) for each in ranges for broker in each.brokers}),
             "batches": count,
         },
-        ids=known.ids,
-        limits=[*markers.limits, *_compacted(judged), *copies.limits, *_ids_left_out(known.ids)],
-        window=_window(judged, markers.tally),
+        ids=[{key: value for key, value in each.items() if key != "log"} for each in ids],
+        limits=[*found.limits, *_compacted(judged), *copies.limits, *_ids_left_out(ids)],
+        window=_window(judged, tally),
     )
 
 
-def _damage(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> list[Row]:
+def _damage(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]]) -> list[Row]:
     """Return the first damage of each segment. A running broker may have been writing the end of its last one."""
     if copies.damage is None:
         return []
@@ -135,14 +147,7 @@ def _damage(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> list[Row
     return [each for each in found if not being_written(each)]
 
 
-def _line(damage: Row) -> str:
-    if damage["rest"] is None:
-        return f"{damage['segment']}: {damage['damage']}"
-    size = Path(damage["segment"]).stat().st_size
-    return f"{damage['segment']}: the last {damage['rest']} of {size} bytes are no complete batch"
-
-
-def _whole_parts(copies: Copies, chosen: Mapping[Place, tuple[str, Log]]) -> DataFrame:
+def _whole_parts(copies: LogCopies, chosen: Mapping[Place, tuple[str, Log]]) -> DataFrame:
     """Return the batches of one replica of each partition, from the `start` behind which no offset is missing."""
     wanted = [(*place, broker, log.whole_from, log.last) for place, (broker, log) in chosen.items()]
     columns = "topic string, partition int, broker string, start bigint, final bigint"
@@ -150,7 +155,7 @@ def _whole_parts(copies: Copies, chosen: Mapping[Place, tuple[str, Log]]) -> Dat
     return copies.batches.join(one, ["topic", "partition", "broker"]).where("first BETWEEN start AND final")
 
 
-def _with_open(copies: Copies, whole: DataFrame, chosen: Mapping[Place, tuple[str, Log]]) -> DataFrame:
+def _with_open(copies: LogCopies, whole: DataFrame, chosen: Mapping[Place, tuple[str, Log]]) -> DataFrame:
     """Add the earlier batches that no marker follows: the cleaner also removes aborted batches behind an open one."""
     holed = [
         (*place, broker, logs.noted_of(copies, place, broker).stable, log.whole_from)
@@ -163,9 +168,9 @@ def _with_open(copies: Copies, whole: DataFrame, chosen: Mapping[Place, tuple[st
     mine = copies.batches.where("transactional OR control IS NOT NULL").join(
         F.broadcast(ranges), ["topic", "partition", "broker"]
     )
-    markers = mine.where("control IS NOT NULL").groupBy(*lanes.LANE).agg(F.max("first").alias("ended"))
+    last_markers = mine.where("control IS NOT NULL").groupBy(*PRODUCER).agg(F.max("first").alias("ended"))
     earlier = mine.where("control IS NULL AND records > 0 AND first >= stable AND first < start").join(
-        markers, lanes.LANE, "left"
+        last_markers, PRODUCER, "left"
     )
     return whole.unionByName(
         earlier.where("first > coalesce(ended, -1)").drop("ended", "stable"), allowMissingColumns=True
@@ -179,13 +184,13 @@ def _compacted(judged: Mapping[Place, Log]) -> Iterator[Limit]:
 
 
 def _ids_left_out(ids: Sequence[object]) -> Iterator[Limit]:
-    if len(ids) == states.IDS_MAX:
-        yield Limit(says=f"all transactional ids are judged, and the {states.IDS_MAX:,} latest ones are listed")
+    if len(ids) == coordinators.IDS_MAX:
+        yield Limit(says=f"all transactional ids are judged, and the {coordinators.IDS_MAX:,} latest ones are listed")
 
 
-def _window(judged: Mapping[Place, Log], tally: Mapping[str, Any]) -> Window:
+def _window(judged: Mapping[Place, Log], tally: matching.Tally) -> Window:
     ranges = [
         OffsetRange(topic=topic, partition=partition, start=log.whole_from, end=log.last + 1)
         for (topic, partition), log in sorted(judged.items())
     ]
-    return Window(since=iso(tally["from_ms"]), until=iso(tally["to_ms"]), partitions=ranges)
+    return Window(since=iso(tally.from_ms), until=iso(tally.to_ms), partitions=ranges)

@@ -16,7 +16,7 @@ _MARKS, _CLEANED, _EPOCHS = "replication-offset-checkpoint", "cleaner-offset-che
 
 
 @dataclass(frozen=True, kw_only=True)
-class Noted:
+class Checkpoints:
     """What is known of a replica besides its batches.
 
     `hw` is its high watermark, and `cleaned` the offset below which its cleaner has removed and rewritten batches; None
@@ -35,16 +35,16 @@ class Noted:
         return max((epoch for epoch, first in self.epochs if first <= last), default=-1)
 
 
-class Notes:
+class DirectoryCheckpoints:
     """The checkpoints of a log directory."""
 
     def __init__(self, directory: Path) -> None:
         self._marks, self._cleaned = (dict(_of_partitions(directory / name)) for name in (_MARKS, _CLEANED))
 
-    def of(self, place: Place, folder: Path) -> Noted:
+    def of(self, place: Place, folder: Path) -> Checkpoints:
         """Return what is noted of a replica, whose segments are in `folder`."""
         bases = [int(segment.stem) for segment in folder.glob("*.log") if segment.stem.isdigit()]
-        return Noted(
+        return Checkpoints(
             hw=self._marks.get(place),
             cleaned=self._cleaned.get(place),
             base=max(bases, default=0),

@@ -19,20 +19,19 @@ from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import Topic
 from onceproof.harness.cluster.permissions import acl, readable
 from onceproof.harness.record.results import Limit, Reason
+from onceproof.harness.record.snapshot import COORDINATORS, OFFSETS
 from onceproof.verifiers.audit import directories
-from onceproof.verifiers.audit.checkpoints import Noted
-from onceproof.verifiers.audit.copies import Copies, Start, frames
-from onceproof.verifiers.audit.logs import first_of, unknown
+from onceproof.verifiers.audit.checkpoints import Checkpoints
+from onceproof.verifiers.audit.copies import LogCopies, Start, frames
 from onceproof.verifiers.collect import fetched
-from onceproof.verifiers.evidence.rules import COORDINATORS
-from onceproof.verifiers.evidence.spans import OFFSETS
+from onceproof.verifiers.markers.findings import first_of, unknown
 
 _RECORD_BYTES = 1_000  # for the time limit
 
 
 def of_cluster(
     connection: Connection, start: Start, *, topics: Sequence[str] = (), since_ms: int = 0, bytes_per_s: int = 0
-) -> Copies:
+) -> LogCopies:
     """Read the leaders' logs of the topics that fit the patterns `topics`, or of all that may be read.
 
     Raises BadInput when the cluster cannot be reached, or has nothing that may be read, and AdminError when it stops
@@ -62,11 +61,11 @@ def of_cluster(
         ends = admin.offsets(judged, "latest", "read_uncommitted")
         ends = admin.offsets(logs, "latest", "read_uncommitted") | ends
     ranges = [fetched.Range(topic=t, partition=p, start=starts[t, p], end=end) for (t, p), end in ends.items()]
-    copies = Copies(
+    copies = LogCopies(
         **frames(spark, fetched.options(spark, connection, ranges, bytes_per_s=bytes_per_s)),
         size=records * _RECORD_BYTES,
         noted={
-            (place, fetched.BROKER): Noted(hw=end, base=end, cleaned=0, stable=stable.get(place, 0))
+            (place, fetched.BROKER): Checkpoints(hw=end, base=end, cleaned=0, stable=stable.get(place, 0))
             for place, end in ends.items()
         },
         stopped=True,
@@ -95,7 +94,7 @@ def _refused(names: Sequence[str]) -> Reason:
 
 
 def _say_what_is_missing(
-    copies: Copies, wanted: Mapping[str, Topic], coordinators: Topic, offsets: Topic | None
+    copies: LogCopies, wanted: Mapping[str, Topic], coordinators: Topic, offsets: Topic | None
 ) -> None:
     if coordinators.exists and not coordinators.readable:
         says = "without it no marker is compared with a decision, so torn and hung transactions are not judged"

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput, suggestion
-from onceproof.verifiers.audit.checkpoints import Noted, Notes, Place
+from onceproof.harness.record.snapshot import COORDINATORS
+from onceproof.verifiers.audit.checkpoints import Checkpoints, DirectoryCheckpoints, Place
 from onceproof.verifiers.collect.segments import Replica
-from onceproof.verifiers.evidence.rules import COORDINATORS
 
 UNREAD = ("__cluster_metadata", "__share_group_state")  # no producer writes to them
 _DEPTH = 4  # folders between a path and a log directory in it
@@ -25,7 +25,7 @@ class Found:
     """Replicas, what their brokers noted of them, the bytes of their segments, and the topics that had several ids."""
 
     replicas: Sequence[Replica]
-    noted: Mapping[tuple[Place, str], Noted]
+    noted: Mapping[tuple[Place, str], Checkpoints]
     size: int
     made_again: Sequence[str]
 
@@ -44,7 +44,7 @@ def read(paths: Sequence[Path], topics: Sequence[str]) -> Found:
         replicas, made_again = _of_one_id([each for each in every if each.topic in wanted])
         if all(each.topic == COORDINATORS for each in replicas):
             raise BadInput(f"{paths[0]}: nothing to audit; allowed: log directories with the folders of topics")
-        notes = {directory: Notes(directory) for directory in directories}
+        notes = {directory: DirectoryCheckpoints(directory) for directory in directories}
         places = (((each.topic, each.partition), each) for each in replicas)
         noted = {(place, each.broker): notes[each.folder.parent].of(place, each.folder) for place, each in places}
         size = sum(files.regular(segment) for each in replicas for segment in each.folder.glob("*.log"))

@@ -15,12 +15,13 @@ from pyspark.sql import Row
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
-from onceproof.verifiers.audit.checkpoints import Noted, Place
-from onceproof.verifiers.audit.copies import Copies
+from onceproof.verifiers.audit.checkpoints import Checkpoints, Place
+from onceproof.verifiers.audit.copies import LogCopies
 from onceproof.verifiers.evidence import fingerprints, replica_divergence
 from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.fingerprints import NOTHING, Fingerprint
 from onceproof.verifiers.evidence.tables import over_earlier
+from onceproof.verifiers.markers.findings import first_of, unknown
 from onceproof.verifiers.spark.frames import rows, small
 
 
@@ -61,7 +62,7 @@ class Log:
         return not self.holed and self.damaged is None
 
 
-def logs(copies: Copies) -> dict[Place, dict[str, Log]]:
+def logs(copies: LogCopies) -> dict[Place, dict[str, Log]]:
     """Return the log of each replica."""
     found: dict[Place, dict[str, Log]] = defaultdict(dict)
     for (place, broker), noted in copies.noted.items():
@@ -92,7 +93,7 @@ def logs(copies: Copies) -> dict[Place, dict[str, Log]]:
     return found
 
 
-def _log(row: Row, noted: Noted, *, stopped: bool) -> Log:
+def _log(row: Row, noted: Checkpoints, *, stopped: bool) -> Log:
     last, whole_from, damaged = row["last"], row["whole_from"], row["damaged"]
     if not stopped and damaged == row["last_batch"] >= max(noted.base, noted.hw or 0):  # it was being written
         last, damaged = damaged - 1, None
@@ -110,9 +111,9 @@ def _log(row: Row, noted: Noted, *, stopped: bool) -> Log:
     )
 
 
-def noted_of(copies: Copies, place: Place, broker: str) -> Noted:
+def noted_of(copies: LogCopies, place: Place, broker: str) -> Checkpoints:
     """Return what is noted of a replica; a run's tables note nothing."""
-    return copies.noted.get((place, broker), Noted())
+    return copies.noted.get((place, broker), Checkpoints())
 
 
 def ranked(held: Mapping[str, Log]) -> list[str]:
@@ -135,7 +136,7 @@ class Range:
     brokers: tuple[str, ...]
 
 
-def compared(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> Iterator[Range]:
+def compared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]]) -> Iterator[Range]:
     """Yield what can be compared: each replica below the high watermark that its broker noted.
 
     Each broker cleans a compacted log by itself, so replicas are compared from where no cleaner has been.
@@ -152,7 +153,7 @@ def compared(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> Iterato
             before = end
 
 
-def _limit(copies: Copies, place: Place, broker: str, log: Log) -> int | None:
+def _limit(copies: LogCopies, place: Place, broker: str, log: Log) -> int | None:
     """Return the offset up to which a replica can be compared with others; None if that is not known."""
     noted = noted_of(copies, place, broker)
     if noted.hw is None and not copies.stopped:
@@ -160,7 +161,7 @@ def _limit(copies: Copies, place: Place, broker: str, log: Log) -> int | None:
     return log.last + 1 if noted.hw is None else min(noted.hw, log.last + 1)
 
 
-def divergence(copies: Copies, ranges: Sequence[Range], most: int) -> tuple[int, list[Sample]]:
+def divergence(copies: LogCopies, ranges: Sequence[Range], most: int) -> tuple[int, list[Sample]]:
     """Return the number of batches that not all replicas in a range hold, and the first of them, at `most`."""
     if not ranges:  # speed
         return 0, []
@@ -188,7 +189,7 @@ def divergence(copies: Copies, ranges: Sequence[Range], most: int) -> tuple[int,
     return wrong.count(), list(map(replica_divergence.sample, rows(first)))
 
 
-def uncompared(copies: Copies, held: Mapping[Place, Mapping[str, Log]], ranges: Sequence[Range]) -> Iterator[Reason]:
+def uncompared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]], ranges: Sequence[Range]) -> Iterator[Reason]:
     """Yield why replicas are not, or not wholly, compared: what is not known of them, or what they have lost."""
     silent = []
     for place, of in sorted(held.items()):
@@ -210,7 +211,7 @@ def _inside(ranges: Sequence[Range], place: Place, broker: str, offset: int) -> 
     return any(each.place == place and broker in each.brokers and each.start <= offset < each.end for each in ranges)
 
 
-def with_losses(copies: Copies, held: Mapping[Place, Mapping[str, Log]]) -> list[Place]:
+def with_losses(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]]) -> list[Place]:
     """Return the partitions with missing offsets that neither a running broker nor a cleaner explains."""
 
     def cleaned(place: Place) -> bool:
@@ -235,13 +236,3 @@ def reasons(held: Mapping[Place, Mapping[str, Log]], judged: Container[Place]) -
     if holed := [f"{topic}/{partition}" for topic, partition in with_holes]:
         says = "offsets are missing, and no cleaner-offset-checkpoint has them"
         yield unknown(f"{len(holed)} partitions were judged only in part, since {says}: {first_of(holed)}")
-
-
-def first_of(places: Sequence[str]) -> str:
-    """Return the first three of some names."""
-    return ", ".join(places[:3]) + (", …" if len(places) > 3 else "")
-
-
-def unknown(says: str) -> Reason:
-    """Return a reason for which an audit does not know the answer."""
-    return Reason(kind="indeterminate", says=says)

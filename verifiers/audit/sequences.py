@@ -6,11 +6,11 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import SAMPLES_MAX, Finding
-from onceproof.verifiers.audit.lanes import LANE
+from onceproof.harness.record.snapshot import OFFSETS
 from onceproof.verifiers.evidence import sequence_numbers
-from onceproof.verifiers.evidence.rules import Sample
-from onceproof.verifiers.evidence.spans import OFFSETS
+from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.tables import over_earlier
+from onceproof.verifiers.markers.logs import PRODUCER
 from onceproof.verifiers.spark.frames import rows
 
 _OLDER = "batches without a transaction come after a batch of a higher epoch of the same producer id"
@@ -25,7 +25,7 @@ def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding
     those of a run, where it always must. A group coordinator does not number its batches. A zombie's batch of an older
     epoch need not have the next sequence number of that epoch, and has one class only, which `lanes` has.
     """
-    earlier = over_earlier(LANE, "first")
+    earlier = over_earlier(PRODUCER, "first")
     known = "coalesce(least(highest, written) < producer_epoch, false)"
     known = f"highest IS NOT NULL OR {sequence_numbers.FROM_THE_FIRST}" if own else known
     of_producers = (
@@ -45,7 +45,7 @@ def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding
         "*", "cast(NULL AS bigint) AS expected", "'zombie-write' AS cls", "first AS offset"
     )
     # A producer may begin at 0 again once the broker has forgotten it. A repeated batch keeps its timestamp.
-    anew = f"sequence = 0 AND latest_ms > 0 AND timestamp_ms > latest_ms + {_IDLE_MS}"
+    anew = "false" if own else f"sequence = 0 AND latest_ms > 0 AND timestamp_ms > latest_ms + {_IDLE_MS}"
     wrong = sequence_numbers.out_of_sequence(of_producers.where("NOT older")).where(f"NOT coalesce({anew}, false)")
     wrong = _but_zombies(wrong, lanes).unionByName(older).persist()
     return [
@@ -64,9 +64,9 @@ def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding
 def _but_zombies(wrong: DataFrame, lanes: DataFrame) -> DataFrame:
     """Return the batches in `wrong` that are not in transactions with batches of an older epoch."""
     late = lanes.where("kind = 'zombie'").selectExpr(
-        *LANE, "offset", "bigint(get_json_object(sample, '$.last')) AS last"
+        *PRODUCER, "offset", "bigint(get_json_object(sample, '$.last')) AS last"
     )
-    same = [F.col(f"wrong.{name}") == F.col(f"late.{name}") for name in LANE]
+    same = [F.col(f"wrong.{name}") == F.col(f"late.{name}") for name in PRODUCER]
     inside = F.expr("wrong.first >= late.offset AND wrong.first < late.last")
     return wrong.alias("wrong").join(late.alias("late"), [*same, inside], "left_anti")
 

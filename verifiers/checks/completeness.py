@@ -34,17 +34,15 @@ def _judge(tables: Tables) -> Judged:
         Reason(
             kind="indeterminate", says=f"the offsets of a partition moved, so somebody wrote while it was read: {moved}"
         )
-        for moved in tables.facts["moved"]
+        for moved in tables.snapshot.moved
     ]
     reasons += [
         Reason(
             kind="indeterminate",
-            says=f"{each['topic']}/{each['partition']} starts at {each['start']}: no fault "
-            f"deleted its records beyond {to}",
+            says=f"{each.name} starts at {each.start}: no fault deleted its records beyond {to}",
         )
-        for each in tables.pinned_inputs.values()
-        if each["start"]
-        > (to := incomplete_partitions.deleted_to(tables, tables.role(each["topic"]), each["partition"]))
+        for each in tables.input_partitions.values()
+        if each.start > (to := incomplete_partitions.deleted_to(tables, tables.role(each.topic), each.partition))
     ]
     compared = tables.sizes("partitions", "offsets", "batches", "commits")
     return Judged(compared=compared, reasons=reasons + _positions(tables))
@@ -59,14 +57,13 @@ def _positions(tables: Tables) -> list[Reason]:
     place = F.struct("offset", "position")
     last = tables.all_commits.where("fate = 'visible'").groupBy("topic", "partition").agg(F.max(place).alias("last"))
     in_log = {(row["topic"], row["partition"]): row["last"]["position"] for row in rows(last)}
-    shown = {(each["topic"], each["partition"]): each["offset"] for each in tables.facts["positions"]}
+    shown = tables.snapshot.committed
     gone = tables.gone_from("__consumer_offsets")
     reasons = [f"the group's log was compacted: {gone} records of it are gone"] if gone else []
     reasons += [
-        f"the LSO {each['end']} of {each['topic']}/{each['partition']} is below the high watermark "
-        f"{each['high_watermark']}"
-        for each in tables.facts["internal"]
-        if each["end"] != each["high_watermark"]
+        f"the LSO {each.end} of {each.name} is below the high watermark {each.high_watermark}"
+        for each in tables.snapshot.internal or ()
+        if each.end != each.high_watermark
     ]
     of_group = tables.pipeline.claim.position != "database" and INTERNAL_TOPICS.met(tables)
     reasons += [
@@ -80,7 +77,7 @@ def _positions(tables: Tables) -> list[Reason]:
 
 def _damaged(tables: Tables) -> list[str]:
     """Return a reason if the bytes of batches from which this run is judged do not have the CRC of their header."""
-    wrong = tables.of_leaders((*tables.pinned, *tables.facts["internal"])).where("NOT intact")
+    wrong = tables.leader_batches(tables.snapshot.logs).where("NOT intact")
     found = rows(wrong.select("topic", "partition", "first").orderBy("topic", "partition", "first"))
     if not found:
         return []

@@ -13,70 +13,62 @@
       output/3: [0..9 epoch 6] commit 7 [11..15 epoch 7] commit 7 …                torn-transaction: output/3 offset 16
       output/3: [0..9 epoch 6]                                                     hung-transaction: output/3 offset 0
 
-`matching` matches spans and decisions, and `rules` says what is wrong then. What the log cannot show is a late EndTxn
+`verifiers/markers` has the rules for markers, which are those of an audit. What the log cannot show is a late EndTxn
 that the coordinator obeys (KAFKA-17754): the log is consistent then.
 """
 
+from collections.abc import Iterable
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.record.results import Finding, Reason
+from onceproof.harness.record.results import Finding
 from onceproof.verifiers.evidence import (
-    decisions,
     incomplete_partitions,
-    rules,
     sequence_numbers,
-    spans,
     suspects,
+    transaction_logs,
     zombie_writes,
 )
 from onceproof.verifiers.evidence.check import COORDINATOR_LOG, INTERNAL_TOPICS, LOG, Check, Judged
-from onceproof.verifiers.evidence.findings import explained, finding, place
-from onceproof.verifiers.evidence.rules import Sample
+from onceproof.verifiers.evidence.findings import Sample, explained, finding, place
 from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.markers import findings as markers
+from onceproof.verifiers.markers import matching
 
 CLAIM = "each marker in a partition is that of its coordinator's decision, and each decision has its markers"
 
 
 def _judge(tables: Tables) -> Judged:
-    log = spans.matched(tables)
-    open_at = decisions.ongoing(spans.states(tables)) if log.lanes else {}  # speed
-    told = {(each["topic"], each["partition"]) for each in tables.facts["open_transactions"] or ()}
-    found: dict[str, list[Sample]] = {}
-    incomplete = {(tables.topic(topic), partition) for topic, partition in incomplete_partitions.incomplete(tables)}
-    for lane in log.lanes:
-        topic, _, partition = lane.place.rpartition("/")
-        for cls, offset, details in rules.problems(lane, open_at, whole=(topic, int(partition)) not in incomplete):
-            if cls == "hung-transaction" and (topic, int(partition)) in told:
-                continue  # `transactions` reports it
-            found.setdefault(cls, []).append({"topic": topic, "partition": int(partition), "offset": offset, **details})
-    for at, offset, details in rules.older_coordinators(log.lanes):
-        topic, _, partition = at.rpartition("/")
-        sample = {"topic": topic, "partition": int(partition), "offset": offset, **details}
-        found.setdefault("zombie-write", []).append(sample)
-    findings = [_finding(tables, cls, samples) for cls, samples in sorted(found.items())]
-    counted = {"spans": log.spans, "decisions": log.decisions}
-    compared = {**tables.sizes("batches"), **counted}
-    return Judged(compared=compared, findings=findings + _sequences(tables), reasons=_unknown(tables, log))
+    matched = transaction_logs.matched(tables)
+    tally = matching.tally(matched)
+    found = markers.judge(transaction_logs.logs(tables), _own(tables, matched), tally, samples_max=tables.samples_max)
+    findings = [replace(each, samples=explained(tables, each.cls, each.samples)) for each in found.findings]
+    return Judged(
+        compared={**tables.sizes("batches"), "spans": tally.spans, "decisions": tally.decisions},
+        findings=findings + _sequences(tables),
+        reasons=found.reasons,
+        limits=found.limits,
+    )
 
 
-def _finding(tables: Tables, cls: str, samples: list[Sample]) -> Finding:
-    samples.sort(key=lambda each: (each["topic"], each["partition"], each["offset"]))
-    shown = explained(tables, cls, samples[: tables.samples_max])
-    return Finding(cls=cls, count=len(samples), says=rules.SAYS[cls], samples=shown)
+def _own(tables: Tables, matched: DataFrame) -> DataFrame:
+    """Return the matching without the hung transactions that other checks explain.
 
+    `transactions` reports those that the brokers know of. And the marker of a decision may be in what was not read of
+    a partition, unless batches wait for it.
+    """
 
-def _unknown(tables: Tables, log: spans.Log) -> list[Reason]:
-    """Return a reason if spans cannot be matched, because decisions are not known or a lane has too many of both."""
-    gone = f"compaction removed {tables.gone_from(rules.COORDINATORS)} records of {rules.COORDINATORS}"
-    counts = {gone: sum(lane.unknown for lane in log.lanes), rules.UNALIGNED: sum(lane.unaligned for lane in log.lanes)}
-    return [
-        Reason(kind="indeterminate", says=f"{count} transactions cannot be judged: {why}")
-        for why, count in counts.items()
-        if count
-    ]
+    def among(places: Iterable[tuple[str, int]]) -> Column:
+        return F.expr("concat(topic, '/', partition)").isin([f"{topic}/{partition}" for topic, partition in places])
+
+    reported = among((each.topic, each.partition) for each in tables.snapshot.open_transactions or ())
+    unread = among((tables.topic(role), partition) for role, partition in incomplete_partitions.incomplete(tables))
+    nothing_waits = F.get_json_object("sample", "$.timestamp_ms").isNull()
+    return matched.where(~(F.col("kind").isin("hung", "open") & (reported | (unread & nothing_waits))))
 
 
 def _sequences(tables: Tables) -> list[Finding]:

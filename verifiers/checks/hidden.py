@@ -12,12 +12,10 @@ the scenario says `[collect] read_uncommitted = true`. In the latter case this c
 segments: each partition must have as many hidden records as its log has offsets of aborted and open transactions.
 """
 
-from collections.abc import Mapping
-from typing import Any
-
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
+from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.verifiers.evidence import fingerprints, hidden_records
 from onceproof.verifiers.evidence.check import HIDDEN_RECORDS, LOG, Check, Judged
 from onceproof.verifiers.evidence.tables import Tables
@@ -33,7 +31,7 @@ def _judge(tables: Tables) -> Judged:
         return Judged(compared={}, reasons=[Reason(kind="indeterminate", says=says)])
     ends = small(
         tables.spark,
-        [(tables.role(each["topic"]), each["partition"], each["end"]) for each in tables.pinned],
+        [(tables.role(each.topic), each.partition, each.end) for each in tables.snapshot.partitions],
         "topic string, partition int, end bigint",
     )
     below = hidden.join(F.broadcast(ends), ["topic", "partition"]).where("offset < end")
@@ -42,20 +40,20 @@ def _judge(tables: Tables) -> Judged:
     reasons = [
         Reason(
             kind="indeterminate",
-            says=f"{each['topic']}/{each['partition']}: {aborted} aborted in the log, a "
+            says=f"{each.name}: {aborted} aborted in the log, a "
             f"read_uncommitted reader saw {records} that are not visible to a read_committed reader",
         )
-        for each in tables.pinned
-        if (role := tables.role(each["topic"])) in tables.pipeline.judged
-        if (aborted := _aborted(tables, each)) != (records := seen.get((role, each["partition"]), 0))
+        for each in tables.snapshot.partitions
+        if (role := tables.role(each.topic)) in tables.pipeline.judged
+        if (aborted := _aborted(tables, each)) != (records := seen.get((role, each.partition), 0))
     ]
     compared = {**tables.sizes("batches"), "hidden records": sum(seen.values())}
     return Judged(compared=compared, reasons=reasons)
 
 
-def _aborted(tables: Tables, each: Mapping[str, Any]) -> int:
+def _aborted(tables: Tables, each: PartitionSnapshot) -> int:
     """Return the number of offsets of aborted and open transactions in the log of a partition's leader."""
-    log = fingerprints.logs(tables).get((each["topic"], each["partition"], each["leader"]))
+    log = fingerprints.logs(tables).get((each.topic, each.partition, each.leader or ""))
     return log.offsets["aborted"] + log.offsets["open"] if log else 0
 
 

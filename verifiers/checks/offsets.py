@@ -274,11 +274,11 @@ def _output(tables: Tables, row: Any) -> Sample:
 
 def _beyond_end(tables: Tables) -> list[Sample]:
     """Return the partitions whose committed offset is beyond the end of the log, unless the log lost its end."""
-    ends = {(each["topic"], each["partition"]): each["high_watermark"] for each in tables.pinned}
+    ends = {(each.topic, each.partition): each.high_watermark for each in tables.snapshot.partitions}
     lost = input_ledger.lost(tables)
     partitions = [] if lost is None else rows(lost.select("partition").distinct())
     short = {(each.location, at) for each, at in (tables.pipeline.source_at(row["partition"]) for row in partitions)}
-    committed = sorted((each["topic"], each["partition"], each["offset"]) for each in tables.facts["positions"])
+    committed = sorted((each.topic, each.partition, each.offset) for each in tables.snapshot.positions)
     return [
         {"topic": topic, "partition": partition, "offset": ends[topic, partition], "position": position}
         for topic, partition, position in committed

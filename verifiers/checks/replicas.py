@@ -11,11 +11,11 @@ outside of the ISR may lag, so it is not compared, and the verdict is `unknown` 
 """
 
 from collections.abc import Mapping
-from typing import Any
 
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
+from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.verifiers.evidence import fingerprints, replica_divergence
 from onceproof.verifiers.evidence.check import LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import finding
@@ -26,32 +26,34 @@ from onceproof.verifiers.spark.frames import small
 CLAIM = "all replicas of a judged partition hold the same batches below the high watermark"
 
 
-def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: Mapping[str, Any]) -> set[Fingerprint]:
+def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: PartitionSnapshot) -> set[Fingerprint]:
     """Return the different fingerprints among a partition's replicas. A replica without batches has `NOTHING`."""
-    found = (logs.get((each["topic"], each["partition"], broker)) for broker in each["isr"])
+    found = (logs.get((each.topic, each.partition, broker)) for broker in each.isr)
     return {log.batches if log else fingerprints.NOTHING for log in found}  # speed
 
 
 def _judge(tables: Tables) -> Judged:
     compared, logs = tables.sizes("replicas", "batches"), fingerprints.logs(tables)
     reasons = [
-        Reason(kind="stalled", says=f"the replica of {each['topic']}/{each['partition']} on {broker} is not in the ISR")
-        for each in tables.pinned
-        for broker in each["replicas"]
-        if broker not in each["isr"]
+        Reason(kind="stalled", says=f"the replica of {each.name} on {broker} is not in the ISR")
+        for each in tables.snapshot.partitions
+        for broker in each.replicas
+        if broker not in each.isr
     ]
     if reasons and tables.plan.scenario.cluster.bootstrap:
         says = "they are not in the ISR, or followers do not serve consumers (KIP-392)"
         reasons = [Reason(kind="indeterminate", says=f"{len(reasons)} replicas were not compared: {says}")]
-    differ = [each for each in tables.pinned if len(_held(logs, each)) != 1]  # speed: the batches themselves decide
+    differ = [
+        each for each in tables.snapshot.partitions if len(_held(logs, each)) != 1
+    ]  # speed: the batches themselves decide
     if not differ:  # speed: what follows finds nothing then
         return Judged(compared=compared, reasons=reasons)
     judged = small(
         tables.spark,
         [
-            (each["topic"], each["partition"], broker, each["start"], each["high_watermark"], len(each["isr"]))
+            (each.topic, each.partition, broker, each.start, each.high_watermark, len(each.isr))
             for each in differ
-            for broker in each["isr"]
+            for broker in each.isr
         ],
         "topic string, partition int, broker string, start bigint, high bigint, replicas int",
     )

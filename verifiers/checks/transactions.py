@@ -10,6 +10,8 @@
 An open transaction that its coordinator knows means that the run did not come to rest.
 """
 
+from dataclasses import asdict
+
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.verifiers.evidence.check import TRANSACTION_STATE, Check, Judged
 from onceproof.verifiers.evidence.findings import explained
@@ -20,19 +22,19 @@ _HUNG = "hung-transaction"
 
 
 def _judge(tables: Tables) -> Judged:
-    still = tables.facts["open_transactions"]
-    hung = [each for each in still if each["known_as"] is None]
+    still = tables.snapshot.open_transactions or ()
+    hung = [each for each in still if each.known_as is None]
     reasons = [
         Reason(
             kind="stalled",
-            says=f"the transaction of {each['known_as']} is still open in {each['topic']}/{each['partition']}",
+            says=f"the transaction of {each.known_as} is still open in {each.topic}/{each.partition}",
         )
         for each in still
-        if each["known_as"] is not None
+        if each.known_as is not None
     ]
     findings = []
     if hung:
-        samples = [{**each, "offset": each["start_offset"]} for each in hung[: tables.samples_max]]
+        samples = [{**asdict(each), "offset": each.start_offset} for each in hung[: tables.samples_max]]
         says = "partitions have an open transaction that is unknown to its coordinator"
         samples = explained(tables, _HUNG, samples)
         findings = [Finding(cls=_HUNG, count=len(hung), says=says, samples=samples)]

@@ -93,7 +93,7 @@ def _judge(tables: Tables) -> Judged:
     reasons = [Reason(kind="indeterminate", says=f"the witnesses differ: {each}") for each in says[:_SHOWN]]
     if len(says) > _SHOWN:
         reasons.append(Reason(kind="indeterminate", says=f"the witnesses differ in {len(says)} places"))
-    return Judged(compared={"transactions": len(seen), "requests": tables.facts["rows"]["requests"]}, reasons=reasons)
+    return Judged(compared={"transactions": len(seen), "requests": tables.snapshot.rows.requests}, reasons=reasons)
 
 
 def _began(tables: Tables) -> dict[tuple[int, int], tuple[list[float], list[int]]]:

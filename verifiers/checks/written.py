@@ -108,10 +108,9 @@ def wrong(
 def _log(tables: Tables) -> dict[Partition, dict[Key, int]]:
     """Return the batches of the leader of each partition that is complete and of which nothing was deleted."""
     whole = {
-        (each["topic"], each["partition"]): each["leader"]
-        for each in tables.pinned
-        if not each["start"]
-        and (tables.role(each["topic"]), each["partition"]) not in incomplete_partitions.incomplete(tables)
+        (each.topic, each.partition): each.leader
+        for each in tables.snapshot.partitions
+        if not each.start and (tables.role(each.topic), each.partition) not in incomplete_partitions.incomplete(tables)
     }
     found: dict[Partition, dict[Key, int]] = {place: {} for place in whole}
     columns = ["topic", "partition", "broker", "producer_id", "producer_epoch", "sequence", "control", "crc"]

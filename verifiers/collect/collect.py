@@ -1,4 +1,4 @@
-"""Copy the topics, at pinned offsets, into tables that stay in the run's folder.
+"""Copy the topics, up to the offsets of a snapshot, into tables that stay in the run's folder.
 
     tables/inputs.parquet      partition offset number digest: the input topic under read_committed; full proof only;
                                and, if the pipeline has an aggregate, the hash of the key (grouping)
@@ -14,41 +14,34 @@
     tables/requests.parquet    the requests of the workers' clients (`harness/context/journal.py`); only if the scenario
                                asks for them
     tables/schemas.json        the schemas of the registry that records name; only if a format has ids
-    tables/collect.json        mode, pinned starts, ends and ISRs, the groups' committed offsets, open transactions, row
-                               counts, and `internal`: for each partition of __consumer_offsets and __transaction_state
-                               that was read, its LSO and high watermark, its first offset, and how many of its records
-                               compaction has removed, over all groups and transactional ids
+    tables/collect.json        the snapshot (`harness/record/snapshot.py`)
     manifest.json              size and hash of all of these files, of the ledger, and of the history so far
 
 `number` is the input's number as the output's payload gives it; the header must agree with it. Starts and ends are
 read again afterwards; if one has moved, a client still wrote, and the verdict is `unknown`.
 """
 
-import json
 import logging
 import shutil
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from functools import partial, reduce
 from pathlib import Path
-from typing import Any
 
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.connection import Connection
-from onceproof.harness.cluster import standalone
-from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import judged
-from onceproof.harness.record import collected, manifest
-from onceproof.harness.record.tables import OUTPUTS, SCHEMA_VERSION
-from onceproof.verifiers.collect import logs, owners, schemas
-from onceproof.verifiers.collect.final_offsets import standing
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.record import manifest, snapshot
+from onceproof.harness.record.results import Mode
+from onceproof.harness.record.snapshot import PartitionSnapshot, RowCounts, Snapshot
+from onceproof.harness.record.tables import OUTPUTS
+from onceproof.verifiers.collect import final_offsets, logs, offset_snapshot, owners, records, schemas
 from onceproof.verifiers.collect.logs import Step
 from onceproof.verifiers.collect.parquet import write
-from onceproof.verifiers.collect.pinned import pin
-from onceproof.verifiers.collect.records import read_inputs, read_outputs
+from onceproof.verifiers.collect.source import RunSource
 from onceproof.verifiers.collect.summaries import Summaries
 from onceproof.verifiers.spark import executors, reading
 from onceproof.verifiers.spark import master as masters
@@ -58,142 +51,126 @@ from onceproof.verifiers.spark.time_limit import Overdue, Watch, limit_s
 _log = logging.getLogger(__name__)
 
 
-def collect(
-    context: FaultContext,
+def write_tables(
+    pipeline: Pipeline,
+    source: RunSource,
     folder: Path,
     *,
-    mode: str = "full",
+    mode: Mode = "full",
     master: str = "local[*]",
     say: Callable[[str], None] | None = None,
-) -> None:
-    """Fill `folder`/tables and write its manifest. `mode` is "full" or "ledger".
+) -> Snapshot:
+    """Fill `folder`/tables, write its manifest, and return the snapshot.
 
     `say` is told how many records have been read, every two seconds. If Spark's process ends meanwhile, it is started
     again once; tables that are whole are kept. Raises HarnessError when the cluster does not answer or an executor
     cannot do the work, ValueError when a segment has an unknown layout, and whatever Spark raises when it cannot read a
     topic.
     """
-    admin, partitions = context.cluster.patient_admin, judged(context)
-    pinned = pin(admin, partitions)
-    records = sum(each["end"] - each["start"] for each in pinned)
-    spark = session(master, records=records)
-    adapt(spark, rows=0, few=records <= SMALL)
+    folder, places = folder.resolve(), pipeline.partitions(*pipeline.endpoints)
+    partitions = offset_snapshot.take(source.admin, places)
+    size = sum(each.end - each.start for each in partitions)
+    spark = session(master, records=size)
+    adapt(spark, rows=0, few=size <= SMALL)
     if masters.elsewhere(master):
-        executors.check_folder(spark, folder.resolve())
-        if logs.readable(context):
-            executors.check_reads(spark, context.cluster.folder)
-    tables = folder.resolve() / "tables"
-    tables.mkdir()
-    facts: dict[str, Any] = {"schema_version": SCHEMA_VERSION, "mode": mode, "partitions": pinned}
-    facts |= standing(spark, context, folder, partitions)
-    with standalone.executor_connection(master, context.cluster) as connection:
-        fill, made = partial(_fill, context, folder, facts, connection, say), Summaries(folder)
+        executors.check_folder(spark, folder)
+        if source.logs:
+            executors.check_reads(spark, source.logs.folder)
+    (folder / "tables").mkdir()
+    found = Snapshot(
+        mode=mode,
+        partitions=partitions,
+        positions=final_offsets.committed(spark, pipeline, source),
+        open_transactions=final_offsets.open_transactions(pipeline, source, places),
+        moved=(),
+        rows=RowCounts(outputs=0),
+    )
+    with source.connect(master) as connection:
+        fill = partial(_fill, pipeline, source, replace(source, connection=connection), folder, found, say)
         try:
-            counts = fill(spark, made)
-        except Overdue:
-            raise
-        except Exception:
-            if lives(spark):
+            found = fill(spark, summaries := Summaries(folder))
+        except Exception as error:
+            if isinstance(error, Overdue) or lives(spark):
                 raise
             _log.warning("Spark's process ended while the topics were read; it is started again")
-            spark = session(master, records=records)
-            counts = fill(spark, made := Summaries(folder))
-    schemas.collect(context, folder, master)
+            found = fill(session(master, records=size), summaries := Summaries(folder))
+    schemas.store(pipeline, source.schema_registry, folder, master)
     moved = [
-        f"{old['topic']}/{old['partition']}: {name} {old[name]} → {new[name]}"
-        for old, new in zip(facts["partitions"], pin(admin, partitions), strict=True)
+        f"{old.name}: {name} {getattr(old, name)} → {getattr(new, name)}"
+        for old, new in zip(partitions, offset_snapshot.take(source.admin, places), strict=True)
         for name in ("start", "end", "high_watermark")
-        if old[name] != new[name]
+        if getattr(old, name) != getattr(new, name)
     ]
-    (tables / "collect.json").write_text(json.dumps({**facts, "moved": moved, "rows": counts}, indent=1) + "\n")
+    found = replace(found, moved=moved)
+    found.write(folder)
     manifest.seal(folder)
-    made.keep()
+    summaries.keep()
+    return found
 
 
 def _fill(
-    context: FaultContext,
+    pipeline: Pipeline,
+    source: RunSource,
+    of_executors: RunSource,
     folder: Path,
-    facts: dict[str, Any],
-    connection: Connection,
+    found: Snapshot,
     say: Callable[[str], None] | None,
     spark: SparkSession,
     summaries: Summaries,
-) -> Counter[str]:
-    """Write the tables, and return the number of rows of each."""
+) -> Snapshot:
+    """Write the tables, and return the snapshot with their sizes and with what the logs add to it."""
+    full, counts = found.mode == "full", Counter[str]()
 
-    def done() -> Counter[str]:
+    def steps(of_logs: logs.LogTables) -> list[Step]:
+        work, partitions = dict(of_logs.steps), of_logs.partitions
+        outputs = records.outputs(spark, pipeline, of_executors, partitions, "read_committed", folder / "ledger")
+        inputs = partial(records.inputs, spark, of_executors.connection, pipeline, partitions)
+        if source.tracker:
+            counts["batches"] = work.pop("batches")()
+            places = owners.places(spark, folder / "ledger", inputs)
+            senders = owners.senders(source.tracker, folder / "tables" / "batches.parquet", partitions)
+            outputs = {
+                name: owners.named(spark, frame, senders.get(pipeline.location(name), []), places)
+                for name, frame in outputs.items()
+            }
+        if full:
+            work["inputs"] = partial(summaries.write, inputs(), "inputs.parquet")
+        if source.write_requests:
+            work["requests"] = partial(source.write_requests, folder / "tables" / "requests.parquet")
+        writes = (partial(summaries.write, frame, f"outputs.parquet/topic={name}") for name, frame in outputs.items())
+        return [*(("outputs", each) for each in writes), *work.items()]
+
+    def written() -> Snapshot:
         with killed_when_interrupted():
-            counts, work = _steps(context, folder, facts, connection, spark, summaries)
+            of_logs = logs.prepare(spark, pipeline, source, found.partitions, folder, full=full)
+            work = steps(of_logs)
             # One table is planned or finished while another one is read.
             with ThreadPoolExecutor(len(work)) as threads, killed_when_interrupted():  # before threads are joined
                 for (name, _), count in zip(work, threads.map(lambda each: each[1](), work), strict=True):
                     counts[name] += count
-        return counts
+        return replace(found, partitions=of_logs.partitions, internal=of_logs.internal, rows=RowCounts(**counts))
 
-    pinned: list[dict[str, Any]] = facts["partitions"]
-    read = [
-        each
-        for each in pinned
-        if facts["mode"] == "full" or context.names.pipeline.name_of(each["topic"]) in context.names.outputs
+    read = (each for each in found.partitions if full or pipeline.name_of(each.topic) in pipeline.topics)
+    total, limit = sum(each.end - each.start for each in read), _limit_s(source, found.partitions)
+    with Watch(spark, limit_s=limit, again=False) as watch, reading.told(spark, say, total=total):
+        return watch.run("collecting the topics", written)
+
+
+def write_hidden(pipeline: Pipeline, source: RunSource, folder: Path, *, master: str = "local[*]") -> None:
+    """Add tables/hidden.parquet to a collected folder. If it raises, as `write_tables` does, nothing is added."""
+    whole = [
+        replace(each, end=each.high_watermark) for each in snapshot.read(folder, missing="collect first").partitions
     ]
-    total = sum(each["end"] - each["start"] for each in read)
-    with Watch(spark, limit_s=_limit_s(context, pinned), again=False) as watch, reading.told(spark, say, total=total):
-        return watch.run("collecting the topics", done)
-
-
-def _steps(
-    context: FaultContext,
-    folder: Path,
-    facts: dict[str, Any],
-    connection: Connection,
-    spark: SparkSession,
-    summaries: Summaries,
-) -> tuple[Counter[str], Sequence[Step]]:
-    """Return the numbers of rows of the tables that had to be written first, and what writes the others."""
-    pinned, full, tables = facts["partitions"], facts["mode"] == "full", folder.resolve() / "tables"
-    counts: Counter[str] = Counter()
-    work: list[Step] = []
-    if logs.readable(context):
-        work = logs.steps(spark, context, judged(context), facts, tables)
-    outputs = read_outputs(spark, connection, context, pinned, "read_committed", folder / "ledger")
-    inputs = partial(read_inputs, spark, connection, context, pinned)
-    if tracker := context.workers.tracker:
-        counts["batches"] = dict(work)["batches"]()
-        work = [each for each in work if each[0] != "batches"]  # speed: they have been written
-        places = owners.places(spark, folder / "ledger", inputs)
-        senders = owners.ranges(tracker, tables / "batches.parquet", pinned)
-        outputs = {
-            role: owners.named(spark, frame, senders.get(context.names.topic(role), []), places)
-            for role, frame in outputs.items()
-        }
-    work = [
-        *(
-            ("outputs", partial(summaries.write, frame, f"outputs.parquet/topic={role}"))
-            for role, frame in outputs.items()
-        ),
-        *work,
-    ]
-    if full:
-        work.append(("inputs", partial(summaries.write, inputs(), "inputs.parquet")))
-    if context.plan.scenario.collect.requests or tracker:
-        topics = context.cluster.patient_admin.topic_names
-        work.append(("requests", lambda: context.requests.write(tables / "requests.parquet", topics())))
-    return counts, work
-
-
-def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[*]") -> None:
-    """Add tables/hidden.parquet to a collected folder. If it raises, as `collect` does, the folder is unchanged."""
-    known = collected.read(folder, missing="collect first")
-    pinned = [{**each, "end": each["high_watermark"]} for each in known["partitions"]]
     spark, target = session(master), folder.resolve() / "tables" / "hidden.parquet"
     place = ["topic", "partition", "offset"]
     seen = spark.read.schema(OUTPUTS.spark).parquet(str(target.with_name("outputs.parquet"))).select(*place)
-    with standalone.executor_connection(master, context.cluster) as connection:
-        frames = read_outputs(spark, connection, context, pinned, "read_uncommitted", folder / "ledger")
-        named = (frame.withColumn("topic", F.lit(role)) for role, frame in frames.items())
+    with source.connect(master) as connection:
+        of_executors = replace(source, connection=connection)
+        frames = records.outputs(spark, pipeline, of_executors, whole, "read_uncommitted", folder / "ledger")
+        named = (frame.withColumn("topic", F.lit(name)) for name, frame in frames.items())
         hidden = reduce(DataFrame.unionByName, named).join(seen, place, "left_anti")
         try:
-            with Watch(spark, limit_s=_limit_s(context, pinned), again=False) as watch:
+            with Watch(spark, limit_s=_limit_s(source, whole), again=False) as watch:
                 watch.run("reading the hidden records", partial(write, hidden, target))
             manifest.add(folder.resolve(), target)
         except Exception:
@@ -201,7 +178,7 @@ def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[
             raise
 
 
-def _limit_s(context: FaultContext, pinned: list[dict[str, Any]]) -> float:
+def _limit_s(source: RunSource, partitions: Sequence[PartitionSnapshot]) -> float:
     """Return the limit for reading the topics, in seconds: that of the checks, and a second for each megabyte."""
-    records: int = sum(max(0, each["high_watermark"] - each["start"]) for each in pinned)
-    return limit_s(records, read_bytes=records * context.plan.scenario.workload.record_bytes)
+    size = sum(max(0, each.high_watermark - each.start) for each in partitions)
+    return limit_s(size, read_bytes=size * source.record_bytes)

@@ -9,6 +9,8 @@ from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
+import pyarrow.parquet as pq
+
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.verifiers.collect import internal
 
@@ -27,7 +29,7 @@ def read(
     """
     waiting: deque[Row] = deque()
     undecided: dict[int, list[Row]] = defaultdict(list)
-    for record in internal.records(replica, "offsets", groups, release=release):
+    for record in internal.offsets(replica, groups, release=release):
         if "commit" in record:
             fate = "visible" if record["commit"] else "aborted"
             for row in undecided.pop(record["producerId"], ()):
@@ -40,6 +42,12 @@ def read(
         while waiting and waiting[0]["fate"] != _OPEN:
             yield waiting.popleft()
     yield from waiting
+
+
+def producers(folder: Path) -> list[int]:
+    """Return the producer ids in the table `commits` of a run folder."""
+    ids = pq.read_table(folder / "tables" / "commits.parquet", columns=["producer_id"])["producer_id"]
+    return list(ids.drop_null().unique().to_pylist())
 
 
 def _wanted(record: Mapping[str, Any], groups: Mapping[str, str | Collection[str]] | None) -> bool:

@@ -1,56 +1,58 @@
 """Where a run stands when it is at rest: the committed offsets, and the transactions that are still open."""
 
 from functools import partial
-from pathlib import Path
-from typing import Any
 
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import OPEN_STATES, Partition
-from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import own_offsets_partitions
-from onceproof.verifiers.collect import records
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.record.snapshot import CommittedOffset, OpenTransaction
+from onceproof.verifiers.collect import database
+from onceproof.verifiers.collect.source import RunSource
 
 _TOLD_DEADLINE_S = 20.0
 
 
-def standing(spark: SparkSession, context: FaultContext, folder: Path, partitions: list[Partition]) -> dict[str, Any]:
-    """Return the committed offsets, and the open transactions with what their coordinators know of them.
-
-    The offsets are those of the groups, or those in the database.
-    """
-    admin = context.cluster.patient_admin
-    commits = [
-        {"topic": topic, "partition": partition, "offset": offset, "metadata": metadata}
-        for group, read in context.names.read
-        for (topic, partition), (offset, metadata) in sorted(admin.group_offsets(group).items())
-        if topic == read
-    ]
-    if context.plan.scenario.pipeline.in_database:
-        commits = [
-            {"topic": context.names.input, "partition": partition, "offset": offset, "metadata": ""}
-            for partition, offset in sorted(records.positions(spark, context, folder).items())
+def committed(spark: SparkSession, pipeline: Pipeline, source: RunSource) -> list[CommittedOffset]:
+    """Return the offsets of the groups on the topics that they read, or those in the database."""
+    if pipeline.in_database:
+        return [
+            CommittedOffset(topic=pipeline.sources[0].location, partition=partition, offset=offset, metadata="")
+            for partition, offset in sorted(database.positions(spark, source.database, source.positions_table).items())
         ]
-    if "transaction-state" not in context.cluster.system.capabilities:
-        return {"positions": commits, "open_transactions": None}
-    producers = admin.open_producers([*partitions, *own_offsets_partitions(context)])
-    known = _known(admin) if producers else {}
-    open_transactions = [
-        {
-            "topic": each.partition[0],
-            "partition": each.partition[1],
-            "producer_id": each.producer_id,
-            "producer_epoch": each.producer_epoch,
-            "start_offset": each.start_offset,
-            "known_as": known.get((each.producer_id, each.partition)),
-        }
+    return [
+        CommittedOffset(topic=topic, partition=partition, offset=offset, metadata=metadata)
+        for stage in pipeline.stages
+        for (topic, partition), (offset, metadata) in sorted(source.admin.group_offsets(stage.group).items())
+        if topic in pipeline.reads(stage)
+    ]
+
+
+def open_transactions(
+    pipeline: Pipeline, source: RunSource, partitions: list[Partition]
+) -> list[OpenTransaction] | None:
+    """Return the open transactions with what their coordinators know of them; None if the system does not tell."""
+    if source.on_hung is None:
+        return None
+    of_groups = [] if source.shared else [source.admin.offsets_partition(stage.group) for stage in pipeline.stages]
+    producers = source.admin.open_producers([*partitions, *of_groups])
+    known = _known(source.admin) if producers else {}
+    found = [
+        OpenTransaction(
+            topic=each.partition[0],
+            partition=each.partition[1],
+            producer_id=each.producer_id,
+            producer_epoch=each.producer_epoch,
+            start_offset=each.start_offset,
+            known_as=known.get((each.producer_id, each.partition)),
+        )
         for each in producers
     ]
-    if any(each["known_as"] is None for each in open_transactions):
-        context.cluster.used_up = True  # a later run on this cluster would report the hung transaction as its own
-    return {"positions": commits, "open_transactions": open_transactions}
+    if any(each.known_as is None for each in found):
+        source.on_hung()
+    return found
 
 
 def _known(admin: Admin) -> dict[tuple[int, Partition], str]:

@@ -1,13 +1,9 @@
-"""Read the records of Kafka's internal topics with Kafka's own record classes, from copies of their segments.
-
-    records(folder, "transactions")      the records of a replica of one partition of __transaction_state
-    records(folder, "firsts")            those of them in which a transactional id first has a producer id or a topic
-    records(folder, "offsets")           the committed offsets in a replica of one partition of __consumer_offsets
+"""Read committed offsets from the segments of __consumer_offsets, with Kafka's own record classes.
 
 A record is {"offset": …, "key": {…}, "value": {…} or None}: key and value have the names of Kafka's message schemas
-(TransactionLogValue, OffsetCommitValue), and None is a tombstone. It also has what its batch says of its producer:
-"producerId", "producerEpoch" and "transactional". Between the committed offsets there are the markers of their
-transactions: {"offset": …, "producerId": …, "commit": …}.
+(OffsetCommitValue), and None is a tombstone. It also has what its batch says of its producer: "producerId",
+"producerEpoch" and "transactional". Between the committed offsets there are the markers of their transactions:
+{"offset": …, "producerId": …, "commit": …}.
 
 Any compression is read, and the CRC of each batch is checked.
 """
@@ -18,7 +14,7 @@ from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager
 from functools import cache
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 import jpype
 
@@ -50,21 +46,14 @@ def _reader(release: str) -> Any:
     return jpype.JClass("onceproof.InternalLog", loader=loader)
 
 
-def records(
-    folder: Path,
-    kind: Literal["offsets", "transactions", "firsts"],
-    names: Collection[str] | None = None,
-    *,
-    release: str = DEFAULT_KAFKA,
-) -> Iterator[dict[str, Any]]:
-    """Yield the records of a replica, over all of its segments, of which a part is in memory at a time.
+def offsets(folder: Path, groups: Collection[str] | None, *, release: str = DEFAULT_KAFKA) -> Iterator[dict[str, Any]]:
+    """Yield the records of these groups, or of all, in a replica. A part of them is in memory at a time.
 
-    With `names`, only the records of these groups or transactional ids are yielded. `release` is the newest Kafka
-    release that wrote the replica. Raises ValueError, with the segment and the reason, when a batch is damaged, and
-    UndecodableRecord, which is one, when a record has an unknown type or version.
+    `release` is the newest Kafka release that wrote the replica. Raises ValueError, with the segment and the reason,
+    when a batch is damaged, and UndecodableRecord, which is one, when a record has an unknown type or version.
     """
     with _read(folder, release) as reader:
-        decoder = getattr(reader, kind)(None if names is None else list(names))
+        decoder = reader.offsets(None if groups is None else list(groups))
     for segment in sorted(folder.glob("*.log")):
         with _read(segment, release) as reader, closing(reader.lines(str(segment), decoder)) as lines:
             while some := str(lines.next()):

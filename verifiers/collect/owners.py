@@ -15,6 +15,7 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.harness.record import provenance
+from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.harness.record.tables import LEDGER
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.spark.frames import small
@@ -25,22 +26,22 @@ _COLUMNS = [
 ]
 
 
-def ranges(
-    narrator: TransactionTracker, batches: Path, pinned: list[dict[str, Any]]
+def senders(
+    tracker: TransactionTracker, batches: Path, partitions: Iterable[PartitionSnapshot]
 ) -> dict[str, list[tuple[int, int, int, int]]]:
     """Return topic (on the cluster) → partition, first and last offset, and `told_1`, of batches with a known sender.
 
     `batches` is the table of the run's batches.
     """
-    leaders = {(each["topic"], each["partition"]): each["leader"] for each in pinned}
+    leaders = {each.place: each.leader for each in partitions}
     found: dict[str, list[tuple[int, int, int, int]]] = {}
     for row in pq.read_table(batches, columns=_COLUMNS).to_pylist():
         if row["control"] is not None or leaders.get((row["topic"], row["partition"])) != row["broker"]:
             continue
         key = row["producer_id"], row["producer_epoch"], row["topic"], row["partition"], row["sequence"]
-        if senders := narrator.batches.get(key):
+        if by_crc := tracker.batches.get(key):
             # A broker that compresses batches anew, or sets their times, changes their CRC.
-            packed = provenance.packed_owner(*senders.get(row["crc"], next(iter(senders.values()))))
+            packed = provenance.packed_owner(*by_crc.get(row["crc"], next(iter(by_crc.values()))))
             found.setdefault(row["topic"], []).append((row["partition"], row["first"], row["last"], packed))
     return found
 
@@ -70,9 +71,9 @@ def named(
     sent the batch. `places` is what the function of that name returns.
     """
     of_batch = small(spark, batches, "partition int, first bigint, last bigint, told_1 bigint")
-    senders = of_batch.selectExpr("partition", "explode(sequence(first, last)) AS offset", "told_1")
+    of_offset = of_batch.selectExpr("partition", "explode(sequence(first, last)) AS offset", "told_1")
     bare = outputs.drop("told_0", "told_1")
-    return bare.join(senders, ["partition", "offset"], "left").join(F.broadcast(places), "number", "left")
+    return bare.join(of_offset, ["partition", "offset"], "left").join(F.broadcast(places), "number", "left")
 
 
 def of_commits(narrator: TransactionTracker, rows: Iterable[Mapping[str, Any]]) -> Iterator[dict[str, Any]]:

@@ -5,6 +5,7 @@ the number of its input, or what the source calls the id of an input. The ids of
 log of the inputs is not needed.
 """
 
+from collections.abc import Sequence
 from functools import reduce
 from pathlib import Path
 from typing import Any
@@ -15,26 +16,23 @@ from pyspark.sql import functions as F
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster.described import Isolation
-from onceproof.harness.context import databases
-from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.model.numbering import NUMBER, STRIDE
 from onceproof.harness.model.pipeline import Pipeline, Sink, Source
 from onceproof.harness.model.selector import PAYLOAD
 from onceproof.harness.model.workload import CONTENT
+from onceproof.harness.record.examination import OffsetRange
 from onceproof.harness.record.tables import INPUTS, LOAD
 from onceproof.verifiers.collect import database, schemas, selection, topics
+from onceproof.verifiers.collect.source import RunSource
 from onceproof.verifiers.spark.frames import rows
 
 
-def read_inputs(
-    spark: SparkSession, bootstrap: str | Connection, context: FaultContext, pinned: list[dict[str, Any]]
-) -> DataFrame:
-    """Return the inputs in the pinned ranges, under read_committed, with the columns of tables/inputs.parquet."""
-    pipeline = context.names.pipeline
+def inputs(spark: SparkSession, connection: Connection, pipeline: Pipeline, ranges: Sequence[OffsetRange]) -> DataFrame:
+    """Return the inputs in these ranges, under read_committed, with the columns of tables/inputs.parquet."""
     key = ["xxhash64(key) AS grouping"] if pipeline.expectation.aggregate else []
     frames = [
-        topics.read(spark, bootstrap, each.location, pinned, "read_committed", named=NUMBER).selectExpr(
+        topics.read(spark, connection, each.location, map(vars, ranges), "read_committed", named=NUMBER).selectExpr(
             f"partition + {each.first_index} AS partition",
             "offset",
             "try_cast(cast(header AS string) AS bigint) AS number" if each.load else "number",
@@ -48,49 +46,37 @@ def read_inputs(
     return reduce(DataFrame.unionAll, frames) if frames else spark.range(0).selectExpr(*nothing)
 
 
-def read_outputs(
+def outputs(
     spark: SparkSession,
-    bootstrap: str | Connection,
-    context: FaultContext,
-    pinned: list[dict[str, Any]],
+    pipeline: Pipeline,
+    source: RunSource,
+    ranges: Sequence[OffsetRange],
     isolation: Isolation,
     ledger: Path,
 ) -> dict[str, DataFrame]:
-    """Return the name of each sink that is compared → its outputs, in the pinned range of each partition.
+    """Return the name of each sink that is compared → its outputs, of a topic those in these ranges.
 
     The columns are those of tables/outputs.parquet, without `topic`. `ledger` is the folder of the ledger.
     """
-    pipeline, tables = context.names.pipeline, stored(context, ledger.parent)
     found = {}
     for sink in (each for each in pipeline.sinks if each.compared):
         if sink.kind == "topic":
             options: dict[str, Any] = {"named": sink.header, "intermediate": bool(pipeline.traced)}
-            frame = topics.read(spark, bootstrap, sink.location, pinned, isolation, **options)
+            frame = topics.read(spark, source.connection, sink.location, map(vars, ranges), isolation, **options)
             found[sink.name] = _of_payloads(frame, pipeline, sink) if sink.input == PAYLOAD else frame
         elif sink.input == PAYLOAD:
-            url = databases.url(context.plan, context.cluster, ledger.parent)
-            found[sink.name] = database.of_workers(spark, url, sink.location)
+            found[sink.name] = database.of_workers(spark, source.database, sink.location)
         else:
-            found[sink.name] = database.read(spark, *tables[sink.name])
+            found[sink.name] = database.read(spark, *database_tables(pipeline, source)[sink.name])
         if sink.input != PAYLOAD:
-            found[sink.name] = _identified(found[sink.name], context, sink, ledger)
+            found[sink.name] = _identified(found[sink.name], pipeline, source, sink, ledger)
     return found
 
 
-def positions(spark: SparkSession, context: FaultContext, folder: Path) -> dict[int, int]:
-    """Return the positions that workers keep in a database: input partition → offset. `folder` is the run folder."""
-    url = databases.url(context.plan, context.cluster, folder)
-    return database.positions(spark, url, context.names.table("positions"))
-
-
-def stored(context: FaultContext, folder: Path) -> dict[str, tuple[str, str]]:
-    """Return the tables of databases that an application writes: the name of the sink → JDBC URL, name of the table.
-
-    `folder` is the run folder.
-    """
-    sinks = [each for each in context.names.pipeline.sinks if each.url]
-    own = databases.url(context.plan, context.cluster, folder) if sinks else ""
-    return {each.name: (own if each.url == OF_THE_RUN else each.url, each.location) for each in sinks}
+def database_tables(pipeline: Pipeline, source: RunSource) -> dict[str, tuple[str, str]]:
+    """Return the tables of databases that an application writes: the name of the sink → JDBC URL, name of the table."""
+    sinks = (each for each in pipeline.sinks if each.url)
+    return {each.name: (source.database if each.url == OF_THE_RUN else each.url, each.location) for each in sinks}
 
 
 def _of_payloads(frame: DataFrame, pipeline: Pipeline, sink: Sink) -> DataFrame:
@@ -105,41 +91,40 @@ def _of_payloads(frame: DataFrame, pipeline: Pipeline, sink: Sink) -> DataFrame:
     return frame.selectExpr("partition", "offset", "number", *columns)
 
 
-def _identified(frame: DataFrame, context: FaultContext, sink: Sink, ledger: Path) -> DataFrame:
+def _identified(frame: DataFrame, pipeline: Pipeline, source: RunSource, sink: Sink, ledger: Path) -> DataFrame:
     """Return the outputs of an application with the columns of tables/outputs.parquet.
 
     `number` is null if no input has the output's id. Raises WorkloadError when two inputs have the same id.
     """
-    pipeline = context.names.pipeline
     columns = ["partition", "offset", "0L AS digest", "digest AS content", "told_0", "told_1"]
     columns += ["key", "value", "header"] if pipeline.expectation.modelled or sink.encoded else []
     if sink.input is None:
         return frame.selectExpr(*columns, "cast(NULL AS bigint) AS number")
-    known = schemas.of_records(context.workers.schema_registry, [(sink, frame)]) if sink.encoded else {}
+    known = schemas.of_records(source.schema_registry, [(sink, frame)]) if sink.encoded else {}
     named = frame.withColumn("id", selection.text(sink.input, sink, known))
     named = named.selectExpr(*columns, "id", "id IS NULL AS without_id")
     sources = [each for each in pipeline.sources if each.name in sink.sources]
     if sources[0].id:
-        return named.join(F.broadcast(_ids(frame.sparkSession, context, sources, ledger)), "id", "left").drop("id")
+        return named.join(F.broadcast(_ids(frame.sparkSession, source, sources, ledger)), "id", "left").drop("id")
     number = "try_cast(id AS bigint)"
     if len(sources) == 1 and sources[0].load != "json":  # a function knows the number of an input in its own source
         number = f"{number} + IF({number} BETWEEN 0 AND {STRIDE - 1}, {sources[0].first_number}L, 0L)"
     return named.withColumn("number", F.expr(number)).drop("id")
 
 
-def _ids(spark: SparkSession, context: FaultContext, sources: list[Source], ledger: Path) -> DataFrame:
+def _ids(spark: SparkSession, run: RunSource, sources: list[Source], ledger: Path) -> DataFrame:
     """Return the number and the id of each input of these sources that has an id."""
     load = spark.read.schema(LOAD.spark).parquet(str(ledger.absolute() / "load-*.parquet"))
     frames = []
     for source in sources:
         mine = selection.of_source(load, source)
         assert source.id is not None  # all sources of a sink have one, or none
-        known = schemas.of_records(context.workers.schema_registry, [(source, mine)])
+        known = schemas.of_records(run.schema_registry, [(source, mine)])
         frames.append(mine.select("number", selection.text(source.id, source, known).alias("id")))
     ids = reduce(DataFrame.unionAll, frames).where("id IS NOT NULL")
     twice = rows(ids.groupBy("id").agg(F.count("*").alias("n")).where("n > 1").limit(1))
     if twice:
-        key = f"inputs.{sources[0].name}" if context.plan.scenario.inputs else "load"
+        key = f"inputs.{sources[0].name}" if run.named_inputs else "load"
         raise WorkloadError(
             f"{key}.id: {twice[0]['n']} inputs have the id {twice[0]['id']!r:.80}; allowed: one id each"
         )

@@ -16,10 +16,9 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.codecs import registry_client
 from onceproof.harness.codecs.codec import Codec
-from onceproof.harness.context.context import FaultContext
-from onceproof.harness.model.pipeline import Endpoint
+from onceproof.harness.model.pipeline import Endpoint, Pipeline
 from onceproof.harness.record import documents
-from onceproof.harness.record.tables import CONTENTS, LOAD, REFERENCES, SCHEMA_VERSION
+from onceproof.harness.record.tables import CONTENTS, LOAD, READ_AS_THEY_ARE, REFERENCES, SCHEMA_VERSION
 from onceproof.verifiers.collect.selection import of_source
 from onceproof.verifiers.spark.frames import rows
 from onceproof.verifiers.spark.session import session
@@ -55,9 +54,9 @@ def names_another(endpoint: Endpoint, known: Collection[int]) -> Column:
     return F.expr(f"coalesce({' OR '.join(other) or 'false'}, false)")
 
 
-def collect(context: FaultContext, folder: Path, master: str) -> Path | None:
+def store(pipeline: Pipeline, registry_url: str, folder: Path, master: str) -> Path | None:
     """Write the file for the load and the outputs in a run folder, and return it; None if no schema has an id."""
-    pipeline, spark, folder = context.names.pipeline, session(master), folder.resolve()
+    spark, folder = session(master), folder.resolve()
     if not any(map(parts_with_ids, pipeline.endpoints.values())):
         return None
     load = spark.read.schema(LOAD.spark).parquet(str(folder / "ledger" / "load-*.parquet"))
@@ -65,7 +64,7 @@ def collect(context: FaultContext, folder: Path, master: str) -> Path | None:
     for table in filter(Path.exists, (folder / "tables" / name for name in ("outputs.parquet", *REFERENCES))):
         outputs = spark.read.schema(CONTENTS.spark).parquet(str(table))
         frames += [(each, outputs.where(F.col("topic") == each.name)) for each in pipeline.sinks]
-    found = {id_: asdict(codec) for id_, codec in of_records(context.workers.schema_registry, frames).items()}
+    found = {id_: asdict(codec) for id_, codec in of_records(registry_url, frames).items()}
     target = folder / "tables" / FILE
     target.write_text(json.dumps({"schema_version": SCHEMA_VERSION, "schemas": found}, indent=1) + "\n")
     return target
@@ -76,6 +75,5 @@ def read(folder: Path) -> Mapping[int, Codec]:
     path = folder / "tables" / FILE
     if not path.exists():
         return {}
-    return documents.parse(
-        path, documents.read(path, schema_version=SCHEMA_VERSION, missing="").get("schemas"), _SCHEMAS
-    )
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="", older=READ_AS_THEY_ARE[:-1])
+    return documents.parse(path, raw.get("schemas"), _SCHEMAS)

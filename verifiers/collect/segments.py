@@ -5,7 +5,7 @@ transactional, and for a control batch its type (commit or abort) and its coordi
 is read, and the one record of a control batch (`spark/java/onceproof/Segment.java`).
 
     topic  partition  broker  first  last  records  producer_id  producer_epoch  sequence  transactional  control
-    crc  coordinator_epoch  marker  intact  fate
+    crc  coordinator_epoch  marker  intact  fate  timestamp_ms  leader_epoch  rewritten
 
 `control` is "commit", "abort" or null; a producer_id of −1 means that the producer is not idempotent. The next marker
 of its producer in its partition decides what became of a transactional batch: `marker` is its offset, and `fate` is
@@ -14,14 +14,14 @@ visible, aborted, control, or open if no marker follows. The batches of one prod
 `intact` says whether the bytes of the batch have the CRC that its header names; it is null if they were not read.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
 from pyspark.sql import DataFrame, SparkSession
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.record.tables import BATCHES
+from onceproof.harness.record.tables import BATCHES, STATES
 
 _TASK_BYTES = 64 << 20  # a small run has one task then
 
@@ -49,16 +49,17 @@ def read(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
     return spark.read.format("onceproof.SegmentSource").options(**options(replicas)).load().select(*BATCHES.columns)
 
 
-def read_with_ends(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
-    """Return the batches of these replicas, as `read` does, with the columns `segment` and `rest`, which are null.
+def log_rows(spark: SparkSession, options: Mapping[str, str]) -> DataFrame:
+    """Return the rows of `LogSource.java` for its options: batches, states of transactional ids, and damage."""
+    return spark.read.format("onceproof.LogSource").options(**options).load()
 
-    In addition, there is a row for each segment that ends in bytes that are no complete batch: topic, partition,
-    broker, the path of the segment, and the number of these bytes. All other columns are null.
-    """
-    listed = list(replicas)
-    ends = spark.read.format("onceproof.LogSource").options(**options(listed)).load().where("rest IS NOT NULL")
-    ends = ends.select("topic", "partition", "broker", "segment", "rest")
-    return read(spark, listed).unionByName(ends, allowMissingColumns=True)
+
+def states(log: DataFrame) -> DataFrame:
+    """Return the states among `log_rows`, with the columns of that table."""
+    renamed = {"log": "partition", "producer_id": "state_producer_id", "producer_epoch": "state_epoch"}
+    return log.where("state IS NOT NULL").selectExpr(
+        *(f"{renamed.get(name, name)} AS {name}" for name in STATES.columns)
+    )
 
 
 def options(replicas: Iterable[Replica]) -> dict[str, str]:

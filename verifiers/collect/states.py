@@ -5,79 +5,36 @@ PrepareCommit or PrepareAbort is the decision about a transaction: markers with 
 partitions (KIP-98; with transaction version 2 that epoch is one above the epoch of the data, KIP-890).
 """
 
-from collections.abc import Callable, Collection, Container, Iterator, Mapping
-from pathlib import Path
-from typing import Any
+from collections.abc import Collection, Sequence
 
-from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import functions as F
+
 from onceproof.harness.base.errors import UndecodableRecord
-from onceproof.verifiers.collect import internal
+from onceproof.verifiers.collect import segments
+from onceproof.verifiers.spark.frames import rows
 
-TOMBSTONE = "Tombstone"
-# org.apache.kafka.coordinator.transaction.TransactionState
-_STATES = (
-    "Empty",
-    "Ongoing",
-    "PrepareCommit",
-    "PrepareAbort",
-    "CompleteCommit",
-    "CompleteAbort",
-    "Dead",
-    "PrepareEpochFence",
-)
+_CRC = "concat(topic, '/', partition, ' on ', broker, ': the batch at offset ', first, ' does not have its CRC')"
 
 
-def read(
-    replica: Path, log: int, ids: Collection[str] | None = None, *, release: str = DEFAULT_KAFKA
-) -> Iterator[dict[str, Any]]:
-    """Yield the rows of the table `states` for one replica of the partition `log` of __transaction_state.
+def of_topics(
+    spark: SparkSession, replicas: Sequence[segments.Replica], topics: Collection[str], producers: Collection[int]
+) -> DataFrame:
+    """Return the table `states` of the transactional ids that ever had a partition of one of these topics.
 
-    With `ids`, only the rows of these transactional ids are yielded. Raises ValueError when a segment is damaged, or a
-    record has a state that is not known.
+    Those with one of the producer ids `producers`, which committed offsets of a run's groups, belong to it as well: a
+    transaction need not have outputs. `replicas` has one for each partition of __transaction_state. Raises ValueError
+    when a batch is damaged, and UndecodableRecord, which is one, when a record has an unknown type or version.
     """
-    for record in internal.records(replica, "transactions", ids, release=release):
-        value = record["value"]
-        row = {"log": log, "offset": record["offset"], "transactional_id": record["key"]["transactionalId"]}
-        if value is None:
-            yield {**row, "state": TOMBSTONE, "partitions": []}
-            continue
-        if not 0 <= value["transactionStatus"] < len(_STATES):
-            raise UndecodableRecord(f"{replica} offset {record['offset']}: unknown state {value['transactionStatus']}")
-        yield {
-            **row,
-            "producer_id": value["producerId"],
-            "producer_epoch": value["producerEpoch"],
-            "state": _STATES[value["transactionStatus"]],
-            "partitions": [
-                f"{each['topic']}/{partition}"
-                for each in value["transactionPartitions"] or ()
-                for partition in each["partitionIds"]
-            ],
-            "version": value.get("clientTransactionVersion", 0),
-        }
-
-
-def of_run(
-    replicas: Mapping[int, Path],
-    mine: Callable[[str], bool],
-    producers: Container[int],
-    *,
-    release: str = DEFAULT_KAFKA,
-) -> Iterator[dict[str, Any]]:
-    """Yield the rows of those transactional ids that ever had a partition of a topic for which `mine` is true.
-
-    Those whose producer id is in `producers`, which committed offsets of the run's groups, belong to it as well: a
-    transaction need not have outputs. `replicas` maps each partition of __transaction_state to the folder of a replica.
-    Raises ValueError as `read` does.
-    """
-
-    def belongs(value: Mapping[str, Any]) -> bool:
-        topics = (each["topic"] for each in value["transactionPartitions"] or ())
-        return value["producerId"] in producers or any(map(mine, topics))
-
-    firsts = (
-        record for replica in replicas.values() for record in internal.records(replica, "firsts", release=release)
+    log = segments.log_rows(spark, segments.options(replicas))
+    named = F.exists("partitions", lambda place: F.substring_index(place, "/", 1).isin(list(topics)))
+    found = log.where(
+        named | F.col("state_producer_id").isin(list(producers)) | F.expr("NOT intact OR damage IS NOT NULL")
     )
-    ids = {each["key"]["transactionalId"] for each in firsts if each["value"] is not None and belongs(each["value"])}
-    for log, replica in replicas.items():
-        yield from read(replica, log, ids, release=release)
+    problems = f"IF(intact, NULL, {_CRC})", "IF(rest IS NULL, concat(segment, ': ', damage), NULL)"
+    ids = set()
+    for name, damaged, undecodable in rows(found.selectExpr("transactional_id", *problems).distinct()):
+        if damaged or undecodable:
+            raise ValueError(damaged) if damaged else UndecodableRecord(undecodable)
+        ids.add(name)
+    return segments.states(log).where(F.col("transactional_id").isin(list(ids - {None})))

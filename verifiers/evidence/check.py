@@ -91,7 +91,7 @@ LOG = Need(
 )
 INTERNAL_TOPICS = Need(
     says="__consumer_offsets and __transaction_state do not exist, or the ACL Read on one of these Topics is missing",
-    met=lambda tables: not tables.plan.scenario.cluster.bootstrap or bool(tables.facts["internal"]),
+    met=lambda tables: not tables.plan.scenario.cluster.bootstrap or bool(tables.snapshot.internal),
     essential=True,
 )
 COORDINATOR_LOG = Need(
@@ -103,7 +103,7 @@ COORDINATOR_LOG = Need(
 NUMBERED_EVENTS = Need(says="the processes did not number their events", met=lambda _: True, since=7)
 TRANSACTION_STATE = Need(
     says="this system does not report which transactions are open",
-    met=lambda tables: tables.facts["open_transactions"] is not None,
+    met=lambda tables: tables.snapshot.open_transactions is not None,
     essential=True,
 )
 INPUT_TOPIC = Need(

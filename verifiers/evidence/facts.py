@@ -1,7 +1,6 @@
-"""Give every check what a run's folder says without a query: plan, history, pinned facts, and sizes of tables."""
+"""Give every check what a run's folder says without a query: plan, history, snapshot, and sizes of tables."""
 
 from array import array
-from collections.abc import Mapping, Sequence
 from pathlib import Path
 from threading import RLock
 from typing import Any
@@ -11,7 +10,7 @@ import pyarrow.parquet as pq
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
-from onceproof.harness.record import collected, undecodable
+from onceproof.harness.record import snapshot, undecodable
 from onceproof.harness.record.events import DeletedTo, Event, RecordsDeleted
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
@@ -22,7 +21,7 @@ _UNITS = {"commits": "committed offsets", "observed": "observed records"}
 
 
 class Facts:
-    """The plan, the history and the facts of a run's folder.
+    """The plan, the history and the snapshot of a run's folder.
 
     Raises BadInput when a table is missing, or has another schema version or other columns.
     """
@@ -30,13 +29,12 @@ class Facts:
     def __init__(self, folder: Path, planned: Plan, events: Events) -> None:
         self.folder = folder.resolve()
         self.plan, self.events = planned, events
-        self.facts: Mapping[str, Any] = collected.read(folder)
+        self.snapshot = snapshot.read(folder)
         for table, name in ((BATCHES, "batches"), (COMMITS, "commits"), (STATES, "states")):
             table.check(folder.glob(f"tables/{name}.parquet"))
         self.results: dict[Any, Any] = {}
         self.locks: dict[Any, RLock] = {}
         self.pipeline: Pipeline = pipeline_file.read(folder)
-        self.workload = self.pipeline  # its earlier name
         self.undecodable: list[Reason] = undecodable.reasons(folder / "tables" / "requests.parquet")
 
     @property
@@ -47,18 +45,12 @@ class Facts:
     @property
     def version(self) -> int:
         """Return the schema version with which the tables were stored."""
-        return int(self.facts.get("migrated_from", self.facts["schema_version"]))
+        return self.snapshot.migrated_from or self.snapshot.schema_version
 
     @property
     def full(self) -> bool:
         """Return whether the input topic was read."""
-        return bool(self.facts["mode"] == "full")
-
-    @property
-    def pinned(self) -> Sequence[dict[str, Any]]:
-        """Return the judged partitions: topic, partition, start, end (the LSO), high_watermark, leader, replicas."""
-        found: list[dict[str, Any]] = self.facts["partitions"]
-        return found
+        return self.snapshot.mode == "full"
 
     @property
     def input_topic(self) -> str:
@@ -67,10 +59,10 @@ class Facts:
 
     @property
     @cached
-    def pinned_inputs(self) -> dict[int, dict[str, Any]]:
-        """Return the entries of `pinned` of the sources, by partition index."""
+    def input_partitions(self) -> dict[int, snapshot.PartitionSnapshot]:
+        """Return the partitions of the sources, by partition index."""
         first = {each.location: each.first_index for each in self.pipeline.sources if each.kind == "topic"}
-        return {first[each["topic"]] + each["partition"]: each for each in self.pinned if each["topic"] in first}
+        return {first[each.topic] + each.partition: each for each in self.snapshot.partitions if each.topic in first}
 
     def input_index(self, topic: str, partition: int) -> int | None:
         """Return the partition index of a partition by its location; None if it belongs to no source."""
@@ -84,7 +76,7 @@ class Facts:
     @property
     def from_the_first(self) -> bool:
         """Return whether every input partition has log start 0, so that no input was deleted."""
-        return not any(each["start"] for each in self.pinned_inputs.values())  # speed
+        return not any(each.start for each in self.input_partitions.values())  # speed
 
     @property
     def lane(self) -> str:
@@ -102,7 +94,7 @@ class Facts:
     @property
     def input_ends(self) -> dict[int, int]:
         """Return the high watermark of each input partition, by partition index."""
-        return {index: each["high_watermark"] for index, each in self.pinned_inputs.items()}
+        return {index: each.high_watermark for index, each in self.input_partitions.items()}
 
     @property
     @cached
@@ -143,21 +135,21 @@ class Facts:
 
     def gone_from(self, topic: str) -> int:
         """Return how many records are gone from the partitions of an internal topic that were read."""
-        return sum(each["compacted"] + each["start"] for each in self.facts["internal"] if each["topic"] == topic)
+        return sum(each.removed for each in self.snapshot.of_internal(topic))
 
     @property
     @cached
     def _sizes(self) -> dict[str, int]:
         return {
             "inputs": sum(footer.num_rows for footer in self.ledger_files.values()),
-            "outputs": self.facts["rows"]["outputs"],
+            "outputs": self.snapshot.rows.outputs,
             "transactions": self.events.tally.outcomes.total(),
             "batches": self._rows(BATCHES, "tables/batches.parquet"),
             "commits": self._rows(COMMITS, "tables/commits.parquet"),
             "observed": self._rows(OBSERVED, "ledger/*/observed-*.parquet"),
-            "partitions": len(self.pinned),
-            "offsets": sum(max(0, each["end"] - each["start"]) for each in self.pinned),
-            "replicas": sum(len(each["replicas"]) for each in self.pinned),
+            "partitions": len(self.snapshot.partitions),
+            "offsets": sum(max(0, each.end - each.start) for each in self.snapshot.partitions),
+            "replicas": sum(len(each.replicas) for each in self.snapshot.partitions),
         }
 
     def _rows(self, table: Table, files: str) -> int:

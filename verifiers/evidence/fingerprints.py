@@ -66,7 +66,7 @@ def logs(tables: Tables) -> dict[tuple[str, int, str], Log]:
     """Return the log of every replica of every judged partition: (topic, partition, broker) → Log."""
     pinned = small(
         tables.spark,
-        [(p["topic"], p["partition"], p["start"], p["end"], p["high_watermark"]) for p in tables.pinned],
+        [(p.topic, p.partition, p.start, p.end, p.high_watermark) for p in tables.snapshot.partitions],
         "topic string, partition int, start bigint, end bigint, high bigint",
     )
     length = "greatest(0, least(end, last + 1) - greatest(start, first))"

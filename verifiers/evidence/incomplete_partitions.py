@@ -3,11 +3,10 @@
 `checks/completeness.py` has the rules, with examples.
 """
 
-from typing import Any
-
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.verifiers.evidence import fingerprints
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import Tables
@@ -18,25 +17,25 @@ from onceproof.verifiers.spark.frames import small
 def incomplete(tables: Tables) -> dict[tuple[str, int], str]:
     """Return the incomplete partitions: (the workload's own name of the topic, partition) → the problem, in words."""
     found = {}
-    for each in tables.pinned:
+    for each in tables.snapshot.partitions:
         problem = _problem(tables, each)
         if problem:
-            found[tables.role(each["topic"]), each["partition"]] = f"{each['topic']}/{each['partition']}: {problem}"
+            found[tables.role(each.topic), each.partition] = f"{each.name}: {problem}"
     return found
 
 
-def _problem(tables: Tables, each: dict[str, Any]) -> str | None:
-    """Return why the tables do not hold a pinned partition completely; None if they do."""
-    role, partition = tables.role(each["topic"]), each["partition"]
-    length = each["end"] - each["start"]
-    log = fingerprints.logs(tables).get((each["topic"], partition, each["leader"]))
+def _problem(tables: Tables, each: PartitionSnapshot) -> str | None:
+    """Return why the tables do not hold a partition completely; None if they do."""
+    role, partition = tables.role(each.topic), each.partition
+    length = each.end - each.start
+    log = fingerprints.logs(tables).get((each.topic, partition, each.leader or ""))
     offsets = log.offsets if log else dict.fromkeys(fingerprints.FATES, 0)
-    index = tables.input_index(each["topic"], partition)
+    index = tables.input_index(each.topic, partition)
     between = index is None and role not in tables.pipeline.compared
-    if index is None and each["start"] > (deleted_to(tables, role, partition) if between else 0):
-        return f"it starts at {each['start']}: somebody deleted records that no fault deleted"
-    if each["end"] != each["high_watermark"]:
-        return f"the LSO {each['end']} is below the high watermark {each['high_watermark']}"
+    if index is None and each.start > (deleted_to(tables, role, partition) if between else 0):
+        return f"it starts at {each.start}: somebody deleted records that no fault deleted"
+    if each.end != each.high_watermark:
+        return f"the LSO {each.end} is below the high watermark {each.high_watermark}"
     if sum(offsets.values()) != length:
         return f"{length} offsets, the log's batches account for {sum(offsets.values())}"
     if between or (index is not None and not tables.full):

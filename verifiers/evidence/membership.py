@@ -1,8 +1,8 @@
 """Say in which transaction of the log each output and each committed offset is.
 
 The batch that holds an output names its producer and the marker that ended its transaction, and so does the batch that
-holds a committed offset; `spans` gives the coordinator's decision for both. What workers say of their transactions, in
-headers and metadata, is not used here.
+holds a committed offset; `transaction_logs` gives the coordinator's decision for both. What workers say of their
+transactions, in headers and metadata, is not used here.
 
     output/3 offsets 10..19, from input/3 offsets 40..49      batch of producer 4000, marker 21      decision 7
     committed offset 50 of input/3                            batch of producer 4000, marker 93      decision 7
@@ -18,7 +18,8 @@ from functools import reduce
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.evidence import spans, suspects, visibility
+from onceproof.harness.record.snapshot import OFFSETS
+from onceproof.verifiers.evidence import suspects, transaction_logs, visibility
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.fingerprints import contiguous_ranges
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
@@ -120,14 +121,14 @@ def _told(tables: Tables, pieces: DataFrame) -> DataFrame:
 
 
 def _owners(tables: Tables) -> DataFrame:
-    """Return `spans.owners` with the workload's own names of the topics."""
-    return spans.owners(tables).withColumn("topic", tables.role_of(F.col("topic")))
+    """Return `transaction_logs.owners` with the workload's own names of the topics."""
+    return transaction_logs.owners(tables).withColumn("topic", tables.role_of(F.col("topic")))
 
 
 @cached
 def commits(tables: Tables) -> DataFrame:
     """Return `tables.all_commits` with `tx`, the number of the decision that ended their transaction."""
-    owners = spans.owners(tables).where(F.col("topic") == spans.OFFSETS)
+    owners = transaction_logs.owners(tables).where(F.col("topic") == OFFSETS)
     mine = owners.selectExpr("partition AS log", "producer_id", "marker", "tx")
     return tables.gathered(
         tables.all_commits.join(tables.hash_join_side(mine), ["log", "producer_id", "marker"], "left")
@@ -142,7 +143,7 @@ def setters(tables: Tables, reads: str | tuple[str, ...]) -> DataFrame:
     those of `TRANSACTION`.
     """
     earlier = "OVER (PARTITION BY partition ORDER BY offset ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING)"
-    end = max((each["high_watermark"] for each in tables.pinned), default=0)
+    end = max((each.high_watermark for each in tables.snapshot.partitions), default=0)
     read = F.col("topic").isin([reads] if isinstance(reads, str) else list(reads))
     mine = (
         commits(tables).where(read).where("fate IN ('visible', 'open')").withColumn("partition", tables.partition_index)

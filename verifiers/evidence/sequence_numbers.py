@@ -4,7 +4,7 @@ from typing import Any
 
 from pyspark.sql import DataFrame
 
-from onceproof.verifiers.evidence.rules import Sample
+from onceproof.verifiers.evidence.findings import Sample
 
 # What stands for `known` of `out_of_sequence` in a run: its producers give no batch up but in a transaction that is
 # aborted. There a batch may overtake a refused one, and the client then gives its transaction up.

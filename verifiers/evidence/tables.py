@@ -1,4 +1,4 @@
-"""Give every check a run's tables: plan, history, pinned facts, and Spark frames. No cluster is needed.
+"""Give every check a run's tables: plan, history, snapshot, and Spark frames. No cluster is needed.
 
     tables = Tables(folder, spark, planned, events)
     tables.expected_inputs   one row for each input: number, partition, offset, digest, least (0 or 1 outputs)
@@ -24,6 +24,7 @@ from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.provenance import parts_sql
 from onceproof.harness.record.results import SAMPLES_MAX
+from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.harness.record.tables import (
     BATCHES,
     COMMITS,
@@ -31,6 +32,7 @@ from onceproof.harness.record.tables import (
     LEDGER,
     OBSERVED,
     OUTPUTS,
+    STATES,
     TRANSACTIONS,
 )
 from onceproof.verifiers.collect.summaries import Shape, observed
@@ -80,13 +82,12 @@ class Tables(Facts):
         super().__init__(folder, planned, events)
         self.spark, self.samples_max, self.look = spark, samples_max, look
         self._at = str(self.folder) if at is None else at
-        self._summaries, sizes = summaries, self.facts["rows"]
-        of_transactions = max(sizes.get("batches", 0), sizes.get("commits", 0))
-        self._many_records, self._many_transactions = sizes["outputs"] > SMALL, of_transactions * _OF_A_BATCH > SMALL
-        self.many_decisions: bool = sizes.get("states", 0) * _OF_A_BATCH > SMALL
+        self._summaries, sizes = summaries, self.snapshot.rows
+        of_transactions = max(sizes.batches, sizes.commits)
+        self._many_records, self._many_transactions = sizes.outputs > SMALL, of_transactions * _OF_A_BATCH > SMALL
         adapt(
             spark,
-            rows=max(sizes["outputs"] // _OUTPUTS_OF_A_RANGE, of_transactions),
+            rows=max(sizes.outputs // _OUTPUTS_OF_A_RANGE, of_transactions),
             few=not (self._many_records or self._many_transactions),
         )
 
@@ -159,7 +160,7 @@ class Tables(Facts):
     @cached
     def input_starts(self) -> DataFrame:
         """Return the log start of each input partition: partition (index), start."""
-        starts = [(index, each["start"]) for index, each in self.pinned_inputs.items()]
+        starts = [(index, each.start) for index, each in self.input_partitions.items()]
         return small(self.spark, starts, "partition int, start bigint")
 
     @property
@@ -168,21 +169,25 @@ class Tables(Facts):
         """Return the offsets that all groups of the pipeline committed, with the `topic` (on the cluster) they read."""
         return self.gathered(self._read("tables/commits.parquet", COMMITS.spark))
 
-    def of_leaders(self, partitions: Iterable[Mapping[str, Any]]) -> DataFrame:
-        """Return `batches` of the leaders of these partitions: entries of `pinned`, or of the fact `internal`."""
-        leaders = small(
-            self.spark,
-            [(each["topic"], each["partition"], each["leader"]) for each in partitions],
-            "topic string, partition int, broker string",
-        )
+    @property
+    def states(self) -> DataFrame:
+        """Return the states of the run's transactional ids."""
+        return self._read("tables/states.parquet", STATES.spark)
+
+    def leader_batches(self, partitions: Iterable[PartitionSnapshot]) -> DataFrame:
+        """Return `batches` of the leaders of these partitions."""
+        places = [(*each.place, each.leader) for each in partitions]
+        leaders = small(self.spark, places, "topic string, partition int, broker string")
         return self.batches.join(F.broadcast(leaders), ["topic", "partition", "broker"])
 
     @property
     @cached
     def log(self) -> DataFrame:
         """Return the batches of each judged partition's leader; `topic` is the workload's own name of it."""
-        mine = self.of_leaders(self.pinned)
-        return self.gathered(mine.withColumn("topic", self.role_of(F.col("topic"))).drop("broker", "crc"))
+        mine = self.leader_batches(self.snapshot.partitions)
+        return self.gathered(
+            mine.withColumn("topic", self.role_of(F.col("topic"))).drop("broker", "crc", *BATCHES.added)
+        )
 
     @property
     @cached
@@ -245,7 +250,7 @@ class Tables(Facts):
         """Return the log start of each judged partition: topic (the workload's own name of it), partition, start."""
         return small(
             self.spark,
-            [(self.role(each["topic"]), each["partition"], each["start"]) for each in self.pinned],
+            [(self.role(each.topic), each.partition, each.start) for each in self.snapshot.partitions],
             "topic string, partition int, start bigint",
         )
 
@@ -271,9 +276,7 @@ class Tables(Facts):
         read the inputs behind it cannot be known. A source whose inputs have no outputs of their own is taken as read.
         """
         pipeline = self.pipeline
-        committed = (
-            (self.input_index(each["topic"], each["partition"]), each["offset"]) for each in self.facts["positions"]
-        )
+        committed = ((self.input_index(*place), offset) for place, offset in self.snapshot.committed.items())
         found = {
             index: offset for index, offset in committed if index is not None and pipeline.source_at(index)[0].tracked
         }
@@ -345,8 +348,3 @@ class Tables(Facts):
     def at(self, name: str) -> str:
         """Return where Spark reads a file of the folder, by its name."""
         return f"{self._at}/{name}"
-
-    # The names of earlier releases.
-    told = read_outputs
-    few = hash_join_side
-    truth = expected_inputs

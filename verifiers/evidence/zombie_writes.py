@@ -13,6 +13,7 @@ from pyspark.sql import DataFrame, Window
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.events import Assigned, Began, Invoked
+from onceproof.harness.record.snapshot import OFFSETS
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
 from onceproof.verifiers.spark.frames import rows, small
@@ -46,7 +47,7 @@ def late_offsets(tables: Tables) -> DataFrame | None:
 
 def _by_epoch_of_offsets(tables: Tables) -> DataFrame | None:
     """Return visible commits that follow a higher epoch of their producer id in the group's log; None without any."""
-    markers = tables.of_leaders(tables.facts["internal"]).where("control IS NOT NULL")  # speed
+    markers = tables.leader_batches(tables.snapshot.of_internal(OFFSETS)).where("control IS NOT NULL")  # speed
     epochs = ["log", "offset", "producer_id", "producer_epoch"]
     everything = markers.selectExpr("partition AS log", "first AS offset", "producer_id", "producer_epoch").unionByName(
         tables.commits.select(*epochs)

@@ -16,10 +16,11 @@ from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.cluster.permissions import readable
 from onceproof.verifiers.audit import logs
-from onceproof.verifiers.audit.checkpoints import Noted
-from onceproof.verifiers.audit.copies import Copies, frames
+from onceproof.verifiers.audit.checkpoints import Checkpoints
+from onceproof.verifiers.audit.copies import LogCopies, frames
 from onceproof.verifiers.collect import fetched
 from onceproof.verifiers.collect import topics as source
+from onceproof.verifiers.markers.findings import first_of
 
 Offsets = Mapping[Partition, int]
 
@@ -81,9 +82,9 @@ class Topics:
         ranges = [fetched.Range(topic=t, partition=p, start=starts[t, p], end=end) for (t, p), end in ends.items()]
         if not ranges:
             return starts
-        noted = {(place, fetched.BROKER): Noted(base=end) for place, end in ends.items()}
+        noted = {(place, fetched.BROKER): Checkpoints(base=end) for place, end in ends.items()}
         read = frames(spark, fetched.options(spark, self.connection, ranges))
-        held = logs.logs(Copies(**read, size=0, noted=noted, stopped=True))
+        held = logs.logs(LogCopies(**read, size=0, noted=noted, stopped=True))
         return {
             place: max(start, held[place][fetched.BROKER].whole_from if place in held else 0)
             for place, start in starts.items()
@@ -117,7 +118,7 @@ def settle(spark: SparkSession, inputs: Topics, outputs: Topics, group: str, *, 
 
 def _unstable(topics: Topics, ends: Offsets) -> str:
     held = [(place, offset) for place, offset in sorted(topics.stable().items()) if offset < ends[place]]
-    return logs.first_of([f"{topic}/{partition} is open from offset {offset}" for (topic, partition), offset in held])
+    return first_of([f"{topic}/{partition} is open from offset {offset}" for (topic, partition), offset in held])
 
 
 def _behind(spark: SparkSession, topics: Topics, group: str, ends: Offsets) -> str:

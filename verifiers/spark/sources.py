@@ -14,5 +14,5 @@ def jars() -> list[Path]:
     Raises HarnessError when Maven Central does not answer or the data sources do not compile.
     """
     [client] = fetched.kafka(DEFAULT_JAVA).glob("kafka-clients-*.jar")
-    sources = sorted([*_SOURCES.glob("*.java"), *_SOURCES.glob("audit/*.java"), *_SOURCES.glob("tables/*.java")])
+    sources = sorted([*_SOURCES.glob("*.java"), *_SOURCES.glob("markers/*.java"), *_SOURCES.glob("tables/*.java")])
     return [fetched.compiled("sources", sources, [*fetched.of_pyspark(), client]), client]

@@ -1,15 +1,33 @@
 """Old names of the collector, the checks and the audit."""
 
+
+def _from(module: str, *names: str) -> dict[str, str]:
+    return {name: f"{module}:{name}" for name in names}
+
+
 MODULES: dict[str, tuple[str, ...]] = {
+    "harness.record.collected": ("compat.snapshot", "harness.record.snapshot"),
+    "suite.examining": ("verifiers.examining",),
     "verifiers.acknowledged": ("verifiers.checks.acknowledged",),
     "verifiers.aggregate": ("verifiers.checks.aggregate",),
     "verifiers.atomicity": ("verifiers.checks.atomicity", "verifiers.evidence.visibility"),
+    "verifiers.audit.lanes": ("verifiers.markers.matching", "verifiers.markers.logs"),
+    "verifiers.audit.open_spans": ("compat.markers.audit", "verifiers.markers.open_spans"),
+    "verifiers.audit.states": ("compat.markers.states", "verifiers.audit.coordinators"),
+    "verifiers.audit.transactions": ("compat.markers.audit",),
     "verifiers.audit.noted": ("verifiers.audit.checkpoints",),
+    "verifiers.collect.pinned": ("compat.collector",),
     "verifiers.collect.sources": ("verifiers.spark.sources",),
     "verifiers.collect.standing": ("verifiers.collect.final_offsets",),
     "verifiers.collect.written": ("verifiers.collect.parquet",),
     "verifiers.completeness": ("verifiers.checks.completeness", "verifiers.evidence.incomplete_partitions"),
     "verifiers.coordinator": ("verifiers.checks.coordinator", "verifiers.evidence.sequence_numbers"),
+    "verifiers.evidence.alignment": ("compat.markers.alignment",),
+    "verifiers.evidence.decisions": ("compat.markers.decisions",),
+    "verifiers.evidence.matching": ("compat.markers.matching",),
+    "verifiers.evidence.regular_lanes": ("compat.markers.regular_lanes",),
+    "verifiers.evidence.rules": ("compat.markers.rules",),
+    "verifiers.evidence.spans": ("compat.markers.spans", "verifiers.evidence.transaction_logs"),
     "verifiers.evidence.bare": ("verifiers.evidence.non_transactional",),
     "verifiers.evidence.executors": ("verifiers.spark.executors",),
     "verifiers.evidence.frames": ("verifiers.spark.frames",),
@@ -36,11 +54,49 @@ MODULES: dict[str, tuple[str, ...]] = {
     "verifiers.readers": ("verifiers.checks.readers", "verifiers.evidence.inconsistent_reads"),
     "verifiers.replicas": ("verifiers.checks.replicas", "verifiers.evidence.replica_divergence"),
     "verifiers.transactions": ("verifiers.checks.transactions",),
+    "verifiers.verify": ("verifiers.judge",),
     "verifiers.witnesses": ("verifiers.checks.witnesses",),
     "verifiers.written": ("verifiers.checks.written",),
     "verifiers.zombies": ("verifiers.checks.zombies", "verifiers.evidence.zombie_writes"),
 }
 NAMES: dict[str, dict[str, str]] = {
+    "report.folder": {
+        "Folder.facts": "compat.snapshot:OfFolder.facts",
+        "Folder.workload": "compat.snapshot:OfTables.workload",
+    },
+    "suite.auditing": {"save": "compat.markers.audit:save_audit"},
+    "suite.examining": {"save": "compat.markers.audit:save_examination"},
+    "verifiers.audit.checkpoints": {"Noted": "Checkpoints", "Notes": "DirectoryCheckpoints"},
+    "verifiers.audit.copies": {
+        **_from("compat.markers.audit", "Copies", "read_states"),
+        "LogCopies.states": "compat.markers.audit:OfCopies.states",
+    },
+    "verifiers.audit.lanes": {"LANE": "PRODUCER", "judge": "compat.markers.audit:judge_lanes"},
+    "verifiers.audit.transactions": {"judge": "judge_transactions"},
+    "verifiers.collect.collect": _from("compat.collector", "collect", "collect_hidden"),
+    "verifiers.collect.copied_logs": _from("compat.collector", "fetch"),
+    "verifiers.collect.final_offsets": _from("compat.collector", "standing"),
+    "verifiers.collect.internal": _from("compat.transaction_log", "records"),
+    "verifiers.collect.logs": _from("compat.collector", "readable", "steps"),
+    "verifiers.collect.owners": _from("compat.collector", "ranges"),
+    "verifiers.collect.records": _from("compat.collector", "read_inputs", "read_outputs", "positions", "stored"),
+    "verifiers.collect.schemas": {"collect": "compat.collector:collect_schemas"},
+    "verifiers.collect.segments": _from("compat.collector", "read_with_ends"),
+    "verifiers.collect.states": _from("compat.transaction_log", "TOMBSTONE", "read", "of_run"),
+    "verifiers.evidence.facts": {
+        **{
+            f"Facts.{name}": f"compat.snapshot:OfTables.{name}"
+            for name in ("facts", "pinned", "pinned_inputs", "workload")
+        },
+    },
+    "verifiers.evidence.tables": {
+        **{f"Tables.{name}": f"compat.snapshot:OfTables.{name}" for name in ("many_decisions", "of_leaders")},
+        "Tables.told": "read_outputs",
+        "Tables.few": "hash_join_side",
+        "Tables.truth": "expected_inputs",
+    },
+    "verifiers.result_cache": {"Kept": "ResultCache"},
+    "verifiers.verify": {"verify": "judge"},
     "verifiers.inputs": {"strangers": "records_not_in_ledger"},
     "verifiers.protection": {"strays": "in_wrong_transaction"},
 }

@@ -18,7 +18,6 @@ import org.apache.spark.unsafe.types.UTF8String;
 final class LogReader implements PartitionReader<InternalRow> {
     private static final List<String> NAMES = List.of(StructType.fromDDL(LogSource.COLUMNS).fieldNames());
     private static final int BATCH = NAMES.indexOf("first"), STATE = NAMES.indexOf("offset"), DAMAGE = NAMES.indexOf("segment");
-    private static final UTF8String CUT_OFF = UTF8String.fromString("cut-off");
 
     private final LogSource.Chunks chunks;
     private final int[] asked;
@@ -48,7 +47,8 @@ final class LogReader implements PartitionReader<InternalRow> {
                 continue;
             }
             if (batches.rest() > 0 && !batches.restIsUnused()) {
-                put(row(), DAMAGE, UTF8String.fromString(chunk.name()), batches.rest(), CUT_OFF);
+                String why = "the last " + batches.rest() + " of " + batches.size() + " bytes are no complete batch";
+                put(row(), DAMAGE, UTF8String.fromString(chunk.name()), batches.rest(), UTF8String.fromString(why));
             }
             batches.close();
             chunk = null;

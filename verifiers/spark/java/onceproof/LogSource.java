@@ -14,7 +14,7 @@ import org.apache.spark.sql.connector.read.PartitionReader;
 import org.apache.spark.sql.connector.read.PartitionReaderFactory;
 
 /**
- * Reads what an audit needs of logs, in one pass: the header of each batch, and the records of __transaction_state.
+ * Reads logs in one pass: the header of each batch, and the records of __transaction_state.
  *
  * <pre>
  *     replicas, task_bytes   segment files, as for SegmentSource; or

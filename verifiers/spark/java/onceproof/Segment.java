@@ -66,6 +66,10 @@ final class Segment implements Closeable {
         return true;
     }
 
+    long size() {
+        return size;
+    }
+
     /** The number of bytes behind the present batch; after the last one, those that are no complete batch. */
     long rest() {
         return size - following;

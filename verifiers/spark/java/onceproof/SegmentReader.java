@@ -15,7 +15,7 @@ import org.apache.spark.unsafe.types.UTF8String;
 final class SegmentReader implements PartitionReader<InternalRow> {
     private static final List<String> COLUMNS = List.of("topic", "partition", "broker", "first", "last", "records",
         "producer_id", "producer_epoch", "sequence", "transactional", "control", "crc", "coordinator_epoch", "marker",
-        "intact", "fate");
+        "intact", "fate", "timestamp_ms", "leader_epoch", "rewritten");
     private static final int ROW_BYTES = 512; // the initial size of the buffer, which grows
 
     private final Iterator<SegmentSource.Piece> pieces;
@@ -75,6 +75,9 @@ final class SegmentReader implements PartitionReader<InternalRow> {
         put(8, segment.sequence());
         put(9, segment.transactional());
         put(11, segment.crc());
+        put(16, segment.timestamp());
+        put(17, segment.leaderEpoch());
+        put(18, segment.rewritten());
         putEnd();
         if (piece.replica().crcs()) {
             put(14, segment.intact());

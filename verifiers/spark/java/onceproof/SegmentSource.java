@@ -31,7 +31,8 @@ public final class SegmentSource extends Source {
     public SegmentSource() {
         super("topic STRING, partition INT, broker STRING, first BIGINT, last BIGINT, records INT, producer_id BIGINT, "
             + "producer_epoch SMALLINT, sequence INT, transactional BOOLEAN, control STRING, crc BIGINT, "
-            + "coordinator_epoch INT, marker BIGINT, intact BOOLEAN, fate STRING");
+            + "coordinator_epoch INT, marker BIGINT, intact BOOLEAN, fate STRING, timestamp_ms BIGINT, leader_epoch INT, "
+            + "rewritten BOOLEAN");
     }
 
     /** Whether an executor can read a folder. */

@@ -3,21 +3,16 @@ package onceproof;
 import java.io.Closeable;
 import java.io.File;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
-import java.util.function.BiPredicate;
 import java.util.function.Predicate;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 
-import org.apache.kafka.common.protocol.ByteBufferAccessor;
 import org.apache.kafka.common.protocol.Message;
 import org.apache.kafka.common.record.internal.ControlRecordType;
 import org.apache.kafka.common.record.internal.FileLogInputStream.FileChannelRecordBatch;
@@ -27,26 +22,21 @@ import org.apache.kafka.common.record.internal.RecordBatch;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorRecord;
 import org.apache.kafka.coordinator.group.GroupCoordinatorRecordSerde;
 import org.apache.kafka.coordinator.group.generated.OffsetCommitValue;
-import org.apache.kafka.coordinator.transaction.generated.TransactionLogKey;
-import org.apache.kafka.coordinator.transaction.generated.TransactionLogKeyJsonConverter;
-import org.apache.kafka.coordinator.transaction.generated.TransactionLogValue;
-import org.apache.kafka.coordinator.transaction.generated.TransactionLogValueJsonConverter;
 
 /**
- * Reads the records of a segment of __consumer_offsets or __transaction_state with Kafka's own classes, of any
- * compression, and checks the CRC of each batch.
+ * Reads the records of a segment of __consumer_offsets with Kafka's own classes, of any compression, and
+ * checks the CRC of each batch.
  *
  * The result has one line of JSON for each record: {"offset": …, "key": …, "value": …}, where key and value have the
  * names of Kafka's message schemas, and the value is null for a tombstone; and "producerId", "producerEpoch" and
  * "transactional" of its batch.
  *
- * These logs have the records of all earlier runs on a cluster. Records are selected here, because making and parsing a
+ * This log has the records of all earlier runs on a cluster. Records are selected here, because making and parsing a
  * line takes much longer than reading its record.
  */
 public final class InternalLog {
     private static final short OFFSET_COMMIT_LEGACY = 0;
     private static final short OFFSET_COMMIT = 1;
-    private static final short TRANSACTION = 0;
 
     private InternalLog() { }
 
@@ -83,25 +73,6 @@ public final class InternalLog {
         };
     }
 
-    /** The states of these transactional ids; those of all if `ids` is null. */
-    public static Decoder transactions(String[] ids) {
-        return states(among(ids), (id, value) -> true);
-    }
-
-    /** Those states of `transactions` in which a transactional id first has a producer id, or a partition of a topic. */
-    public static Decoder firsts(String[] ids) {
-        Map<String, Set<Object>> seen = new HashMap<>();
-        return states(among(ids), (id, value) -> {
-            Set<Object> known = seen.computeIfAbsent(id, any -> new HashSet<>());
-            int before = known.size();
-            known.add(value.producerId());
-            if (value.transactionPartitions() != null) {
-                value.transactionPartitions().forEach(each -> known.add(each.topic()));
-            }
-            return known.size() > before;
-        });
-    }
-
     /** The lines of a segment. A decoder has state: it is given the segments of one replica, in their order. */
     public static Lines lines(String path, Decoder decoder) throws IOException {
         return new Lines(path, decoder);
@@ -127,40 +98,12 @@ public final class InternalLog {
         segment.channel().close();
     }
 
-    private static Predicate<String> among(String[] names) {
+    static Predicate<String> among(String[] names) {
         return names == null ? any -> true : Set.copyOf(List.of(names))::contains;
     }
 
-    private static Decoder states(Predicate<String> ofId, BiPredicate<String, TransactionLogValue> ofState) {
-        return (batch, record) -> {
-            ByteBuffer keyBytes = record.key(), valueBytes = record.value();
-            if (batch.isControlBatch()) {
-                return null;
-            }
-            short type = keyBytes.getShort();
-            if (type != TRANSACTION) {
-                throw undecodable(record, "its key has the unknown type " + type);
-            }
-            TransactionLogKey key = new TransactionLogKey(new ByteBufferAccessor(keyBytes), TRANSACTION);
-            if (!ofId.test(key.transactionalId())) {
-                return null;
-            }
-            ObjectNode line = JsonNodeFactory.instance.objectNode().putNull("value");
-            if (valueBytes != null) {
-                checkVersion(record, "TransactionLogValue", new TransactionLogValue());
-                short version = valueBytes.getShort();
-                TransactionLogValue value = new TransactionLogValue(new ByteBufferAccessor(valueBytes), version);
-                if (!ofState.test(key.transactionalId(), value)) {
-                    return null;
-                }
-                line.set("value", TransactionLogValueJsonConverter.write(value, version));
-            }
-            return line.set("key", TransactionLogKeyJsonConverter.write(key, TRANSACTION));
-        };
-    }
-
     /** Refuse a value of a version that `schema` lacks: Kafka's classes would read it as their newest one. */
-    private static void checkVersion(Record record, String name, Message schema) {
+    static void checkVersion(Record record, String name, Message schema) {
         short version = record.hasValue() ? record.value().getShort() : 0;
         if (version > schema.highestSupportedVersion()) {
             throw undecodable(record, "it is " + name + " v" + version + ", and the reader knows versions up to "
@@ -168,7 +111,7 @@ public final class InternalLog {
         }
     }
 
-    private static UnsupportedOperationException undecodable(Record record, String why) {
+    static UnsupportedOperationException undecodable(Record record, String why) {
         return new UnsupportedOperationException("the record at offset " + record.offset() + " could not be decoded: " + why);
     }
 

@@ -1,0 +1,1 @@
+"""The matcher of markers that runs in Python without Spark, and the frames of the first audits."""

@@ -1,0 +1,46 @@
+"""Give the collector what it needs of a run."""
+
+from functools import partial
+from pathlib import Path
+
+from onceproof.harness.cluster import standalone, topology
+from onceproof.harness.context import databases
+from onceproof.harness.context.context import FaultContext
+from onceproof.verifiers.collect.source import BrokerLogs, RunSource
+
+
+def of(context: FaultContext, folder: Path) -> RunSource:
+    """Return the source of the tables of the run with this folder."""
+    cluster, scenario, tracker = context.cluster, context.plan.scenario, context.workers.tracker
+    admin, shared, logs = cluster.patient_admin, cluster.creations is not None, None
+    if "log-access" in cluster.system.capabilities:
+        logs = BrokerLogs(
+            folder=cluster.folder,
+            directories=cluster.log_dirs(),
+            fetched=shared,
+            release=scenario.newest_release,
+            starts=context.created.log_starts,
+        )
+
+    def on_hung() -> None:
+        cluster.used_up = True  # a later run on this cluster would report the hung transaction as its own
+
+    def write_requests(path: Path) -> int:
+        return context.requests.write(path, admin.topic_names())
+
+    return RunSource(
+        admin=admin,
+        connection=cluster.connection(topology.OBSERVER_LANE),
+        connect=partial(standalone.executor_connection, cluster=cluster),
+        logs=logs,
+        shared=shared,
+        on_hung=on_hung if "transaction-state" in cluster.system.capabilities else None,
+        created_topics=partial(context.created.topics, admin),
+        database=databases.url(context.plan, cluster, folder),
+        positions_table=context.names.table("positions"),
+        schema_registry=context.workers.schema_registry,
+        tracker=tracker,
+        write_requests=write_requests if scenario.collect.requests or tracker else None,
+        record_bytes=scenario.workload.record_bytes,
+        named_inputs=bool(scenario.inputs),
+    )

@@ -1,0 +1,59 @@
+"""Where the tables of a run come from: a cluster at rest, and what else the run has seen."""
+
+from collections.abc import Callable, Mapping, Set
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.harness.base.connection import Connection
+from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.record.transaction_tracker import TransactionTracker
+
+
+@dataclass(frozen=True, kw_only=True)
+class BrokerLogs:
+    """The log directories of the brokers, by their names. All are below `folder`.
+
+    `fetched`  whether they are empty until the logs are fetched into them, over Kafka's protocol
+    `release`  the newest Kafka release that wrote them
+    `starts`   the ends of the internal topics when the run began; an earlier run may have had the same names
+    """
+
+    folder: Path
+    directories: Mapping[str, Path]
+    fetched: bool = False
+    release: str = DEFAULT_KAFKA
+    starts: Mapping[tuple[str, int], int] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunSource:
+    """What a run's tables are read from.
+
+    `connect`          gives the connection for the executors of a Spark master
+    `logs`             None if the logs of this system cannot be read
+    `shared`           whether others use the cluster, and may have transactions open in its internal topics
+    `on_hung`          is called if a transaction is open that no coordinator knows; None if the system reports none
+    `created_topics`   gives the topics that the run has created, also those that its pipeline does not name
+    `database`         the JDBC URL of the run's own database, and `positions_table` the workers' offsets in it
+    `tracker`          knows the transactions of an application
+    `write_requests`   writes the table `requests` to a path and returns its size; None if the run has none
+    `record_bytes`     the size of a record, for the time limit
+    `named_inputs`     whether the scenario has `[inputs.NAME]` and not `[load]`, for messages
+    """
+
+    admin: Admin
+    connection: Connection
+    connect: Callable[[str], AbstractContextManager[Connection]]
+    logs: BrokerLogs | None = None
+    shared: bool = False
+    on_hung: Callable[[], None] | None = None
+    created_topics: Callable[[], Set[str]] = set
+    database: str = ""
+    positions_table: str = ""
+    schema_registry: str = ""
+    tracker: TransactionTracker | None = None
+    write_requests: Callable[[Path], int] | None = None
+    record_bytes: int = 0
+    named_inputs: bool = False

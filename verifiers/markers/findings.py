@@ -1,0 +1,152 @@
+"""Turn a matching of markers into findings, reasons for `unknown`, and notes on what is outside of the window."""
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from operator import itemgetter
+
+from pyspark.sql import DataFrame, Row
+from pyspark.sql import functions as F
+
+from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason
+from onceproof.harness.record.snapshot import COORDINATORS
+from onceproof.verifiers.markers import open_spans
+from onceproof.verifiers.markers.logs import PARTITION, TransactionLogs
+from onceproof.verifiers.markers.matching import Tally
+from onceproof.verifiers.markers.open_spans import Fate, Sample
+from onceproof.verifiers.spark.frames import rows
+
+# The kind of a row of `Rules.java` → its class, and what it means.
+KINDS = {
+    "torn": ("torn-transaction", "markers end transactions in another way than their coordinator decided"),
+    "hung": (
+        "hung-transaction",
+        "decisions have no marker in a partition, or batches belong to no transaction of a coordinator",
+    ),
+    "aborted": (
+        "hung-transaction",
+        "transactions were hung, and were aborted without a decision, as `kafka-transactions.sh abort` does",
+    ),
+    "zombie": ("zombie-write", "markers of an older coordinator, or batches of an older producer epoch, were accepted"),
+}
+UNALIGNED = "their partition has too many transactions that do not fit the coordinators' decisions"
+_ORDER = [*PARTITION, "offset"]
+_OPEN_MAX = 100_000
+
+
+@dataclass(frozen=True, kw_only=True)
+class MarkerOutcome:
+    """What the markers show."""
+
+    findings: list[Finding]
+    reasons: list[Reason]
+    limits: list[Limit]
+
+
+def judge(logs: TransactionLogs, matched: DataFrame, tally: Tally, *, samples_max: int = SAMPLES_MAX) -> MarkerOutcome:
+    """Return what the rows of `matching.match` show."""
+    samples: dict[str, list[Sample]] = defaultdict(list)
+    counts: Counter[str] = Counter()
+    for row in _anomalies(matched, tally, samples_max):
+        samples[row["kind"]].append(_sample(row))
+        counts[row["kind"]] = row["count"]
+    fates: dict[Fate, list[Sample]] = defaultdict(list)
+    unexplained = (
+        rows(matched.where("kind = 'open'").orderBy(*_ORDER).limit(_OPEN_MAX)) if tally.anomalies else []
+    )  # speed
+    for span in open_spans.with_times(logs, list(map(_sample, unexplained))):
+        fates[open_spans.fate(logs, span, clocks_agree=tally.clocks_agree)].append(span.sample)
+    counts["hung"] += len(fates["hung"])
+    hung = sorted(samples["hung"] + fates["hung"], key=itemgetter(*_ORDER))[:samples_max]
+    still_open = open_spans.with_times(logs, [each for each in hung if "timestamp_ms" in each])
+    samples["hung"] = [
+        open_spans.hung_sample(logs, next(still_open)) if "timestamp_ms" in each else each for each in hung
+    ]
+    findings = [
+        Finding(cls=KINDS[kind][0], count=counts[kind], says=KINDS[kind][1], samples=each)
+        for kind, each in sorted(samples.items())
+        if each
+    ]
+    reasons = [unknown(each) for each in _reasons(logs, tally, fates)]
+    return MarkerOutcome(findings=findings, reasons=reasons, limits=list(_limits(logs, tally, len(fates["recent"]))))
+
+
+def unknown(says: str) -> Reason:
+    """Return a reason for which the logs do not determine the answer."""
+    return Reason(kind="indeterminate", says=says)
+
+
+def first_of(places: Sequence[str]) -> str:
+    """Return the first three of some names."""
+    return ", ".join(places[:3]) + (", …" if len(places) > 3 else "")
+
+
+def _anomalies(matched: DataFrame, tally: Tally, samples_max: int) -> list[Row]:
+    """Return the first rows of each kind that is a finding, in order, each with the `count` of its kind."""
+    if not tally.anomalies and not tally.coordinator_changes:  # speed
+        return []
+    wrong = matched.where(F.col("kind").isin(*KINDS) & (F.lit(tally.clocks_agree) | ~F.col("by_clock")))
+    wrong = wrong.select(*_ORDER, "kind", "sample").unionAll(_older_coordinators(matched))
+    nth = f"row_number() OVER (PARTITION BY kind ORDER BY {', '.join(_ORDER)}, sample) AS nth"
+    first = wrong.selectExpr("*", nth, "count(*) OVER (PARTITION BY kind) AS count").where(f"nth <= {samples_max}")
+    return sorted(rows(first), key=itemgetter("nth"))
+
+
+def _sample(row: Row) -> Sample:
+    return {**{name: row[name] for name in _ORDER}, **json.loads(row["sample"])}
+
+
+def _older_coordinators(matched: DataFrame) -> DataFrame:
+    """Return the markers that stand behind another producer's marker of a higher epoch of the same coordinator.
+
+    A marker that an old coordinator sent may come in behind the first one of its successor. But the successor then
+    sends it again, since the old one can no longer record that it is written. So a marker is only wrong if it stays
+    the last one of its decision, and the coordinator has recorded that the markers are written.
+    """
+    markers = matched.where("kind = 'markers' AND markers.log >= 0").select(*_ORDER, "sample", "markers.*")
+    firsts = markers.groupBy(*PARTITION, "log", F.col("epoch").alias("newer")).agg(F.min("offset").alias("since"))
+    behind = markers.join(firsts, [*PARTITION, "log"]).where("newer > epoch AND since < last")
+    highest = behind.groupBy(*PARTITION, "last", "sample").agg(F.max("newer").alias("highest"))
+    sample = """concat(left(sample, length(sample) - 1), ',"highest_coordinator_epoch":', highest, '}') AS sample"""
+    return highest.selectExpr(*PARTITION, "last AS offset", "'zombie' AS kind", sample)
+
+
+def _reasons(logs: TransactionLogs, tally: Tally, fates: Mapping[Fate, Sequence[Sample]]) -> Iterator[str]:
+    if count := tally.without_states * logs.missing + len(fates["without-states"]):
+        why = f"states of transactional ids are missing, since not all of {COORDINATORS} could be read"
+        yield _not_judged(count, why, fates["without-states"])
+    elif tally.before and logs.of_run:  # the window of a run is all of it
+        removed = sum(log.removed for log in logs.coordinators.values())
+        yield _not_judged(tally.before, f"compaction removed {removed} records of {COORDINATORS}")
+    elif tally.before and not tally.spans:
+        yield f"no transaction can be judged: the states of all {tally.before:,} are gone from {COORDINATORS}"
+    if tally.unaligned:
+        yield _not_judged(tally.unaligned, UNALIGNED)
+    if undecided := fates["undecided"]:
+        why = "the ends of the logs may be missing, since a segment is cut off or brokers ran when they were read"
+        yield _not_judged(len(undecided), why, undecided)
+
+
+def _not_judged(count: int, why: str, still_open: Sequence[Sample] = ()) -> str:
+    places = [f"{each['topic']}/{each['partition']} offset {each['offset']}" for each in still_open]
+    where = f"; open, and perhaps hung: {first_of(places)}" if places else ""
+    return f"{_transactions(count)} cannot be judged: {why}{where}"
+
+
+def _transactions(count: int) -> str:
+    return "1 transaction" if count == 1 else f"{count:,} transactions"
+
+
+def _limits(logs: TransactionLogs, tally: Tally, recent: int) -> Iterator[Limit]:
+    if (before := tally.before - tally.without_states * logs.missing) and not logs.of_run:
+        why = f"compaction has removed their states from {COORDINATORS}, or they were not read"
+        yield Limit(says=f"{before:,} transactions ended before the window: {why}")
+    if after := tally.after + recent:
+        yield Limit(says=f"{after:,} transactions end after the window: they were in flight when the logs were read")
+    if undecided := tally.undecided + tally.by_clock * (not tally.clocks_agree):
+        yield Limit(
+            classes=("torn-transaction", "hung-transaction"),
+            says=f"it is undecided whether a marker is surplus or missing among {_transactions(undecided)}: without "
+            "transaction version 2 they are alike, a log is cut, and no timestamps match markers and states",
+        )
