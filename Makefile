@@ -40,13 +40,13 @@ conditions: tools
 
 # The examples of frameworks under faults, for about an hour. Rewrites the table in docs/frameworks.md.
 frameworks: setup
-	$(VENV)/python -m onceproof.cli.frameworks docs/frameworks.md
+	$(VENV)/python -m onceproof.tools.frameworks docs/frameworks.md
 
 # Explores a copier for each client library, for about two hours. Rewrites the table in docs/clients.md. With NEWEST=1,
 # it takes the newest release of each library in place of the pinned one.
 clients: setup
 	@bash $(CI)/clients.sh
-	$(VENV)/python -m onceproof.cli.libraries docs/clients.md $(if $(NEWEST),--newest)
+	$(VENV)/python -m onceproof.tools.libraries docs/clients.md $(if $(NEWEST),--newest)
 
 # Needs Go.
 workflows:
@@ -64,7 +64,7 @@ format: tools
 	$(VENV)/ruff format .
 
 docs: tools
-	$(VENV)/python -m onceproof.cli.manual docs
+	$(VENV)/python -m onceproof.tools.manual docs
 	NO_MKDOCS_2_WARNING=1 $(VENV)/mkdocs build --strict
 
 setup:
@@ -84,7 +84,7 @@ lock: tools
 
 # The hashes of the releases that are known: downloads them all, which takes some minutes.
 hashes: tools
-	$(VENV)/python -m onceproof.cli.pins harness/artifacts/hashes.json
+	$(VENV)/python -m onceproof.tools.pins harness/artifacts/hashes.json
 
 # The wheel and the source distribution, in dist/.
 package: tools

@@ -38,8 +38,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from onceproof import pytest_aliases
-
 if TYPE_CHECKING:
     from onceproof.harness.cluster.cluster import Cluster
     from onceproof.harness.cluster.pool import Clusters
@@ -47,6 +45,8 @@ if TYPE_CHECKING:
     from onceproof.harness.record.exploration import Exploration
     from onceproof.harness.record.results import Results
     from onceproof.run.run import Run
+
+pytest_plugins = ["onceproof.compat.pytest_names"]
 
 _RELEASE = pytest.StashKey[str | None]()
 _MASTER = "local[*]"
@@ -89,20 +89,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     )
 
 
-@pytest.hookimpl(wrapper=True)
-def pytest_load_initial_conftests(
-    early_config: pytest.Config, parser: pytest.Parser, args: list[str]
-) -> Iterator[None]:
-    """Add the deprecated fixtures and option, in the order in which a project's own ones come first."""
-    pytest_aliases.add_fixtures(early_config.pluginmanager)
-    yield
-    pytest_aliases.add_option(parser, args)
-
-
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker `chaos`, and choose the session's seed if none is given."""
     config.addinivalue_line("markers", _MARKER)
-    pytest_aliases.configure(config)
     if config.option.chaos_seed is None:
         handed = getattr(config, "workerinput", {}).get(_SEED)
         config.option.chaos_seed = secrets.randbelow(1_000_000) if handed is None else handed

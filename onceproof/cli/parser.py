@@ -16,7 +16,6 @@ from onceproof.cli import (
     clusters,
     commands,
     completion,
-    deprecated,
     explore,
     groups,
     init,
@@ -120,7 +119,6 @@ def parser() -> argparse.ArgumentParser:
     completion.add(subcommands, parser)
     for name in _WRITING:
         clusters.add_allow_writes(subcommands.choices[name])
-    deprecated.add(subcommands.choices)
     for each in subcommands.choices.values():
         each.set_defaults(parser=each)  # which knows the options of the command
     return parser
@@ -138,5 +136,4 @@ def parse(arguments: Sequence[str] | None) -> argparse.Namespace:
         ]
         wrong = next((each.partition("=")[0] for each in unknown if each.startswith("-")), "")
         options.parser.error(f"unrecognized arguments: {' '.join(unknown)}{suggestion(wrong, known)}")
-    deprecated.soak_length(options)
     return options

@@ -7,7 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import commands, deprecated, machine, scenarios, values
+from onceproof.cli import commands, machine, scenarios, values
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
@@ -40,7 +40,7 @@ def add(subcommands: Any) -> None:
     )
     soak.add_argument(
         "--runs",
-        action=deprecated.FolderOrCount,
+        type=Path,
         metavar="FOLDER",
         default=Path("runs/soak"),
         help="parent of the runs' folders (default: runs/soak)",

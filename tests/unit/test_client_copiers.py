@@ -9,7 +9,7 @@ import pytest
 
 from onceproof.harness.base import paths
 from onceproof.harness.model import scenario
-from onceproof.suite import libraries, library_releases
+from onceproof.tools import library_releases, library_table
 
 CLIENTS = paths.applications_dir() / "clients"
 PINS = {
@@ -49,8 +49,8 @@ def test_all_copiers_have_the_same_load_and_expectation(name):
 
 def test_the_table_has_every_copier_and_the_analysis_every_explanation():
     page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text()
-    assert sorted(libraries.NAMES) == NAMES
-    assert {each.section for each in libraries.explanations()} == set(re.findall(r"(?m)^### (.*)$", page))
+    assert sorted(library_table.NAMES) == NAMES
+    assert {each.section for each in library_table.explanations()} == set(re.findall(r"(?m)^### (.*)$", page))
 
 
 @pytest.mark.long

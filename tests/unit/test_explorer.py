@@ -15,10 +15,10 @@ from onceproof.harness.record.events import FaultOutcome
 from onceproof.harness.record.exploration import Exploration
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.report import coverage
-from onceproof.suite import libraries
 from onceproof.suite.explore import start, suspects
 from onceproof.suite.explore.explorer import Explorer, Limits
 from onceproof.suite.explore.trials import Met
+from onceproof.tools import library_table
 from tests.unit.test_answers import APP
 from tests.unit.test_explore_cells import copier
 
@@ -151,14 +151,18 @@ def test_a_late_request_is_a_hole_only_if_the_broker_took_it(tmp_path, errors, s
     late = "EndTxn:close:late"
     state = Paper(tmp_path, during([late]), outcomes={late: {"errors": errors}}).explore()
     assert not_safe(state) == {late: status}
-    assert libraries.is_explained("librdkafka", state) == (status == "hole")
-    assert ("**not explained**" in libraries.table({"librdkafka": state})) == (status == "unsafe")
+    assert library_table.is_explained("librdkafka", state) == (status == "hole")
+    assert ("**not explained**" in library_table.table({"librdkafka": state})) == (status == "unsafe")
 
 
 def test_the_table_keeps_the_rows_of_libraries_that_were_not_explored(tmp_path):
     state = Paper(tmp_path, during(["EndTxn:close:late"])).explore()
-    one = libraries.table({"sarama": state})
-    assert libraries.table({"java": state}, f"\n{one}\n") == libraries.table({"java": state, "sarama": state}) != one
+    one = library_table.table({"sarama": state})
+    assert (
+        library_table.table({"java": state}, f"\n{one}\n")
+        == library_table.table({"java": state, "sarama": state})
+        != one
+    )
 
 
 def test_it_resumes_with_what_is_left(tmp_path):

@@ -5,29 +5,30 @@ from pathlib import Path
 
 import pytest
 
-from onceproof.cli import frameworks as command
 from onceproof.harness.base import paths
 from onceproof.harness.model import scenario
-from onceproof.suite import battery, frameworks
+from onceproof.suite import battery
+from onceproof.tools import framework_table
+from onceproof.tools import frameworks as command
 from tests.unit.test_battery import ACKS, tried
 
 
-@pytest.mark.parametrize("name", frameworks.EXAMPLES)
+@pytest.mark.parametrize("name", framework_table.EXAMPLES)
 def test_each_cell_is_a_scenario(name, monkeypatch, tmp_path):
-    example = frameworks.EXAMPLES[name]
+    example = framework_table.EXAMPLES[name]
     monkeypatch.chdir(paths.applications_dir() / example.folder)
     written = [battery.write(Path(cell.file), tmp_path, [cell.plan])[0][1] for cell in example.cells()]
     assert len({scenario.load(path).name for path in written}) == 4
 
 
 def test_what_is_not_as_expected_is_bold():
-    right, *_, broken = frameworks.EXAMPLES["flink"].cells()
+    right, *_, broken = framework_table.EXAMPLES["flink"].cells()
     valid = replace(tried("kill-worker"), recovery_s=12.2)
-    assert frameworks.entry(right, valid) == "valid (12 s)"
-    assert frameworks.entry(right, replace(valid, lints=[ACKS])) == "**valid (12 s); lints: acks**"
-    assert frameworks.entry(broken, valid) == "**valid**"
-    assert frameworks.entry(broken, tried("kill-worker", "invalid")) == "invalid"
-    assert "| Flink | valid | not run | not run | not run |\n" in frameworks.table({right.key: "valid"})
+    assert framework_table.entry(right, valid) == "valid (12 s)"
+    assert framework_table.entry(right, replace(valid, lints=[ACKS])) == "**valid (12 s); lints: acks**"
+    assert framework_table.entry(broken, valid) == "**valid**"
+    assert framework_table.entry(broken, tried("kill-worker", "invalid")) == "invalid"
+    assert "| Flink | valid | not run | not run | not run |\n" in framework_table.table({right.key: "valid"})
 
 
 @pytest.mark.parametrize(

@@ -10,13 +10,14 @@ from xml.etree import ElementTree
 import pytest
 from pydantic import TypeAdapter
 
-from onceproof.cli import machine, reference
+from onceproof.cli import machine
 from onceproof.cli.main import main
 from onceproof.report import documents
 from onceproof.report.badge import badge
 from onceproof.suite import matrix
 from onceproof.suite.matrix import Cell
 from onceproof.suite.soak import Soak
+from onceproof.tools import reference
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS
 

@@ -8,7 +8,7 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from markdown_it import MarkdownIt
 
-from onceproof.cli import manual
+from onceproof.tools import manual
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
@@ -65,7 +65,7 @@ def test_the_readme_and_the_site_list_every_page():
 def test_no_generated_page_is_stale():
     made = manual.pages(DOCS)
     stale = [path.name for path, text in made.items() if not path.exists() or path.read_text(encoding="utf-8") != text]
-    assert stale == [], "run: python -m onceproof.cli.manual docs"
+    assert stale == [], "run: python -m onceproof.tools.manual docs"
     assert set((DOCS / "reference").iterdir()) <= set(made)
 
 

@@ -12,12 +12,13 @@ from typing import Any, get_args
 import pytest
 from pydantic import BaseModel
 
-from onceproof.cli import main, reference
+from onceproof.cli import main
 from onceproof.harness.model import registry
 from onceproof.harness.model.scenario import FindingClass, Scenario, parse
 from onceproof.harness.model.spec import Strict
 from onceproof.harness.record import tables
 from onceproof.harness.record.events import kinds
+from onceproof.tools import reference
 
 ROOT = Path(__file__).parents[2]
 FAULTS = registry.names("fault")

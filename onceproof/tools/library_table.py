@@ -34,7 +34,7 @@ class Explanation:
 @cache
 def explanations() -> tuple[Explanation, ...]:
     """Return what is known, in the order in which it is tried on a finding."""
-    text = Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")
+    text = Path(__file__).with_name("libraries.toml").read_text(encoding="utf-8")
     return tuple(Explanation(**each) for each in tomllib.loads(text)["explanations"])
 
 

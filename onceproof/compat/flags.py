@@ -3,8 +3,10 @@
 import argparse
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from functools import wraps
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 from onceproof.cli import values
@@ -17,6 +19,28 @@ _RENAMED = (
     ("soak", "--folder", "--runs"),
     ("bench", "--folder", "--runs"),
 )
+
+
+def extend(module: ModuleType) -> None:
+    """Let `parser` and `parse` of the module `cli.parser` know the old options."""
+    new_parser, new_parse = module.parser, module.parse
+
+    @wraps(new_parser)
+    def parser() -> argparse.ArgumentParser:
+        made: argparse.ArgumentParser = new_parser()
+        [commands] = (each.choices for each in made._actions if isinstance(each, argparse._SubParsersAction))
+        add(commands)
+        runs = commands["soak"]._option_string_actions["--runs"]
+        runs.__class__, runs.type = FolderOrCount, None  # in place, so that it keeps its line in the help
+        return made
+
+    @wraps(new_parse)
+    def parse(arguments: Sequence[str] | None) -> argparse.Namespace:
+        options: argparse.Namespace = new_parse(arguments)
+        soak_length(options)
+        return options
+
+    vars(module).update(parser=parser, parse=parse)
 
 
 class _Deprecated(argparse.Action):

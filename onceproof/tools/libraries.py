@@ -1,6 +1,6 @@
 """Explore a copier for each client library, and write the table of the results (`make clients`).
 
-    python -m onceproof.cli.libraries docs/clients.md [NAME ...] [--newest] [--runs FOLDER] [--resume] [--keep]
+    python -m onceproof.tools.libraries docs/clients.md [NAME ...] [--newest] [--runs FOLDER] [--resume] [--keep]
 
 The rows of libraries that are not explored stay, so the table can be filled a few libraries at a time. Exit status: 0
 if the analysis explains every finding of this call, 1 otherwise, 2 for bad input, 3 if the harness failed.
@@ -13,24 +13,25 @@ from contextlib import chdir, closing
 from pathlib import Path
 
 from onceproof.cli import commands, scenarios
-from onceproof.cli.marked_table import MarkedTable
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import scenario
 from onceproof.harness.record.exploration import Exploration
-from onceproof.suite import libraries, library_releases, preflight
+from onceproof.suite import preflight
 from onceproof.suite.explore import start
 from onceproof.suite.explore.explorer import Limits
-from onceproof.suite.libraries import NAMES
+from onceproof.tools import library_releases, library_table
+from onceproof.tools.library_table import NAMES
+from onceproof.tools.marked_table import MarkedTable
 
 _MASTER = "local[*]"
 
 
 def main(arguments: Sequence[str]) -> int:
     """Explore what the arguments name, and return the exit status."""
-    parser = argparse.ArgumentParser(prog="python -m onceproof.cli.libraries", description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser(prog="python -m onceproof.tools.libraries", description=__doc__.splitlines()[0])
     parser.add_argument("page", type=Path, help="the Markdown file with the table")
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"of {', '.join(NAMES)} (default: all)")
     parser.add_argument("--newest", action="store_true", help="use each library's newest release, not the pinned one")
@@ -46,8 +47,8 @@ def main(arguments: Sequence[str]) -> int:
         with closing(Clusters(keep=options.keep)) as clusters:
             for name in options.names or NAMES:
                 state = _explore(name, folder / name, clusters, options)
-                explained &= libraries.is_explained(name, state)
-                page.write(libraries.table({name: state}, page.read()))
+                explained &= library_table.is_explained(name, state)
+                page.write(library_table.table({name: state}, page.read()))
     except (BadInput, HarnessError) as error:
         sys.stderr.write(f"{error}\n")
         return commands.BAD_INPUT if isinstance(error, BadInput) else commands.FAILED

@@ -1,21 +1,47 @@
 """Deprecated names of the pytest plugin, from release 1034e51. Each gives way to a project or plugin that has it too.
 
-They raise no warning, since that would fail the tests of a project in which warnings are errors.
+They raise no warning, since that would fail the tests of a project in which warnings are errors. This module is a
+plugin that ours names in `pytest_plugins`. It may be imported before pytest loads it, hence PYTEST_DONT_REWRITE.
 """
 
 from __future__ import annotations
 
 import argparse
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 import pytest
+
+from onceproof.compat import finder
 
 if TYPE_CHECKING:
     from onceproof.harness.cluster.cluster import Cluster
     from onceproof.harness.cluster.pool import Clusters
 
 _OPTION = "--kafka-version"
+
+
+def extend(plugin: ModuleType) -> None:
+    """Let `onceproof.pytest_plugin` answer the name of the hook below. `dir` omits it, or pytest would register it."""
+
+    def look_up(name: str) -> object:
+        if name != pytest_load_initial_conftests.__name__:
+            raise AttributeError(f"module {plugin.__name__!r} has no attribute {name!r}")
+        return pytest_load_initial_conftests
+
+    vars(plugin)["__getattr__"] = look_up
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_load_initial_conftests(
+    early_config: pytest.Config, parser: pytest.Parser, args: list[str]
+) -> Iterator[None]:
+    """Add the old fixtures and option, in the order in which a project's own ones come first."""
+    finder.install()  # pytest's import hook is ahead of it if a program imported onceproof before `pytest.main()`
+    add_fixtures(early_config.pluginmanager)
+    yield
+    add_option(parser, args)
 
 
 class _ClusterFixture:
@@ -58,7 +84,7 @@ def add_option(parser: pytest.Parser, arguments: Sequence[str]) -> None:
         parser.getgroup("onceproof").addoption(_OPTION, dest="chaos_kafka", help=argparse.SUPPRESS)
 
 
-def configure(config: pytest.Config) -> None:
+def pytest_configure(config: pytest.Config) -> None:
     """Answer `config.getoption` for the old option, and register the markers `quick` and `long`."""
     if not hasattr(config.option, _OPTION):  # `getoption` takes an option that is not declared for an attribute
         setattr(config.option, _OPTION, config.option.chaos_kafka)

@@ -1,6 +1,6 @@
 """The reference of the documentation: every key, option, event and table, from the code that reads or writes them.
 
-    python -m onceproof.cli.reference docs/reference
+    python -m onceproof.tools.reference docs/reference
 
     scenario.md             keys of a scenario, systems, workloads and checks
     faults.md               every registered fault with its keys

@@ -1,6 +1,6 @@
 """Write the generated pages of the manual: the reference, and the catalogue.
 
-    python -m onceproof.cli.manual docs
+    python -m onceproof.tools.manual docs
 
 The catalogue keeps the measurements that its page has. `onceproof list --page FILE --runs FOLDER` replaces them.
 """
@@ -10,8 +10,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from onceproof.cli import reference
 from onceproof.suite import catalogue
+from onceproof.tools import reference
 
 _CATALOGUE = "catalogue.md"
 _SECONDS = re.compile(r"^\| (\S+) \|.*\| (\d+) \|$", re.MULTILINE)

@@ -1,6 +1,6 @@
 """Run the examples of frameworks, and write the table of their verdicts (`make frameworks`).
 
-    python -m onceproof.cli.frameworks docs/frameworks.md [NAME ...] [--runs FOLDER] [--resume] [--keep]
+    python -m onceproof.tools.frameworks docs/frameworks.md [NAME ...] [--runs FOLDER] [--resume] [--keep]
 
 The table replaces what the page has between its two marker lines. It has every result in the folder of the runs, so it
 can be filled a few frameworks at a time. Exit status: 0 if every run of this call was as expected, 1 otherwise, 2 for
@@ -16,21 +16,22 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.cli import commands, scenarios
-from onceproof.cli.marked_table import MarkedTable
 from onceproof.harness.base import files, paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import scenario
-from onceproof.suite import batch, battery, frameworks, preflight, repeat
-from onceproof.suite.frameworks import EXAMPLES, Cell
+from onceproof.suite import batch, battery, preflight, repeat
+from onceproof.tools import framework_table
+from onceproof.tools.framework_table import EXAMPLES, Cell
+from onceproof.tools.marked_table import MarkedTable
 
 _MASTER = "local[*]"
 
 
 def main(arguments: Sequence[str]) -> int:
     """Run what the arguments name, and return the exit status."""
-    parser = argparse.ArgumentParser(prog="python -m onceproof.cli.frameworks", description=__doc__.splitlines()[0])
+    parser = argparse.ArgumentParser(prog="python -m onceproof.tools.frameworks", description=__doc__.splitlines()[0])
     parser.add_argument("page", type=Path, help="the Markdown file with the table")
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"of {', '.join(EXAMPLES)} (default: all)")
     parser.add_argument("--runs", type=Path, default=Path("runs/frameworks"), help="parent of the runs' folders")
@@ -58,13 +59,13 @@ def _fill(page: MarkedTable, cells: Sequence[Cell], folder: Path, clusters: Clus
         if cell.key in done:
             continue
         tried = _run(cell, folder / cell.folder, clusters)
-        entries[cell.key] = frameworks.entry(cell, tried)
+        entries[cell.key] = framework_table.entry(cell, tried)
         done.add(cell.key)
         status = status if cell.as_expected(tried) else commands.NOT_AS_EXPECTED
         commands.say(f"{cell.key}: {entries[cell.key]}, in {tried.seconds:.0f} s")
         files.write(stored, json.dumps(entries, indent=1) + "\n")
-        page.write(frameworks.table(entries))
-    commands.say(frameworks.table(entries))
+        page.write(framework_table.table(entries))
+    commands.say(framework_table.table(entries))
     return status
 
 

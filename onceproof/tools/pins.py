@@ -1,6 +1,6 @@
 """Write harness/artifacts/hashes.json: the hashes of the releases below, and of the base images and Go modules.
 
-    python -m onceproof.cli.pins harness/artifacts/hashes.json
+    python -m onceproof.tools.pins harness/artifacts/hashes.json
 
 Every release is downloaded into an empty folder by the clients that a run uses: Ivy, which compares each jar with the
 checksum that Maven Central publishes, uv, Go and Docker. The digest of an image stays as it is if no registry answers.
