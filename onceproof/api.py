@@ -8,7 +8,6 @@ from __future__ import annotations
 import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, get_args
@@ -72,25 +71,16 @@ def run_scenario(
     )
     if kafka is not None:
         loaded = lookup.on_release(loaded, str(kafka))
-    from onceproof.suite import batch, preflight, repeat
+    from onceproof.suite.runner import Runner
 
-    preflight.machine(spark_master)
-    preflight.check(loaded, where, spark_master)
     source = "" if isinstance(scenario, Scenario) else where
-    done: list[CompletedRun] = []
-    with Progress(quiet=quiet) as progress, consent.given(allow_writes):
-        options = batch.Options(
-            folder=preflight.writable(Path(runs)),
-            progress=progress,
-            command=partial(repeat.command, runs=Path(runs), source=source, faults=faults, mode=mode),
-            master=spark_master,
-            mode=mode,
-            keep=keep,
-            faults=faults,
-        )
-        wanted = [(loaded, secrets.randbelow(1_000_000) if seed is None else seed)]
-        batch.run(wanted, options, lambda run, judged, _: done.append(CompletedRun(folder=run.folder, results=judged)))
-    return done[0]
+    runner = Runner(
+        folder=Path(runs), master=spark_master, mode=mode, faults=faults, keep=keep, quiet=quiet, source=source
+    )
+    runner.check({where: loaded})
+    with consent.given(allow_writes), runner:
+        finished = runner.run(loaded, secrets.randbelow(1_000_000) if seed is None else seed)
+    return CompletedRun(folder=finished.run.folder, results=finished.results)
 
 
 def verify(

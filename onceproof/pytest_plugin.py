@@ -45,11 +45,11 @@ if TYPE_CHECKING:
     from onceproof.harness.record.exploration import Exploration
     from onceproof.harness.record.results import Results
     from onceproof.run.run import Run
+    from onceproof.suite.runner import Runner
 
 pytest_plugins = ["onceproof.compat.pytest_names"]
 
 _RELEASE = pytest.StashKey[str | None]()
-_MASTER = "local[*]"
 _SEED = "onceproof_chaos_seed"  # in what a process of pytest-xdist is given
 _SELECTED = "onceproof_chaos_selected"  # in what it hands back
 _MARKER = (
@@ -211,30 +211,26 @@ class Chaos:
         cannot be run fails the test in one line, before a cluster is started.
         """
         from onceproof.harness.base.errors import BadInput, HarnessError
-        from onceproof.run.run import Run
-        from onceproof.suite import repeat
 
         self.started = True
         named = scenario or self._scenario
         if named is None:
             raise pytest.UsageError("no scenario: name one in @pytest.mark.chaos(...) or pass it to the call")
+        runner = self._runner(named, faults=faults)
         try:
-            loaded = self._checked(named)
+            loaded = self._checked(named, runner)
             cluster = self._clusters.borrow(loaded.cluster)
         except (BadInput, HarnessError) as error:
             pytest.fail(str(error), pytrace=False)
-        source = named if isinstance(named, Path) else ""
-        command = repeat.command(loaded, self.seed, runs=self._runs, source=source, faults=faults)
-        return Run(
-            loaded,
-            seed=self.seed,
-            cluster=cluster,
-            runs=self._runs,
-            command=command,
-            faults=faults,
-        )
+        return runner.new_run(loaded, self.seed, cluster)
 
-    def _checked(self, named: Scenario | Path) -> Scenario:
+    def _runner(self, named: Scenario | Path, *, faults: bool = True) -> Runner:
+        from onceproof.suite.runner import Runner
+
+        source = named if isinstance(named, Path) else ""
+        return Runner(folder=self._runs, faults=faults, source=source, shared_clusters=self._clusters)
+
+    def _checked(self, named: Scenario | Path, runner: Runner) -> Scenario:
         """Return the scenario, checked as `onceproof check` does. Raises BadInput when it cannot be run here.
 
         Spark is started, since a verdict will be asked for. The SQL of a workload by file is waited for.
@@ -242,17 +238,14 @@ class Chaos:
         from onceproof.harness.base.errors import BadInput
         from onceproof.harness.model import scenario as scenarios
         from onceproof.run import spark_warmup
-        from onceproof.suite import preflight
 
         loaded = scenarios.load(named) if isinstance(named, Path) else named
         if self._version:
             spec = loaded.cluster.model_copy(update={"version": self._version})
             loaded = loaded.model_copy(update={"cluster": spec})
         where = str(named) if isinstance(named, Path) else loaded.name
-        preflight.writable(self._runs)
-        preflight.machine(_MASTER)
-        preflight.check(loaded, where)
-        analysed = spark_warmup.start_spark(_MASTER, loaded)
+        runner.check({where: loaded})
+        analysed = spark_warmup.start_spark(runner.master, loaded)
         try:
             analysed()
         except BadInput as error:
@@ -277,34 +270,26 @@ class Chaos:
     ) -> Exploration:
         """Explore the marker's application as `onceproof explore` does, and fail with the findings if there are any."""
         from onceproof.harness.base.errors import BadInput, HarnessError
-        from onceproof.harness.base.progress import Progress
         from onceproof.report import coverage
         from onceproof.suite.explore import start
-        from onceproof.suite.explore.explorer import Limits
+        from onceproof.suite.explore.explorer import Explorer, Limits
+        from onceproof.suite.explore.trials import CellRunner
 
         self.started, file = True, self._scenario
         if file is None:
             raise pytest.UsageError("no application: name one in @pytest.mark.chaos(app=...)")
         if isinstance(only, str) or isinstance(skip, str):
             raise pytest.UsageError("chaos.explore: only and skip: expected lists of patterns")
+        runner, limits = self._runner(file), Limits(only=only, skip=skip, minutes=minutes, first=first)
         try:
-            loaded = self._checked(file)
-            self.folder = folder = self._runs / "explore" / f"{loaded.name}-{secrets.token_hex(3)}"
-            state = start.explore(
-                file,
-                loaded,
-                start.state_of(file, loaded, folder, seed=self.seed, resume=False, master=_MASTER),
-                folder=folder,
-                limits=Limits(only=only, skip=skip, minutes=minutes, first=first),
-                clusters=self._clusters,
-                progress=Progress(quiet=True),
-                say=print,
-                master=_MASTER,
-            )
+            loaded = self._checked(file, runner)
+            self.folder = runner.folder = self._runs / "explore" / f"{loaded.name}-{secrets.token_hex(3)}"
+            state = start.checked_state(runner, file, loaded, seed=self.seed, resume=False)
+            Explorer(CellRunner(file=file, loaded=loaded, runner=runner), state, limits, print).explore()
         except (BadInput, HarnessError) as error:
             pytest.fail(str(error), pytrace=False)
         if not state.held:
-            pytest.fail(coverage.text(state, folder), pytrace=False)
+            pytest.fail(coverage.text(state, self.folder), pytrace=False)
         return state
 
     def explain(self, results: Results) -> str:

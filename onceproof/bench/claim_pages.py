@@ -9,6 +9,8 @@ from typing import Any
 
 import matplotlib
 
+from onceproof.report.table import Table
+
 matplotlib.use("svg")
 from matplotlib import pyplot as plt
 from matplotlib.axes import Axes
@@ -82,7 +84,7 @@ def table(cells: Sequence[Cell]) -> str:
     heads += ["difference in ms" if claim == "cost" else "ratio", "95% interval"]
     if claim == "scope":
         heads += ["MB", "connections"]
-    lines = [f"| {' | '.join(heads)} |", "|---" * len(heads) + "|"]
+    rows = []
     for each in cells:
         medians = [_number(statistics.median_high(side)) for side in zip(*each.pairs, strict=True)]
         effect = each.effect
@@ -90,8 +92,8 @@ def table(cells: Sequence[Cell]) -> str:
         shown += [_number(effect.median), f"{_number(effect.low)} to {_number(effect.high)}"]
         if each.peaks:
             shown += [f"{before:,.0f} → {after:,.0f}" for before, after in zip(*each.peaks, strict=True)]
-        lines.append(f"| {' | '.join(shown)} |")
-    return "\n".join(lines) + "\n"
+        rows.append(shown)
+    return Table(heads, rows).markdown()
 
 
 def _number(value: float) -> str:

@@ -30,6 +30,7 @@ from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.context.settled import lag
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
+from onceproof.report.table import Table
 from onceproof.run import ready
 from onceproof.run.run import Run
 
@@ -156,16 +157,12 @@ def _turn(name: str, size: int, records: int, turn: int, cluster: Cluster, folde
 
 def table(found: Mapping[int, Mapping[str, Sequence[float]]]) -> str:
     """Return the median rates, and the ratios to the loop in Java with their intervals, as a table in Markdown."""
-    lines = [
-        "| bytes of a record | copier | records/s | MB/s | relative to the loop in Java | 95% interval |",
-        "|---|---|---|---|---|---|",
-    ]
+    heads = ("bytes of a record", "copier", "records/s", "MB/s", "relative to the loop in Java", "95% interval")
+    rows = []
     for size, rates in found.items():
         for name, turns in rates.items():
             whole = interval(turns)
             ratio = interval([mine / java for mine, java in zip(turns, rates[JAVA], strict=True)])
-            lines.append(
-                f"| {size} | {name} | {whole.median:,.0f} | {whole.median * size / 1e6:.1f} "
-                f"| {ratio.median:.2f} | {ratio.low:.2f} to {ratio.high:.2f} |"
-            )
-    return "\n".join(lines) + "\n"
+            speed = f"{whole.median:,.0f}", f"{whole.median * size / 1e6:.1f}"
+            rows.append((str(size), name, *speed, f"{ratio.median:.2f}", f"{ratio.low:.2f} to {ratio.high:.2f}"))
+    return Table(heads, rows).markdown()

@@ -27,6 +27,7 @@ from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.codecs.encoders import encoder
+from onceproof.report.table import Bold, Table
 from onceproof.run import ready
 from onceproof.verifiers.spark import values
 
@@ -119,13 +120,9 @@ def _stock(arguments: Sequence[str], records: int) -> float:
 
 def table(found: Sequence[Compared]) -> str:
     """Return the medians and the target as a table in Markdown."""
-    lines = [
-        "| records | format | reconcile, seconds | stock job, seconds | ratio | at most | result |",
-        "|---" * 7 + "|",
-    ]
-    lines += [
-        f"| {each.records:,} | {each.format} | {each.ours:.1f} | {each.stock:.1f} | {each.ratio:.2f} | {AT_MOST:g} | "
-        f"{'met' if each.ratio <= AT_MOST else '**missed**'} |"
-        for each in found
-    ]
-    return "\n".join(lines) + "\n"
+    heads = ("records", "format", "reconcile, seconds", "stock job, seconds", "ratio", "at most", "result")
+    rows = []
+    for each in found:
+        figures = f"{each.ours:.1f}", f"{each.stock:.1f}", f"{each.ratio:.2f}", f"{AT_MOST:g}"
+        rows.append((f"{each.records:,}", each.format, *figures, "met" if each.ratio <= AT_MOST else Bold("missed")))
+    return Table(heads, rows).markdown()

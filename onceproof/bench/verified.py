@@ -5,6 +5,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import groupby
 
+from onceproof.report.table import Bold, Table
+
 KAFKA, PLAIN = "Kafka's ConsumerPerformance", "plain Python consumer with a dict"
 SOURCE = "our source, records discarded"
 FULL, LEDGER = "full", "ledger"
@@ -111,26 +113,21 @@ def _growth(small: Measured, large: Measured) -> Iterator[Target]:
 
 def table(found: Sequence[Measured]) -> str:
     """Return the medians and the targets as two tables in Markdown."""
-    lines = [
-        "| records | bytes each | reader | seconds | seconds of collect, verify | relative to Kafka's tool | peak MB |",
-        "|---|---|---|---|---|---|---|",
-    ]
+    figures = ("seconds", "seconds of collect, verify", "relative to Kafka's tool", "peak MB")
+    rows = []
     for each in found:
         if each.cold is not None:
             parts = ", ".join(f"{spent:.1f}" for spent in each.cold.seconds.values())
-            lines.append(_row(each, "full, cold", each.cold.whole, parts, each.cold.peak_mb))
-        lines += [_row(each, name, each.median(name), _parts(each, name), each.peak(name)) for name in each.turns]
-    lines += ["", "| target | measured | at most | result |", "|---|---|---|---|"]
-    lines += [
-        f"| {each.says} | {each.value:.2f} | {each.most:g} | {'met' if each.held else '**missed**'} |"
-        for each in targets(found)
-    ]
-    return "\n".join(lines) + "\n"
+            rows.append(_row(each, "full, cold", each.cold.whole, parts, each.cold.peak_mb))
+        rows += [_row(each, name, each.median(name), _parts(each, name), each.peak(name)) for name in each.turns]
+    medians = Table(("records", "bytes each", "reader", *figures), rows)
+    results = [(e.says, f"{e.value:.2f}", f"{e.most:g}", "met" if e.held else Bold("missed")) for e in targets(found)]
+    return f"{medians.markdown()}\n{Table(('target', 'measured', 'at most', 'result'), results).markdown()}"
 
 
-def _row(each: Measured, name: str, seconds: float, parts: str, peak_mb: float) -> str:
+def _row(each: Measured, name: str, seconds: float, parts: str, peak_mb: float) -> tuple[str, ...]:
     ratio = f"{seconds / each.median(KAFKA):.2f}" if KAFKA in each.turns else ""
-    return f"| {each.records:,} | {each.record_bytes} | {name} | {seconds:.1f} | {parts} | {ratio} | {peak_mb:.0f} |"
+    return f"{each.records:,}", str(each.record_bytes), name, f"{seconds:.1f}", parts, ratio, f"{peak_mb:.0f}"
 
 
 def _parts(each: Measured, name: str) -> str:

@@ -15,6 +15,7 @@ from onceproof.harness.cluster import pool
 from onceproof.harness.model.scenario import CollectSpec, Scenario
 from onceproof.harness.model.spec import WorkloadSpec
 from onceproof.harness.record.events import Began, Outcome
+from onceproof.report.table import Table
 from onceproof.run.run import Run
 
 AT_LEAST = 0.9
@@ -74,13 +75,15 @@ def ratio(turns: Rates) -> float:
 
 def table(found: Mapping[int, Rates]) -> str:
     """Return the medians and the target as a table in Markdown."""
-    lines = [
-        "| bytes of a record | records/s without proxy | records/s with request proxy | ratio | target: at least |",
-        "|---|---|---|---|---|",
-    ]
-    lines += [
-        f"| {size} | {statistics.median(turns[False]):,.0f} | {statistics.median(turns[True]):,.0f} "
-        f"| {ratio(turns):.2f} | {AT_LEAST} |"
-        for size, turns in found.items()
-    ]
-    return "\n".join(lines) + "\n"
+    heads = (
+        "bytes of a record",
+        "records/s without proxy",
+        "records/s with request proxy",
+        "ratio",
+        "target: at least",
+    )
+    rows = []
+    for size, turns in found.items():
+        medians = (f"{statistics.median(turns[proxied]):,.0f}" for proxied in (False, True))
+        rows.append((str(size), *medians, f"{ratio(turns):.2f}", str(AT_LEAST)))
+    return Table(heads, rows).markdown()

@@ -11,7 +11,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import clusters, commands, once
+from onceproof.cli import clusters, commands, smoke_run
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -29,17 +29,17 @@ def add(subcommands: Any) -> None:
     what = app.add_subparsers(required=True, metavar="COMMAND")
     check = what.add_parser("check", help="run an application without faults, and say how far it can be judged")
     check.add_argument("scenario", type=Path, help="a TOML file with a table [app]")
-    once.add_options(check, quiet="print the result only")
+    smoke_run.add_options(check, quiet="print the result only")
     clusters.add_allow_writes(check)
     check.set_defaults(command=command, parser=check)
 
 
 def command(options: argparse.Namespace) -> int:
     """Run the application, print its level and what each class rests on, and return the exit status."""
-    loaded = once.load(options)
+    loaded = smoke_run.load(options)
     if loaded.app is None:
         raise BadInput(f"{options.scenario}: app: missing; allowed: a scenario with a table [app]")
-    results, folder = once.once(options, loaded)
+    results, folder = smoke_run.run(options, loaded)
     _print(results)
     commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
     return commands.AS_EXPECTED if results.verdict == "valid" else commands.NOT_AS_EXPECTED

@@ -7,12 +7,10 @@ Exit status: 0 if every run was valid and no request broke a rule, 1 otherwise, 
 """
 
 import argparse
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, scenarios, values
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 
 
@@ -37,44 +35,34 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Execute a battery, and print and write its page."""
-    from onceproof.suite import batch, battery, battery_plans, preflight, repeat
+    from onceproof.suite import battery, battery_plans, preflight
 
     file = scenarios.find_one(options.scenario)
     given = scenario.load(file)
-    suited = battery.suited(given)
+    suited = battery_plans.suited(given)
     impossible = {} if options.only else battery_plans.impossible(given)
     impossible = {plan: why for plan, why in impossible.items() if plan in suited}
     wanted = options.only or [plan for plan in suited if plan not in impossible]
     if options.print:
         commands.say("\n".join(battery.text(file, plan) for plan in wanted).rstrip())
         return commands.AS_EXPECTED
-    folder = preflight.writable(options.runs)
-    preflight.machine(options.spark_master)
+    runner = scenarios.runner(options, options.runs, source=file)
+    preflight.writable(runner.folder)
     first = scenarios.on_release(given, options.kafka)
-    plans = []
-    for plan, path in battery.write(file, folder, wanted):
-        loaded = scenario.load(path)
-        preflight.check(loaded, str(path), options.spark_master)
-        plans.append((plan, loaded.model_copy(update={"cluster": first.cluster})))
+    written = [(plan, path, scenario.load(path)) for plan, path in battery.write(file, runner.folder, wanted)]
+    runner.check({str(path): each for _, path, each in written})
+    plans = [(plan, each.model_copy(update={"cluster": first.cluster})) for plan, _, each in written]
     scenarios.prepare([(first.cluster.version, first.workload.client)])
-
-    with Progress(quiet=options.quiet) as progress:
-        how = batch.Options(
-            folder=folder,
-            progress=progress,
-            master=options.spark_master,
-            command=partial(repeat.command, runs=folder, source=file),
-            keep=options.keep,
-        )
-        done = battery.battery(
+    with runner:
+        done = battery.try_plans(
+            runner,
             first.name,
             plans,
             seed=options.seed,
-            options=how,
             say=commands.say,
             adapt=not options.only,
             impossible=impossible,
         )
     commands.say(done.page())
-    commands.say(f"page: {folder / 'battery.md'}")
+    commands.say(f"page: {runner.folder / 'battery.md'}")
     return commands.AS_EXPECTED if done.held else commands.NOT_AS_EXPECTED

@@ -13,23 +13,20 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from rich.markup import escape
-from rich.table import Table
 
 from onceproof.cli import terminal
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import shown
 from onceproof.harness.record.results import NOT_RECORDED, Results
+from onceproof.report.table import Table
 
 AS_EXPECTED, NOT_AS_EXPECTED, BAD_INPUT, FAILED = 0, 1, 2, 3
 
 
 def table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
     """Print a table with the heads of its columns."""
-    table = Table(*heads, box=None)
-    for row in rows:
-        table.add_row(*(escape(shown(each)) for each in row))
-    terminal.console().print(table)
+    terminal.console().print(Table(heads, rows).text())
 
 
 def report(options: argparse.Namespace) -> int:

@@ -9,12 +9,10 @@ Exit status: 0 if nothing was found and no request broke a rule, 1 otherwise, 2 
 
 import argparse
 import math
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 from onceproof.cli import commands, machine, scenarios, values
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 
 _MINUTES_MIN, _MINUTES_MAX = 1, 10_000
@@ -60,36 +58,26 @@ def _minutes(text: str) -> float:
 
 def command(options: argparse.Namespace) -> int:
     """Explore an application, and print what was found."""
-    from onceproof.harness.cluster.pool import Clusters
     from onceproof.report import coverage
     from onceproof.suite import preflight
     from onceproof.suite.explore import start
-    from onceproof.suite.explore.explorer import Limits
+    from onceproof.suite.explore.explorer import Explorer, Limits
+    from onceproof.suite.explore.trials import CellRunner
 
-    file, master = scenarios.find_one(options.scenario), options.spark_master
+    file = scenarios.find_one(options.scenario)
     loaded = scenarios.on_release(scenario.load(file), options.kafka)
-    folder = options.runs or Path("runs/explore") / loaded.name
+    runner = scenarios.runner(options, options.runs or Path("runs/explore") / loaded.name, source=file)
     machine.check(options)
     if options.junit:
         preflight.writable_file(options.junit)
-    state = start.state_of(file, loaded, folder, seed=options.seed, resume=options.resume, master=master)
+    state = start.checked_state(runner, file, loaded, seed=options.seed, resume=options.resume)
     scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
     limits = Limits(only=options.only, skip=options.skip, minutes=options.minutes, first=options.first)
     say = (lambda _: None) if machine.alone(options) else commands.say
-    with Progress(quiet=options.quiet) as progress, closing(Clusters(keep=options.keep, say=progress.say)) as clusters:
-        start.explore(
-            file,
-            loaded,
-            state,
-            folder=folder,
-            limits=limits,
-            clusters=clusters,
-            progress=progress,
-            say=say,
-            master=master,
-        )
+    with runner:
+        Explorer(CellRunner(file=file, loaded=loaded, runner=runner), state, limits, say).explore()
     machine.write_json(options, state.model_dump(mode="json"))
     if options.junit:
         options.junit.write_text(coverage.junit(state), encoding="utf-8")  # it may be a device
-    say(coverage.text(state, folder))
+    say(coverage.text(state, runner.folder))
     return commands.AS_EXPECTED if state.held else commands.NOT_AS_EXPECTED

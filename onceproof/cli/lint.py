@@ -11,7 +11,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import commands, once
+from onceproof.cli import commands, smoke_run
 
 if TYPE_CHECKING:
     from onceproof.harness.record.results import Results
@@ -23,13 +23,13 @@ def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     lint = subcommands.add_parser("lint", help="one run without faults, and what is unsafe in its requests")
     lint.add_argument("scenario", type=Path, help="a TOML file, or a name that `onceproof list` shows")
-    once.add_options(lint, quiet="print the lints only")
+    smoke_run.add_options(lint, quiet="print the lints only")
     lint.set_defaults(command=command)
 
 
 def command(options: argparse.Namespace) -> int:
     """Run the pipeline of a scenario without its faults, print the lints, and return the exit status."""
-    results, folder = once.once(options, once.load(options))
+    results, folder = smoke_run.run(options, smoke_run.load(options))
     failures = [reason for reason in results.reasons if reason.kind in _FAILED]
     _print(results, failed=bool(failures))
     for reason in results.reasons if results.lints is None else failures:

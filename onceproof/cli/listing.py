@@ -15,10 +15,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from rich.markup import escape
-from rich.table import Table
-
-from onceproof.cli import terminal
+from onceproof.cli import commands
 from onceproof.harness.base.errors import BadInput
 
 Row = Mapping[str, str]
@@ -102,10 +99,7 @@ def _print(rows: Sequence[Row], columns: Sequence[str], *, as_json: bool) -> Non
         sys.stdout.write(json.dumps([dict(each) for each in rows], indent=1) + "\n")
     elif sys.stdout.isatty():
         shown = [name for name in columns if any(each.get(name) for each in rows)]
-        table = Table(*shown, box=None)
-        for each in rows:
-            table.add_row(*(escape(each.get(name, "")) for name in shown))
-        terminal.console().print(table)
+        commands.table(shown, ([each.get(name, "") for name in shown] for each in rows))
     else:
         for each in rows:
             sys.stdout.write("\t".join(" ".join(each.get(name, "").split()) for name in columns) + "\n")

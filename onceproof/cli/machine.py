@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base import files
+from onceproof.report.table import Table, markdown_text
 
 STDOUT = Path("-")
 
@@ -80,13 +81,4 @@ def write_summary(options: argparse.Namespace, summary: Summary) -> None:
 
 def markdown(summary: Summary) -> str:
     """Return a summary in Markdown."""
-    lines = [f"### onceproof: {_cell(summary.headline)}", ""]
-    lines += [f"| {' | '.join(map(_cell, summary.heads))} |", "|" + "---|" * len(summary.heads)]
-    lines += [f"| {' | '.join(map(_cell, row))} |" for row in summary.rows]
-    return "\n".join(lines) + "\n\n"
-
-
-def _cell(text: str) -> str:
-    """Return a text that neither ends its cell nor is read as HTML."""
-    plain = " ".join(text.split())
-    return plain.replace("&", "&amp;").replace("<", "&lt;").replace("|", "\\|")
+    return f"### onceproof: {markdown_text(summary.headline)}\n\n{Table(summary.heads, summary.rows).markdown()}\n"

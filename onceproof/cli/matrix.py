@@ -7,13 +7,11 @@ import secrets
 from collections.abc import Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, scenarios, values
 from onceproof.harness.artifacts import clients, jars
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 
 if TYPE_CHECKING:
@@ -77,7 +75,7 @@ def command(options: argparse.Namespace) -> int:
 
     With `--against`, the exit status says whether the result of a cell has changed since an earlier matrix.
     """
-    from onceproof.suite import batch, matrix, preflight, repeat
+    from onceproof.suite import matrix, preflight
 
     loaded = [scenario.load(file) for path in options.scenarios for file in scenarios.find(path)]
     axes = matrix.Axes(
@@ -95,10 +93,10 @@ def command(options: argparse.Namespace) -> int:
     if options.dry_run:
         commands.table(matrix.COLUMNS, (matrix.columns(cell) for cell, _ in wanted))
         return commands.AS_EXPECTED
-    preflight.writable(options.runs)
+    alone = machine.alone(options)
+    runner = scenarios.runner(options, options.runs, silent=alone)
     machine.check(options)
-    preflight.machine(options.spark_master)
-    for index, refusal in zip(possible, preflight.refusals([*possible.values()], options.spark_master), strict=True):
+    for index, refusal in zip(possible, runner.refusals([*possible.values()]), strict=True):
         wanted[index] = matrix.skipped(wanted[index][0], refusal), possible[index]
     for version in axes.kafka:  # a version on the command line that does not exist is bad input, and not skipped
         jars.kafka(version)
@@ -106,21 +104,17 @@ def command(options: argparse.Namespace) -> int:
         clients.prepare(client)
     scenarios.prepare((cell.kafka, cell.client) for cell, _ in wanted if not cell.result)
     new = options.runs / datetime.now(UTC).strftime("matrix-%Y%m%dT%H%M%S")
-    folder = preflight.writable(options.resume or new)
+    runner.folder = folder = preflight.writable(options.resume or new)
     seed = secrets.randbelow(1_000_000) if options.seed is None else options.seed
     statuses = [commands.AS_EXPECTED]
-    alone = machine.alone(options)
     say = (lambda _: None) if alone else commands.say
 
     def done(cell: Cell, results: Results) -> None:
         say("  ".join(matrix.columns(cell)))
         statuses.append(commands.status(results))
 
-    with Progress(quiet=options.quiet or alone) as progress:
-        how = batch.Options(
-            folder=folder, progress=progress, command=partial(repeat.command, runs=folder), master=options.spark_master
-        )
-        found = matrix.run(wanted, seed, how, done)
+    with runner:
+        found = matrix.run_cells(runner, wanted, seed, done)
     if not alone:
         commands.table(matrix.COLUMNS, (matrix.columns(cell) for cell in found))
     matrix.write(found, folder)

@@ -13,14 +13,11 @@ from typing import TYPE_CHECKING, Any
 from onceproof.cli import commands, machine, scenarios, values
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import plan, scenario
 from onceproof.harness.model.scenario import Scenario
 
 if TYPE_CHECKING:
-    from onceproof.harness.record.results import Results
-    from onceproof.run.run import Run
-    from onceproof.suite.batch import Line
+    from onceproof.suite.finished_run import FinishedRun, Line
 
 
 def add(subcommands: Any) -> None:
@@ -80,20 +77,19 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Run a scenario, or all scenarios in a folder, and print each verdict with the path of its report."""
     from onceproof.report.documents import JudgedRun
-    from onceproof.suite import batch, preflight, repeat
+    from onceproof.suite import index_page, repeat
+    from onceproof.suite.runner import by_cluster
 
     files = scenarios.find(options.scenario)
     options.kafka = options.kafka and jars.release(options.kafka)  # once, for all scenarios
     source = options.secrets and scenario.load(scenarios.find_one(options.secrets))
     whole = {path: repeat.with_secrets(scenario.load(path), source, where=str(path)) for path in files}
     loaded = {path: scenarios.with_options(each, options) for path, each in whole.items()}
-    preflight.writable(options.runs)
+    runner = scenarios.runner(options, options.runs, silent=machine.alone(options))
     machine.check(options)
-    preflight.machine(options.spark_master)
-    for path, each in loaded.items():
-        preflight.check(each, str(path), options.spark_master)
+    runner.check({str(path): each for path, each in loaded.items()})
     seed = secrets.randbelow(1_000_000) if options.seed is None else options.seed
-    runs = batch.by_cluster((each, seed + number) for number in range(options.count) for each in loaded.values())
+    runs = by_cluster((each, seed + number) for number in range(options.count) for each in loaded.values())
     if options.dry_run:
         for each, seed in runs:
             commands.say(plan.make(each, seed).to_json().rstrip())
@@ -102,17 +98,18 @@ def command(options: argparse.Namespace) -> int:
 
     def named_command(each: Scenario, seed: int) -> str:
         file = options.secrets or next(path for path, one in loaded.items() if one is each)
-        faults = not options.no_faults
-        return repeat.command(each, seed, runs=options.runs, source=file, faults=faults, mode=options.mode)
+        return repeat.command(each, seed, runs=options.runs, source=file, faults=runner.faults, mode=runner.mode)
 
     statuses = [commands.AS_EXPECTED]
     judged: list[JudgedRun] = []
+    lines: list[Line] = []
 
-    def done(one: Run, results: Results, line: Line) -> None:
-        report = one.folder / "report.html"
+    def done(finished: FinishedRun) -> None:
+        results, line, report = finished.results, finished.line, finished.run.folder / "report.html"
+        lines.append(line)
         judged.append(
             JudgedRun(
-                folder=str(one.folder),
+                folder=str(report.parent),
                 report=str(report) if report.exists() else "",
                 results=results,
                 seconds=line.phases,
@@ -122,26 +119,19 @@ def command(options: argparse.Namespace) -> int:
         if machine.alone(options):
             return
         commands.print_results(results)
-        commands.say(f"report: {one.folder / 'report.html'}")
+        commands.say(f"report: {report}")
         commands.say(
             f"seconds of each phase: {', '.join(f'{name} {spent:g}' for name, spent in line.phases.items())}; "
             f"total: {line.seconds:.1f}"
         )
 
-    folder = options.runs if len(runs) == 1 else options.runs / datetime.now(UTC).strftime("all-%Y%m%dT%H%M%S")
-    with Progress(quiet=options.quiet or machine.alone(options)) as progress:
-        how = batch.Options(
-            folder=folder,
-            progress=progress,
-            command=named_command,
-            master=options.spark_master,
-            mode=options.mode,
-            keep=options.keep,
-            faults=not options.no_faults,
-        )
-        lines = batch.run(runs, how, done)
     if len(runs) > 1:
-        page = batch.write_page(lines, folder)
+        runner.folder /= datetime.now(UTC).strftime("all-%Y%m%dT%H%M%S")
+    runner.mode, runner.faults, runner.command = options.mode, not options.no_faults, named_command
+    with runner:
+        runner.each(runs, done)
+    if len(runs) > 1:
+        page = index_page.write_page(lines, runner.folder)
         if not machine.alone(options):
             seconds = sum(line.seconds for line in lines)
             took = f", in {seconds:,.0f} s, {seconds / len(lines):.1f} s for each" if lines else ""

@@ -2,15 +2,28 @@
 
 import argparse
 from collections.abc import Iterable
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry
 from onceproof.harness.model.scenario import Expect, Scenario
 from onceproof.harness.model.spec import RandomSpec
-from onceproof.suite.lookup import find, find_one, on_release, repeat_command
+from onceproof.suite.lookup import find, find_one, on_release
 
-__all__ = ["find", "find_one", "on_release", "prepare", "repeat_command", "twin", "with_options", "with_random"]
+if TYPE_CHECKING:
+    from onceproof.suite.runner import Runner
+
+__all__ = ["find", "find_one", "on_release", "prepare", "runner", "twin", "with_options", "with_random"]
+
+
+def runner(options: argparse.Namespace, folder: Path, *, source: str | Path = "", silent: bool = False) -> "Runner":
+    """Return a runner with `--spark-master`, `--quiet` and `--keep`, if there is one. `silent` implies `--quiet`."""
+    from onceproof.suite.runner import Runner
+
+    keep, quiet = getattr(options, "keep", False), options.quiet or silent
+    return Runner(folder=folder, master=options.spark_master, keep=keep, quiet=quiet, source=source)
 
 
 def prepare(wanted: Iterable[tuple[str, str]]) -> None:

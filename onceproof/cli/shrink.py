@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import argparse
 import json
-from contextlib import closing
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, scenarios, values
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 
 if TYPE_CHECKING:
     from onceproof.harness.model.scenario import Scenario
-    from onceproof.suite.replay import Player
+    from onceproof.suite.runner import Runner
 
 
 def add(subcommands: Any) -> None:
@@ -63,14 +60,12 @@ def add(subcommands: Any) -> None:
 def replay_command(options: argparse.Namespace) -> int:
     """Repeat the plan of a run, and print how often it failed again; exit status 1 if it never did."""
     from onceproof.suite import rates
-    from onceproof.suite.replay import Trials
+    from onceproof.suite.replay import Replayer, Trials
 
-    planned, seed, cls, folder = _prepared(options, "replay")
+    planned, seed, cls, runner = _prepared(options, "replay", silent=options.json)
     trials = Trials(scenario=planned, cls=cls)
-    with (
-        Progress(quiet=options.quiet or options.json) as progress,
-        closing(_player(options, seed, cls, folder, progress, say=not options.json)) as play,
-    ):
+    with runner:
+        play = Replayer(runner, cls=cls, seed=seed, say=runner.progress.say if options.json else commands.say)
         trials.until(play, failures=options.failures, runs=options.count)
     if options.json:
         interval = list(rates.interval(trials.failures, trials.runs)) if trials.runs else None
@@ -97,12 +92,14 @@ def replay_command(options: argparse.Namespace) -> int:
 def shrink_command(options: argparse.Namespace) -> int:
     """Shrink the plan of a run, and write the smallest one; exit status 1 if it was not proved to be the smallest."""
     from onceproof.suite import certificate, cone, preflight
+    from onceproof.suite.replay import Replayer
     from onceproof.suite.shrink import Bounds, shrink
 
     if options.output:
         preflight.writable_file(options.output)
-    planned, seed, cls, folder = _prepared(options, "shrink")
-    with Progress(quiet=options.quiet) as progress, closing(_player(options, seed, cls, folder, progress)) as play:
+    planned, seed, cls, runner = _prepared(options, "shrink")
+    folder, play = runner.folder, Replayer(runner, cls=cls, seed=seed, say=commands.say)
+    with runner:
         done = shrink(
             planned,
             cls=cls,
@@ -123,30 +120,16 @@ def shrink_command(options: argparse.Namespace) -> int:
     return commands.AS_EXPECTED if done.proved else commands.NOT_AS_EXPECTED
 
 
-def _prepared(options: argparse.Namespace, what: str) -> tuple[Scenario, int, str, Path]:
-    """Return the plan to repeat, its seed, the class of anomaly, and the folder of the new runs."""
+def _prepared(options: argparse.Namespace, what: str, *, silent: bool = False) -> tuple[Scenario, int, str, Runner]:
+    """Return the plan to repeat, its seed, the class of anomaly, and a runner with a new folder."""
     from onceproof.suite import preflight, replay
 
     commands.run_folder(options.run)
     explicit = None if options.scenario is None else scenario.load(scenarios.find_one(options.scenario))
     planned, seed = replay.plan_of(options.run, explicit=explicit)
     cls = replay.class_of(options.run, options.cls)
-    preflight.machine(options.spark_master)
-    preflight.check(planned, planned.name, options.spark_master)
+    runner = scenarios.runner(options, options.runs, source=options.scenario or "", silent=silent)
+    runner.check({planned.name: planned})
     scenarios.prepare([(planned.cluster.version, planned.workload.client)])
-    folder = preflight.writable(options.runs / datetime.now(UTC).strftime(f"{what}-%Y%m%dT%H%M%S"))
-    return planned, seed, cls, folder
-
-
-def _player(
-    options: argparse.Namespace, seed: int, cls: str, folder: Path, progress: Progress, say: bool = True
-) -> Player:
-    from onceproof.suite import batch, repeat, replay
-
-    how = batch.Options(
-        folder=folder,
-        progress=progress,
-        master=options.spark_master,
-        command=partial(repeat.command, runs=folder, source=options.scenario or ""),
-    )
-    return replay.Player(cls=cls, seed=seed, options=how, say=commands.say if say else progress.say)
+    runner.folder = preflight.writable(options.runs / datetime.now(UTC).strftime(f"{what}-%Y%m%dT%H%M%S"))
+    return planned, seed, cls, runner

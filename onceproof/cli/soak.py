@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import argparse
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands, machine, scenarios, values
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 
 if TYPE_CHECKING:
@@ -59,33 +57,30 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Execute a soak, and print and write its summary."""
-    from onceproof.suite import batch, hours, preflight, repeat, soak
+    from onceproof.suite import soak, timed_soak
 
     if options.hours and options.resume:
         raise BadInput("--resume: not with --hours; allowed with --count")
     wanted = options.scenarios or [paths.scenarios_dir() / "soak"]
     loaded = [scenarios.with_random(scenario.load(file)) for path in wanted for file in scenarios.find(path)]
     before = soak.read(options.resume / "soak.json") if options.resume else None
-    folder = preflight.writable(options.resume or options.runs)
+    alone = machine.alone(options)
+    runner = scenarios.runner(options, options.resume or options.runs, silent=alone)
     machine.check(options)
-    preflight.machine(options.spark_master)
-    checked = list(zip(loaded, preflight.refusals(loaded, options.spark_master), strict=True))
+    checked = list(zip(loaded, runner.refusals(loaded), strict=True))
     loaded, skipped = [each for each, why in checked if not why], {each.name: why for each, why in checked if why}
     scenarios.prepare((each.cluster.version, each.workload.client) for each in loaded)
-    alone = machine.alone(options)
     say = (lambda _: None) if alone else commands.say
     for name, why in skipped.items():
         say(f"{name}: skipped: {why}")
-    with Progress(quiet=options.quiet or alone) as progress:
-        how = batch.Options(
-            folder=folder, progress=progress, master=options.spark_master, command=partial(repeat.command, runs=folder)
-        )
+    with runner:
         if options.hours:
-            done = hours.soak(loaded, hours=options.hours, seed=options.seed, options=how, say=say)
+            done = timed_soak.run_for(runner, loaded, hours=options.hours, seed=options.seed, say=say)
         else:
-            done = soak.soak(loaded, runs=options.count or _COUNT, seed=options.seed, options=how, say=say, done=before)
+            count = options.count or _COUNT
+            done = soak.run_counted(runner, loaded, runs=count, seed=options.seed, say=say, done=before)
     done.skipped = skipped
-    (folder / "soak.md").write_text(done.summary())
+    (runner.folder / "soak.md").write_text(done.summary())
     say(done.summary())
     machine.write_json(options, done.document())
     machine.write_summary(options, _summary(done))

@@ -22,12 +22,11 @@ from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.events import FaultInjected, Outcome
 from onceproof.harness.record.history import Events
-from onceproof.harness.record.results import Lint, Results
-from onceproof.run.run import Run
-from onceproof.suite import batch
-from onceproof.suite.battery_plans import PLANS as PLANS
-from onceproof.suite.battery_plans import suited as suited
-from onceproof.suite.battery_plans import unfit
+from onceproof.harness.record.results import Lint
+from onceproof.report.table import Link, Table, markdown_text
+from onceproof.suite.battery_plans import PLANS, unfit
+from onceproof.suite.finished_run import FinishedRun
+from onceproof.suite.runner import Runner
 
 _BROUGHT = ("faults", "random", "expect", "bug")
 _UNFIT = "These plans do not fit what the application sent without faults; `--only PLAN` runs one:"
@@ -35,7 +34,7 @@ _NAME = re.compile(r"^name\s*=.*$", re.MULTILINE)
 
 
 @dataclass(frozen=True, kw_only=True)
-class Tried:
+class PlanResult:
     """The result of one plan. `recovery_s` is None if there was no fault, or if a worker did not commit again.
 
     `lints` is None if the run ended before its requests were judged.
@@ -57,7 +56,7 @@ class Battery:
     """The plans of a battery that have been tried so far, and those `skipped` or `impossible`, with the reasons."""
 
     name: str
-    tried: list[Tried] = field(default_factory=list)
+    tried: list[PlanResult] = field(default_factory=list)
     skipped: dict[str, str] = field(default_factory=dict)
     impossible: dict[str, str] = field(default_factory=dict)
 
@@ -70,18 +69,17 @@ class Battery:
         """Return the battery in Markdown: a table of its plans, its lints, and how to repeat what was not valid."""
         valid = sum(each.verdict == "valid" for each in self.tried)
         took_s = sum(each.seconds for each in self.tried)
+        rows = (
+            (each.plan, each.headline, _seconds(each.recovery_s), Link("report", str(each.report)))
+            for each in self.tried
+        )
         lines = [
             f"# {self.name}: {valid} of {len(self.tried)} runs valid",
             "",
             f"All runs together took {took_s / 60:.0f} min. Recovery is the time from the first fault until every "
             "worker had committed a transaction again.",
             "",
-            "| plan | verdict | recovery | report |",
-            "|---|---|---|---|",
-            *(
-                f"| {each.plan} | {each.headline} | {_seconds(each.recovery_s)} | [report]({each.report}) |"
-                for each in self.tried
-            ),
+            Table(("plan", "verdict", "recovery", "report"), rows).markdown().rstrip(),
             *_skipped(self.skipped, _UNFIT),
             *_skipped(self.impossible, "These plans were skipped on this cluster:"),
             "",
@@ -107,27 +105,24 @@ def _skipped(reasons: Mapping[str, str], head: str) -> list[str]:
     return ["", head, "", *rows]
 
 
-def _lints(tried: Sequence[Tried]) -> list[str]:
+def _lints(tried: Sequence[PlanResult]) -> list[str]:
     """Return the lints of all runs in Markdown, each once."""
     found = {lint.name: lint for each in tried for lint in each.lints or ()}
     unjudged = [each.plan for each in tried if each.lints is None]
     if len(unjudged) == len(tried):
         return ["Not known: no run got far enough for its requests to be judged."]
-    rows = [f"| {each.name} | {each.kip} | {each.says}{_waived(each)} |" for each in found.values()]
-    lines = ["| lint | source | what can go wrong |", "|---|---|---|", *rows] if rows else ["Nothing."]
+    rows = [(each.name, each.kip, markdown_text(each.says) + _waived(each)) for each in found.values()]
+    lines = [Table(("lint", "source", "what can go wrong"), rows).markdown(text=str).rstrip() if rows else "Nothing."]
     if unjudged:
         lines = [*(lines if rows else ["Nothing in the runs that were judged."]), ""]
         lines.append(f"The requests of these runs were not judged: {', '.join(unjudged)}.")
     return lines
 
 
-def _as_text(text: str) -> str:
-    """Return a user's text for a cell of a Markdown table."""
-    return re.sub(r"([\\`*_\[\]<>|&])", r"\\\1", " ".join(text.split()))
-
-
 def _waived(lint: Lint) -> str:
-    return f" (waived: {_as_text(lint.waived)})" if lint.waived else ""
+    """Return the user's reason for a waiver in Markdown, in which none of its characters is markup."""
+    reason = re.sub(r"([\\`*_\[\]<>|&])", r"\\\1", " ".join(lint.waived.split()))
+    return f" (waived: {reason})" if lint.waived else ""
 
 
 def write(file: Path, target: Path, wanted: Sequence[str]) -> list[tuple[str, Path]]:
@@ -176,42 +171,44 @@ def _recorded(loaded: Scenario) -> str:
     return "" if loaded.app is not None or loaded.collect.requests else "[collect]\nrequests = true\n\n"
 
 
-def battery(
+def try_plans(
+    runner: Runner,
     name: str,
     plans: Sequence[tuple[str, Scenario]],
     *,
     seed: int,
-    options: batch.Options,
     say: Callable[[str], None],
     adapt: bool = False,
     impossible: Mapping[str, str] = MappingProxyType({}),
 ) -> Battery:
     """Try the plans on one cluster, and return what came of them.
 
-    `name` is the name of what is tried, and `plans` has the scenario of each plan. `battery.md` in the folder of
-    `options` is rewritten after each run, and `say` gets a line about it. With `adapt`, plans are skipped that do not
+    `name` is the name of what is tried, and `plans` has the scenario of each plan. `battery.md` in the runner's
+    folder is rewritten after each run, and `say` gets a line about it. With `adapt`, plans are skipped that do not
     fit what an application has sent in the run without faults. `impossible` has the plans that the cluster does not
     allow, with the reasons. Raises HarnessError when a cluster does not come up.
     """
     done = Battery(name=name, impossible=dict(impossible))
     plan_of = {each.name: plan for plan, each in plans}
-    runs = [(each, seed + number) for number, (_, each) in enumerate(plans)]
+    jobs = [(each, seed + number) for number, (_, each) in enumerate(plans)]
 
-    def after(run: Run, results: Results, line: batch.Line) -> None:
-        plan = plan_of[line.scenario]
-        done.tried.append(tried_of(plan, run, results, line, options))
-        if adapt and plan == "no-faults" and (tracker := run.workers.tracker) and results.counts.get("committed"):
+    def add(finished: FinishedRun) -> None:
+        results, tracker = finished.results, finished.run.workers.tracker
+        plan = plan_of[results.name]
+        done.tried.append(result_of(plan, finished, runner))
+        if adapt and plan == "no-faults" and tracker and results.counts.get("committed"):
             done.skipped = {each: reason for each, _ in plans if (reason := unfit(each, tracker))}
-        files.write(options.folder / "battery.md", done.page())
-        say(f"{len(done.tried)}/{len(plans) - len(done.skipped)}  {plan}: {line.headline}")
+        files.write(runner.folder / "battery.md", done.page())
+        say(f"{len(done.tried)}/{len(plans) - len(done.skipped)}  {plan}: {results.headline}")
 
-    batch.run(runs, options, after, skip=lambda each: plan_of[each.name] in done.skipped, overlap=True)
+    runner.each(jobs, add, overlap="start", skip=lambda each: plan_of[each.name] in done.skipped)
     return done
 
 
-def tried_of(plan: str, run: Run, results: Results, line: batch.Line, options: batch.Options) -> Tried:
+def result_of(plan: str, finished: FinishedRun, runner: Runner) -> PlanResult:
     """Return the result of a plan whose run has ended."""
-    return Tried(
+    run, results, line = finished.run, finished.results, finished.line
+    return PlanResult(
         plan=plan,
         headline=line.headline,
         verdict=line.verdict,
@@ -219,7 +216,7 @@ def tried_of(plan: str, run: Run, results: Results, line: batch.Line, options: b
         recovery_s=recovery_s(run.history.events(), run.plan.scenario.workload.workers),
         seconds=line.seconds,
         lints=None if results.lints is None else list(results.lints),
-        repeat=options.command(run.plan.scenario, line.seed),
+        repeat=runner.repeat_command(run.plan.scenario, line.seed),
         report=Path(run.folder.name) / "report.html",
     )
 

@@ -4,10 +4,11 @@ onceproof list                                      prints it on the terminal
 onceproof list --page FILE --runs runs/all-…       writes it as a page, with the results of that folder's runs
 """
 
+import itertools
 import json
 import statistics
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -16,8 +17,9 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, registry, scenario
 from onceproof.harness.record import history
 from onceproof.harness.record.events import FaultTarget
+from onceproof.report.table import Table
 
-_COLUMNS = "| scenario | what it shows | pipeline | faults | expected | s |\n|---|---|---|---|---|---|"
+_COLUMNS = ("scenario", "what it shows", "pipeline", "faults", "expected", "s")
 _HEAD = """# Catalogue
 
 These are the scenarios that come with onceproof (`onceproof list --page FILE --runs FOLDER` writes this page). Column
@@ -31,9 +33,7 @@ In these scenarios a worker is stopped at a phase of its transaction. It is resu
 partitions to another worker (past: session), after its coordinator has aborted its transaction (past: transaction), or
 after both; or another producer takes its transactional id. The table shows the first error of that transaction, by the
 client's own name for it, and the number of runs in which it occurred.
-
-| scenario | phase | past | first error | runs |
-|---|---|---|---|---|"""
+"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -107,25 +107,22 @@ def _errors_met(name: str, run: Path) -> Iterator[tuple[str, ...]]:
             yield name, phase, " and ".join(spec.get("past", ())), f"`{errors[0]}`" if errors else "no error"
 
 
-def _faults() -> Iterator[tuple[str, registry.FaultKind]]:
-    for name in registry.names("fault"):
-        yield name, registry.fault(name)
-
-
 def page(measured: Measured) -> str:
     """Return the catalogue in Markdown."""
-    lines = [_HEAD]
-    folder = None
-    for each in entries():
-        if each.folder != folder:
-            folder = each.folder
-            lines += [f"\n## {'Main scenario' if folder == '.' else folder}\n", _COLUMNS]
-        took = f"{measured.seconds[each.name]:.0f}" if each.name in measured.seconds else ""
-        lines.append(f"| {each.name} | {each.about} | {each.pipeline} | {each.faults} | {each.expected} | {took} |")
-    lines += ["\n## Pipelines\n", "| pipeline | description |", "|---|---|"]
-    lines += [f"| {name} | {registry.workload(name).about} |" for name in registry.names("workload")]
-    lines += ["\n## Faults\n", "| fault | description |", "|---|---|"]
-    lines += [f"| {name} | {fault.about} |" for name, fault in _faults()]
+    took = {name: f"{seconds:.0f}" for name, seconds in measured.seconds.items()}
+    parts = [_HEAD]
+
+    def add(head: str, columns: Sequence[str], rows: Iterable[Sequence[str]]) -> None:
+        parts.extend([head, Table(columns, rows).markdown(text=str).rstrip()])
+
+    for folder, mine in itertools.groupby(entries(), lambda each: each.folder):
+        rows = ((e.name, e.about, e.pipeline, e.faults, e.expected, took.get(e.name, "")) for e in mine)
+        add(f"\n## {'Main scenario' if folder == '.' else folder}\n", _COLUMNS, rows)
+    pipelines = ((name, registry.workload(name).about) for name in registry.names("workload"))
+    add("\n## Pipelines\n", ("pipeline", "description"), pipelines)
+    faults = ((name, registry.fault(name).about) for name in registry.names("fault"))
+    add("\n## Faults\n", ("fault", "description"), faults)
     if measured.met:
-        lines += [_ERRORS_HEAD, *(f"| {' | '.join(row)} | {times} |" for row, times in sorted(measured.met.items()))]
-    return "\n".join(lines) + "\n"
+        errors = ((*row, str(runs)) for row, runs in sorted(measured.met.items()))
+        add(_ERRORS_HEAD, ("scenario", "phase", "past", "first error", "runs"), errors)
+    return "\n".join(parts) + "\n"

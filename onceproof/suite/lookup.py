@@ -1,4 +1,4 @@
-"""From what a user names to a scenario on a Kafka release, and from a scenario back to its command line."""
+"""From what a user names to a scenario on a Kafka release."""
 
 from pathlib import Path
 
@@ -51,8 +51,3 @@ def on_release(loaded: Scenario, kafka: str | None) -> Scenario:
     """Return the scenario on a Kafka release; None: on its own. Raises BadInput when there is no such release."""
     version = jars.release(kafka or loaded.cluster.version)
     return loaded.model_copy(update={"cluster": loaded.cluster.model_copy(update={"version": version})})
-
-
-def repeat_command(each: Scenario, seed: int, path: str = "") -> str:
-    """Return `repeat.command` for a scenario whose file `path` is in the folder of its runs, as a battery's are."""
-    return repeat.command(each, seed, runs=Path(path).parent if path else Path("runs"), source=path)

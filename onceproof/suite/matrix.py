@@ -22,13 +22,13 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import documents
 from onceproof.harness.record.results import Results
-from onceproof.report.junit import Case, junit
-from onceproof.suite import batch, rates
+from onceproof.report.junit import Case
+from onceproof.report.table import Link, Row, Table
+from onceproof.suite import preflight, rates
+from onceproof.suite.runner import Runner
 
 # Feature → the first release whose brokers have it, and its highest level.
 _FEATURES = {"transaction.version": ("4.0.0", 2), "group.version": ("4.0.0", 1)}
-# Client → the first release in which the consumer protocol (KIP-848) is not a preview.
-_CONSUMER_PROTOCOL = {"java": "4.0.0", "librdkafka": "2.12.0"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -121,8 +121,8 @@ def skipped(cell: Cell, refusal: str) -> Cell:
     return replace(cell, result=f"{_SKIPPED}{refusal}") if refusal and not cell.result else cell
 
 
-def run(
-    wanted: Sequence[tuple[Cell, Scenario]], seed: int, options: batch.Options, done: Callable[[Cell, Results], None]
+def run_cells(
+    runner: Runner, wanted: Sequence[tuple[Cell, Scenario]], seed: int, done: Callable[[Cell, Results], None]
 ) -> list[Cell]:
     """Run every cell that is possible, with the seeds from `seed` on, and return all cells with their results.
 
@@ -148,11 +148,11 @@ def run(
             expectation=results.expectation,
             report=report,
         )
-        write(table(), options.folder)
+        write(table(), runner.folder)
         done(found[index], results)
 
-    runs = [(wanted[index][1], seed + number) for number, index in enumerate(todo)]
-    batch.run(runs, options, lambda one, results, _: add(results, f"{one.folder.name}/report.html"), not_started=add)
+    jobs = [(wanted[index][1], seed + number) for number, index in enumerate(todo)]
+    runner.each(jobs, lambda ended: add(ended.results, f"{ended.run.folder.name}/report.html"), not_started=add)
     return table()
 
 
@@ -175,23 +175,24 @@ def resumed(wanted: Sequence[tuple[Cell, Scenario]], before: Sequence[Cell]) -> 
 
 def write_page(table: Sequence[Cell], folder: Path) -> Path:
     """Write the table as matrix.html, with each cell linked to its report; return the page's path."""
-    rows = "\n".join(
-        f"<tr class={'met' if cell.as_expected else 'skipped' if cell.as_expected is None else 'missed'}>"
-        + "".join(f"<td>{escape(text)}</td>" for text in columns(cell)[:-1])
-        + f"<td>{_linked(cell)}</td><td>{escape(cell.expectation)}</td></tr>"
-        for cell in table
-    )
     page = folder / "matrix.html"
-    heads = "".join(f"<th>{head}" for head in (*COLUMNS, "expectation"))
     bounded = "".join(f"<li>{escape(line)}" for line in bounds(table))
-    page.write_text(_PAGE.format(heads=heads, rows=rows, bounds=f"<ul>{bounded}</ul>" if bounded else ""))
+    page.write_text(_PAGE.format(table=_table(table).html(), bounds=f"<ul>{bounded}</ul>" if bounded else ""))
     return page
 
 
-def _linked(cell: Cell) -> str:
-    """Return the result of a cell in HTML, linked to its report if the cell was run."""
-    result = escape(cell.result)
-    return f'<a href="{escape(cell.report)}">{result}</a>' if cell.report else result
+def _table(cells: Sequence[Cell]) -> Table:
+    return Table((*COLUMNS, "expectation"), map(_row, cells))
+
+
+def _row(cell: Cell) -> Row:
+    texts, name = columns(cell), " ".join(filter(None, columns(cell)[:5]))
+    shown: list[str | Link] = [*texts[:-1], Link(cell.result, cell.report), cell.expectation]
+    if cell.as_expected is None:
+        return Row(shown, "skipped", Case(name=name, skipped=cell.result))
+    if cell.as_expected:
+        return Row(shown, "met", Case(name=name))
+    return Row(shown, "missed", Case(name=name, failure=cell.expectation))
 
 
 def _json(table: Sequence[Cell]) -> str:
@@ -261,14 +262,7 @@ def bounds(table: Sequence[Cell]) -> list[str]:
 
 def write_junit(table: Sequence[Cell], folder: Path) -> None:
     """Write junit.xml with a test case for each cell; a cell that was not run is a skipped test case."""
-    cases = []
-    for cell in table:
-        name = " ".join(filter(None, columns(cell)[:5]))
-        if cell.as_expected is None:
-            cases.append(Case(name=name, skipped=cell.result))
-        else:
-            cases.append(Case(name=name, failure="" if cell.as_expected else cell.expectation))
-    (folder / "junit.xml").write_text(junit("onceproof matrix", cases), encoding="utf-8")
+    (folder / "junit.xml").write_text(_table(table).junit("onceproof matrix"), encoding="utf-8")
 
 
 COLUMNS = ("scenario", "kafka", "client", "features", "group protocol", "transaction.version in force", "result")
@@ -289,14 +283,7 @@ def why_impossible(cell: Cell) -> str:
             return f"no {name} before Kafka {since}"
         if level > highest:
             return f"the highest level of {name} is {highest}"
-    if cell.group_protocol != "consumer":
-        return ""
-    if versions.numbers(cell.kafka) < (4, 0, 0):
-        return "group.protocol=consumer is a preview before Kafka 4.0.0"
-    since = _CONSUMER_PROTOCOL[clients.family(cell.client)]
-    if versions.numbers(clients.in_use(cell.client)) < versions.numbers(since):
-        return f"group.protocol=consumer is a preview in {clients.family(cell.client)} before {since}"
-    return ""
+    return preflight.why_no_consumer_protocol(cell.kafka, cell.client) if cell.group_protocol == "consumer" else ""
 
 
 def _why_bug_out_of_reach(cell: Cell, scenario: Scenario) -> str:
@@ -322,7 +309,5 @@ _PAGE = """<!doctype html><html lang=en><meta charset=utf-8><title>onceproof: ma
 table {{ border-collapse: collapse; width: 100% }}
 td, th {{ text-align: left; padding: .3rem .6rem; border-top: 1px solid #ddd }}
 .missed {{ background: #fbe9e7 }} .skipped {{ color: #777 }}</style>
-<h1>Matrix</h1><table><tr>{heads}</tr>
-{rows}
-</table>{bounds}</html>
+<h1>Matrix</h1>{table}{bounds}</html>
 """

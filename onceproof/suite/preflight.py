@@ -28,13 +28,14 @@ from onceproof.harness.model import databases, registry
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.plan import TAIL_S
 from onceproof.harness.model.scenario import Scenario
-from onceproof.suite import matrix
 from onceproof.verifiers.evidence.check import Check
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark.time_limit import limit_s
 from onceproof.workloads import load, processes
 
 _KAFKA = "kafka"
+# Client → the first release in which the consumer protocol (KIP-848) is not a preview.
+_CONSUMER_PROTOCOL = {"java": "4.0.0", "librdkafka": "2.12.0"}
 _REPLICAS = 3
 _PROBE_DEADLINE_S = 90
 
@@ -112,15 +113,20 @@ def _reached(master: str, scenario: Scenario) -> str:
 
 def _combination(scenario: Scenario) -> str:
     """Return why the versions, features and protocols do not fit together."""
-    cell = matrix.Cell(
-        scenario=scenario.name,
-        kafka=scenario.cluster.version,
-        client=scenario.workload.client,
-        features={},
-        group_protocol=scenario.workload.group_protocol,
-    )
-    problem = matrix.why_impossible(cell) if scenario.cluster.system == _KAFKA else ""
+    if scenario.cluster.system != _KAFKA or scenario.workload.group_protocol != "consumer":
+        return ""
+    problem = why_no_consumer_protocol(scenario.cluster.version, scenario.workload.client)
     return f"workload.group_protocol: {problem}; allowed: classic" if problem else ""
+
+
+def why_no_consumer_protocol(kafka: str, client: str) -> str:
+    """Return why a Kafka release or a client cannot use `group.protocol=consumer`; empty if both can."""
+    if versions.numbers(kafka) < (4, 0, 0):
+        return "group.protocol=consumer is a preview before Kafka 4.0.0"
+    since = _CONSUMER_PROTOCOL[clients.family(client)]
+    if versions.numbers(clients.in_use(client)) < versions.numbers(since):
+        return f"group.protocol=consumer is a preview in {clients.family(client)} before {since}"
+    return ""
 
 
 def _small_disks(scenario: Scenario) -> str:

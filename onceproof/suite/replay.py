@@ -16,12 +16,12 @@ from typing import Protocol
 
 from onceproof.harness.base import redaction
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import plan
 from onceproof.harness.model.scenario import Scenario, parse
 from onceproof.harness.record import results
 from onceproof.harness.record.results import Results
-from onceproof.suite import batch, rates
+from onceproof.suite import rates
+from onceproof.suite.runner import Runner
 from onceproof.suite.smaller import document
 
 FAILURES_WANTED, RUNS_MAX = 3, 12
@@ -117,36 +117,23 @@ def class_of(folder: Path, wanted: str | None) -> str:
     return wanted
 
 
-class Player:
-    """Plays scenarios on reused clusters. The folders of runs without the class are removed."""
+class Replayer:
+    """Plays scenarios with a runner. Only the last run that found the class keeps its folder."""
 
-    def __init__(self, *, cls: str, seed: int, options: batch.Options, say: Callable[[str], None]) -> None:
-        self._cls, self._seed, self._options, self._say = cls, seed, options, say
-        self._clusters = Clusters(keep=options.keep, say=options.progress.say)
+    def __init__(self, runner: Runner, *, cls: str, seed: int, say: Callable[[str], None]) -> None:
+        self._runner, self._cls, self._seed, self._say = runner, cls, seed, say
         self.runs = 0
         self.last_failure: Path | None = None
 
     def __call__(self, scenario: Scenario) -> Results:
         """Execute one run, and say how it ended."""
         self.runs += 1
-        self._clusters.keep_only([scenario.cluster])
-        self._options.progress.seconds.clear()
-        one = batch.prepared(scenario, self._seed, self._options, self._clusters)
-        judged = one.all()
-        found = any(finding.cls == self._cls for finding in judged.findings)
-        if found:
-            self._forget(self.last_failure)
-            self.last_failure = one.folder
-        else:
-            self._forget(one.folder)
+        finished = self._runner.run(scenario, self._seed)
+        judged = finished.results
+        obsolete: Path | None = finished.run.folder
+        if any(finding.cls == self._cls for finding in judged.findings):
+            self.last_failure, obsolete = finished.run.folder, self.last_failure
+        if obsolete is not None:
+            shutil.rmtree(obsolete, ignore_errors=True)
         self._say(f"run {self.runs}: {len(scenario.faults)} faults: {judged.headline}")
         return judged
-
-    @staticmethod
-    def _forget(folder: Path | None) -> None:
-        if folder is not None:
-            shutil.rmtree(folder, ignore_errors=True)
-
-    def close(self) -> None:
-        """Remove the clusters."""
-        self._clusters.close()

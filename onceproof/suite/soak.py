@@ -10,13 +10,12 @@ confidence, at most 1 − 0.05^(1/n): 5.8% for n = 50 (see the "rule of three").
 they are counted separately and listed with their reasons.
 """
 
+import itertools
 import json
-import logging
 import shutil
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -26,13 +25,13 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import documents
-from onceproof.harness.record.results import Results
 from onceproof.report.documents import SoakDocument
-from onceproof.run.run import Run
-from onceproof.suite import batch, rates
-from onceproof.suite.batch import Line
+from onceproof.report.table import Table
+from onceproof.suite import rates
+from onceproof.suite.finished_run import FinishedRun, Line
+from onceproof.suite.run_audit import audit_of
+from onceproof.suite.runner import Job, Runner
 
-_log = logging.getLogger(__name__)
 _LINES = TypeAdapter(list[Line])
 _UNKNOWN_AT_MOST = 0.1  # the share of unknown runs above which a soak proves too little
 
@@ -92,34 +91,31 @@ class Soak:
         inputs, outputs = sum(line.inputs for line in self.lines), sum(line.outputs for line in self.lines)
         faults = Counter(name for line in self.lines for name in line.faults)
         transactions = sum(line.transactions for line in self.lines)
-        lines = [
-            f"| runs | {len(self.lines)} |",
-            "|---|---|",
-            *(f"| {word} | {self.count(word)} |" for word in ("valid", "unknown", "invalid")),
-            f"| inputs | {inputs:,} |",
-            f"| outputs | {outputs:,} |",
-            f"| transactions | {transactions:,} |",
-            f"| injected faults | {sum(faults.values())}: "
-            + ", ".join(f"{name} {count}" for name, count in sorted(faults.items()))
-            + " |",
-            f"| runs without a fault | {sum(not line.faults for line in self.lines)} |",
-            f"| audits of the logs alone | {_counted(line.audit or 'none' for line in self.lines)} |",
+        injected = ", ".join(f"{name} {count}" for name, count in sorted(faults.items()))
+        rows = [
+            *((word, str(self.count(word))) for word in ("valid", "unknown", "invalid")),
+            ("inputs", f"{inputs:,}"),
+            ("outputs", f"{outputs:,}"),
+            ("transactions", f"{transactions:,}"),
+            ("injected faults", f"{faults.total()}: {injected}"),
+            ("runs without a fault", str(sum(not line.faults for line in self.lines))),
+            ("audits of the logs alone", _counted(line.audit or "none" for line in self.lines)),
         ]
         if self.bound is not None:
             says = f"no violation in {self.count('valid')} valid runs: with 95% confidence, at most {self.bound:.1%}"
             if faulted := sum(line.verdict == "valid" and bool(line.faults) for line in self.lines):
                 says += f"; in the {faulted} of them with faults, at most {rates.upper_bound(faulted):.1%}"
-            lines.append(f"| probability of a violation in a run | {says} |")
-        lines += self._resources()
-        lines += [f"| {name} | skipped: {why} |" for name, why in self.skipped.items()]
-        lines += [
-            f"| {line.scenario}, seed {line.seed} | {line.headline}: {'; '.join(line.reasons)} |"
+            rows.append(("probability of a violation in a run", says))
+        rows += self._resources()
+        rows += [(name, f"skipped: {why}") for name, why in self.skipped.items()]
+        rows += [
+            (f"{line.scenario}, seed {line.seed}", f"{line.headline}: {'; '.join(line.reasons)}")
             for line in self.lines
             if line.verdict != "valid"
         ]
-        return "\n".join(lines) + "\n"
+        return Table(("runs", str(len(self.lines))), rows).markdown()
 
-    def _resources(self) -> list[str]:
+    def _resources(self) -> list[tuple[str, str]]:
         """Return rows about memory, disk and the lag of the verdicts, if they were measured."""
         lines = [line for line in self.lines if line.memory_mb]
         if not lines:
@@ -130,11 +126,9 @@ class Soak:
             first, later = (
                 max((getattr(line, name) for line in some), default=0.0) for some in (lines[:quarter], lines[quarter:])
             )
-            rows.append(f"| {what} | at most {first:,.0f} MB in the first quarter, {later:,.0f} MB after it |")
-        rows.append(
-            f"| time from the end of a run to its verdict | at most {max(line.lag_s for line in lines):.0f} s |"
-        )
-        return rows
+            rows.append((what, f"at most {first:,.0f} MB in the first quarter, {later:,.0f} MB after it"))
+        lag_s = max(line.lag_s for line in lines)
+        return [*rows, ("time from the end of a run to its verdict", f"at most {lag_s:.0f} s")]
 
 
 def _counted(words: Iterable[str]) -> str:
@@ -147,48 +141,36 @@ def read(path: Path) -> Soak:
     return Soak(lines=documents.read_list(path, _LINES, what="the runs of a soak"))
 
 
-def soak(
+def jobs(scenarios: Sequence[Scenario], seed: int) -> Iterator[Job]:
+    """Return the scenarios in turn and without end, with the seeds from `seed` on."""
+    return zip(itertools.cycle(scenarios), itertools.count(seed))
+
+
+def run_counted(
+    runner: Runner,
     scenarios: Sequence[Scenario],
     *,
     runs: int,
     seed: int,
-    options: batch.Options,
     say: Callable[[str], None],
     done: Soak | None = None,
 ) -> Soak:
     """Execute `runs` runs of the scenarios in turn, with the seeds from `seed` on, and return the soak.
 
-    `done` has runs that need not be repeated. `soak.json` and `soak.md` in the folder of `options` are rewritten after
+    `done` has runs that need not be repeated. `soak.json` and `soak.md` in the runner's folder are rewritten after
     each run, and `say` gets a line about it. Raises HarnessError when a cluster does not come up, and BadInput when
     `done` has runs with other scenarios or seeds.
     """
     done = done or Soak()
-    wanted = [(scenarios[number % len(scenarios)], seed + number) for number in range(runs)]
+    wanted = list(itertools.islice(jobs(scenarios, seed), runs))
     for line, (scenario, its_seed) in zip(done.lines, wanted, strict=False):
         if (line.scenario, line.seed) != (scenario.name, its_seed):
             has, needs = f"{line.scenario}, seed {line.seed}", f"{scenario.name}, seed {its_seed}"
-            raise BadInput(f"{options.folder / 'soak.json'}: the soak to resume has {has}; allowed: {needs}")
+            raise BadInput(f"{runner.folder / 'soak.json'}: the soak to resume has {has}; allowed: {needs}")
 
-    def after(run: Run, _results: Results, line: Line) -> None:
-        done.add(replace(line, audit=audit_of(run.folder, options.master)), options.folder)
+    def add(finished: FinishedRun) -> None:
+        done.add(replace(finished.line, audit=audit_of(finished.run.folder, runner.master)), runner.folder)
         say(f"{len(done.lines)}/{runs}  {done.last}")
 
-    batch.run(wanted[len(done.lines) :], options, after)
+    runner.each(wanted[len(done.lines) :], add)
     return done
-
-
-def audit_of(folder: Path, master: str) -> str:
-    """Return the verdict of an audit of a run's logs; empty if the run ended before they were read.
-
-    It is unknown if Spark fails, so that a soak goes on.
-    """
-    from onceproof.verifiers.audit import audit, copies
-    from onceproof.verifiers.spark.session import session
-
-    try:
-        return audit.audit(copies.of_run(folder, partial(session, master))).verdict
-    except BadInput:
-        return ""
-    except Exception:
-        _log.exception("the logs of %s were not audited", folder)
-        return "unknown"

@@ -6,10 +6,11 @@ A right twin must be valid without a lint under each fault, and its broken twin 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from onceproof.suite.battery import Tried
+from onceproof.report.table import Table
+from onceproof.suite.battery import PlanResult
 
 _KILL, _COORDINATOR = "kill-worker@before-commit", "kill-coordinator@before-commit"
-_COLUMNS = ("killed before a commit", "paused", "coordinator killed", "broken twin, killed")
+_HEADS = ("framework", "killed before a commit", "paused", "coordinator killed", "broken twin, killed")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,7 +27,7 @@ class Cell:
         """The cell's name in a file of results."""
         return f"{self.folder}/{self.file} {self.plan}"
 
-    def as_expected(self, tried: Tried) -> bool:
+    def as_expected(self, tried: PlanResult) -> bool:
         """Return whether a run is what this twin must give."""
         return tried.verdict == "valid" and tried.lints == [] if self.right else tried.verdict == "invalid"
 
@@ -61,7 +62,7 @@ EXAMPLES: Mapping[str, Example] = {
 }
 
 
-def entry(cell: Cell, tried: Tried) -> str:
+def entry(cell: Cell, tried: PlanResult) -> str:
     """Return what the table says of a run."""
     lints = ", ".join(each.name for each in tried.lints or ()) if cell.right else ""
     recovery = f" ({tried.recovery_s:.0f} s)" if cell.right and tried.recovery_s is not None else ""
@@ -71,6 +72,5 @@ def entry(cell: Cell, tried: Tried) -> str:
 
 def table(entries: Mapping[str, str]) -> str:
     """Return the table in Markdown. `entries` has the text of each cell that was run, by its key."""
-    rows = [("framework", *_COLUMNS), ("---",) * (1 + len(_COLUMNS))]
-    rows += [(each.title, *(entries.get(cell.key, "not run") for cell in each.cells())) for each in EXAMPLES.values()]
-    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
+    rows = [(each.title, *(entries.get(cell.key, "not run") for cell in each.cells())) for each in EXAMPLES.values()]
+    return Table(_HEADS, rows).markdown(text=str, rules=["---"] * len(_HEADS))

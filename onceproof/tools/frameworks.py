@@ -12,21 +12,18 @@ import json
 import sys
 from collections.abc import Sequence
 from contextlib import chdir, closing
-from functools import partial
 from pathlib import Path
 
 from onceproof.cli import commands, scenarios
 from onceproof.harness.base import files, paths
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import scenario
-from onceproof.suite import batch, battery, preflight, repeat
+from onceproof.suite import battery, preflight
+from onceproof.suite.runner import Runner
 from onceproof.tools import framework_table
 from onceproof.tools.framework_table import EXAMPLES, Cell
 from onceproof.tools.marked_table import MarkedTable
-
-_MASTER = "local[*]"
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -69,19 +66,16 @@ def _fill(page: MarkedTable, cells: Sequence[Cell], folder: Path, clusters: Clus
     return status
 
 
-def _run(cell: Cell, folder: Path, clusters: Clusters) -> battery.Tried:
+def _run(cell: Cell, folder: Path, clusters: Clusters) -> battery.PlanResult:
     """Run a cell from the folder of its description."""
     folder.mkdir(exist_ok=True)
-    with chdir(paths.applications_dir() / cell.folder), Progress(quiet=True) as progress:
+    runner = Runner(folder=folder, source=cell.file, shared_clusters=clusters)
+    with chdir(paths.applications_dir() / cell.folder), runner:
         [(_, path)] = battery.write(Path(cell.file), folder, [cell.plan])
         loaded = scenario.load(path)
-        preflight.check(loaded, str(path), _MASTER)
+        runner.check({str(path): loaded})
         scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
-        command = partial(repeat.command, runs=folder, source=Path(cell.file))
-        how = batch.Options(folder=folder, progress=progress, command=command)
-        run = batch.prepared(loaded, 1, how, clusters)
-        results = run.all()
-        return battery.tried_of(cell.plan, run, results, batch.line_of(run, results, dict(progress.seconds)), how)
+        return battery.result_of(cell.plan, runner.run(loaded, 1), runner)
 
 
 if __name__ == "__main__":

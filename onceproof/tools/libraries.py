@@ -15,18 +15,17 @@ from pathlib import Path
 from onceproof.cli import commands, scenarios
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import scenario
 from onceproof.harness.record.exploration import Exploration
 from onceproof.suite import preflight
 from onceproof.suite.explore import start
-from onceproof.suite.explore.explorer import Limits
+from onceproof.suite.explore.explorer import Explorer, Limits
+from onceproof.suite.explore.trials import CellRunner
+from onceproof.suite.runner import Runner
 from onceproof.tools import library_releases, library_table
 from onceproof.tools.library_table import NAMES
 from onceproof.tools.marked_table import MarkedTable
-
-_MASTER = "local[*]"
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -60,21 +59,11 @@ def _explore(name: str, folder: Path, clusters: Clusters, options: argparse.Name
     if options.newest:
         library_releases.newest(place, folder / "copier")
         place = folder / "copier"
-    with chdir(place), Progress() as progress:
+    with chdir(place), Runner(folder=folder, quiet=False, source=file, shared_clusters=clusters) as runner:
         loaded = scenario.load(file)
-        state = start.state_of(file, loaded, folder, seed=None, resume=options.resume, master=_MASTER)
+        state = start.checked_state(runner, file, loaded, seed=None, resume=options.resume)
         scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
-        start.explore(
-            file,
-            loaded,
-            state,
-            folder=folder,
-            limits=Limits(),
-            clusters=clusters,
-            progress=progress,
-            say=commands.say,
-            master=_MASTER,
-        )
+        Explorer(CellRunner(file=file, loaded=loaded, runner=runner), state, Limits(), commands.say).explore()
     commands.say(f"{name}: {state.summary}; {state.runs} runs in {state.seconds:.0f} s")
     return state
 

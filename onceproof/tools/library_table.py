@@ -9,6 +9,7 @@ from functools import cache
 from pathlib import Path
 
 from onceproof.harness.record.exploration import WORDS, Cell, Exploration, Status
+from onceproof.report.table import Table
 
 NAMES = ("java", "librdkafka", "franz-go", "sarama", "kafka-python", "aiokafka", "kafkajs")
 _COLUMNS: tuple[Status, ...] = ("safe", "crashed", "unsafe", "hole", "hung", "not-reached")
@@ -59,7 +60,7 @@ def table(states: Mapping[str, Exploration], before: str = "") -> str:
         for each in before.strip().partition("\n\n")[::2]
     )
     kept = dict(zip(NAMES, old_counts, strict=False))
-    rows = [("library", "transactions", *_HEADS), ("---",) * 2 + ("--:",) * len(_HEADS)]
+    rows: list[tuple[str, ...]] = []
     for name in NAMES:
         if state := states.get(name):
             counts = [sum(each.status == status for each in state.cells) for status in _COLUMNS]
@@ -68,10 +69,13 @@ def table(states: Mapping[str, Exploration], before: str = "") -> str:
             rows.append((title, f"version {state.transaction_version}", *map(str, counts)))
         else:
             rows.append(kept.get(name, (name, "not run", *[""] * len(_HEADS))))
-    found: list[tuple[str, ...]] = [("library", "finding", "outcome", "cells"), ("---",) * 4]
+    found: list[tuple[str, ...]] = []
     for name in NAMES:
         found += _findings(name, states[name]) if name in states else [row for row in old_findings if row[0] == name]
-    return "\n".join("".join(f"| {' | '.join(row)} |\n" for row in each) for each in (rows, found))
+    rules = ["---"] * 2 + ["--:"] * len(_HEADS)
+    numbers = Table(("library", "transactions", *_HEADS), rows).markdown(text=str, rules=rules)
+    findings = Table(("library", "finding", "outcome", "cells"), found).markdown(text=str, rules=["---"] * 4)
+    return f"{numbers}\n{findings}"
 
 
 def _findings(library: str, state: Exploration) -> Iterator[tuple[str, ...]]:

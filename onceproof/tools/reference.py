@@ -42,6 +42,7 @@ from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, FaultSpec, RandomSpec, When, WorkloadSpec
 from onceproof.harness.record import events, examination, exploration, results, tables
 from onceproof.report import documents
+from onceproof.report.table import Table
 from onceproof.suite.matrix import Cell
 from onceproof.verifiers.evidence.check import Check
 
@@ -348,8 +349,7 @@ def _clean(text: str) -> str:
 
 
 def _table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    lines = [" | ".join(_cell(each) for each in row) for row in (heads, *rows)]
-    return "\n".join(f"| {line} |" for line in (lines[0], " | ".join(["---"] * len(heads)), *lines[1:]))
+    return Table(heads, rows).markdown(text=_cell, rules=["---"] * len(heads)).rstrip()
 
 
 def _cell(text: str) -> str:

@@ -5,19 +5,19 @@ from pathlib import Path
 import pytest
 
 from onceproof.harness.base.paths import scenarios_dir
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
-from onceproof.suite import batch, hours
+from onceproof.suite import timed_soak
+from onceproof.suite.finished_run import Line
+from onceproof.suite.runner import Runner
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 
 
-def soak(name: str, folder: Path, *, length_h: float) -> tuple[list[batch.Line], list[str]]:
+def soak(name: str, folder: Path, *, length_h: float) -> tuple[list[Line], list[str]]:
     loaded = scenario.load(scenarios_dir() / name)
     said: list[str] = []
-    with Progress(quiet=True) as progress:
-        how = batch.Options(folder=folder, progress=progress, command=lambda *_: "")
-        done = hours.soak([loaded], hours=length_h, seed=1, options=how, say=said.append)
+    with Runner(folder=folder, command=lambda *_: "") as runner:
+        done = timed_soak.run_for(runner, [loaded], hours=length_h, seed=1, say=said.append)
     return done.lines, said
 
 

@@ -16,8 +16,8 @@ from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Lint
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.suite import battery
-from onceproof.suite.battery import PLANS, Battery, Tried
-from onceproof.suite.battery_plans import unfit
+from onceproof.suite.battery import Battery, PlanResult
+from onceproof.suite.battery_plans import PLANS, suited, unfit
 
 APP = paths.applications_dir() / "confluent-kafka" / "app.toml"
 OWN = 'name = "mine"\nabout = "x"\n[workload]\nname = "copy"\n'
@@ -56,8 +56,8 @@ def test_what_cannot_be_run_under_a_plan_is_refused(tmp_path: Path, monkeypatch:
         battery.text(APP, "wrong")
 
 
-def tried(plan: str, verdict: str = "valid", *, lints: tuple[Lint, ...] = ()) -> Tried:
-    return Tried(
+def tried(plan: str, verdict: str = "valid", *, lints: tuple[Lint, ...] = ()) -> PlanResult:
+    return PlanResult(
         plan=plan,
         headline=verdict,
         verdict=verdict,
@@ -165,7 +165,7 @@ def test_the_examples_are_scenarios(file: Path) -> None:
 
 def test_the_plans_that_fit_an_application() -> None:
     left_out = {
-        name: {*PLANS} - {*battery.suited(scenario.load(paths.applications_dir() / name))}
+        name: {*PLANS} - {*suited(scenario.load(paths.applications_dir() / name))}
         for name in ("confluent-kafka/app.toml", "confluent-kafka/assigned.toml", "postgresql/rows.toml")
     }
     assert left_out == {

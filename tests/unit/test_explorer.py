@@ -15,9 +15,11 @@ from onceproof.harness.record.events import FaultOutcome
 from onceproof.harness.record.exploration import Exploration
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.report import coverage
+from onceproof.suite import preflight
 from onceproof.suite.explore import start, suspects
 from onceproof.suite.explore.explorer import Explorer, Limits
-from onceproof.suite.explore.trials import Met
+from onceproof.suite.explore.trials import CellOutcome
+from onceproof.suite.runner import Runner
 from onceproof.tools import library_table
 from tests.unit.test_answers import APP
 from tests.unit.test_explore_cells import copier
@@ -30,7 +32,7 @@ class Paper:
 
     def __init__(self, folder, damage=lambda _: [], *, placed=True, outcomes=None):
         self.damage, self.placed, self.outcomes = damage, placed, outcomes or {}
-        self.loaded, self.options = scenario.parse(APP, where=""), SimpleNamespace(folder=folder)
+        self.loaded, self.folder = scenario.parse(APP, where=""), folder
         self.runs, self.rereads = [], ""
 
     def run(self, cells, *, seed, shared):
@@ -50,13 +52,14 @@ class Paper:
             command="again",
         )
         return SimpleNamespace(
-            file=self.options.folder / "scenarios" / "a.toml",
+            file=self.folder / "scenarios" / "a.toml",
             folder=Path(f"run-{seed}"),
             results=results,
             says="<script>lost",
             requests=copier(),
             met=[
-                Met(cell=c, fault="", at=0, outcome=o, missing=o.missing) for c, o in zip(cells, outcomes, strict=True)
+                CellOutcome(cell=c, fault="", at=0, outcome=o, missing=o.missing)
+                for c, o in zip(cells, outcomes, strict=True)
             ],
             read_again=lambda: set(range(ids.index(self.rereads))) if self.rereads in ids else set(),
             streaks=lambda: suspects.streaks(range(len(ids)), lost) if self.placed else None,
@@ -197,17 +200,17 @@ def test_map_and_junit(tmp_path):
 
 
 def test_another_description_is_not_resumed(tmp_path, monkeypatch):
-    monkeypatch.setattr(start.preflight, "machine", lambda _: None)
+    monkeypatch.setattr(preflight, "machine", lambda _: None)
     file = paths.applications_dir() / "confluent-kafka" / "app.toml"
-    loaded, how = scenario.load(file), {"resume": True, "master": "local[2]"}
-    state = start.state_of(file, loaded, tmp_path, seed=4, **how)
+    loaded, runner = scenario.load(file), Runner(folder=tmp_path, master="local[2]")
+    state = start.checked_state(runner, file, loaded, seed=4, resume=True)
     state.runs = 3
     state.write(tmp_path)
-    assert start.state_of(file, loaded, tmp_path, seed=None, **how).runs == 3
+    assert start.checked_state(runner, file, loaded, seed=None, resume=True).runs == 3
     with pytest.raises(BadInput, match="the seed 4"):
-        start.state_of(file, loaded, tmp_path, seed=5, **how)
+        start.checked_state(runner, file, loaded, seed=5, resume=True)
     with pytest.raises(BadInput, match="another description"):
-        start.state_of(file, loaded.model_copy(update={"about": "Other."}), tmp_path, seed=None, **how)
+        start.checked_state(runner, file, loaded.model_copy(update={"about": "Other."}), seed=None, resume=True)
 
 
 @pytest.mark.parametrize(

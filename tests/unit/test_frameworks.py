@@ -8,6 +8,7 @@ from onceproof.cli.main import main
 from onceproof.harness.base import paths
 from onceproof.harness.model import scenario
 from onceproof.suite import battery
+from onceproof.suite.battery_plans import suited
 
 EXAMPLES = paths.applications_dir()
 FRAMEWORKS = ("connect-source", "flink", "kafka-streams", "mirror-maker", "quix", "spark", "spring")
@@ -35,7 +36,7 @@ def test_init_writes_a_description_with_exactly_its_files_and_a_test(tmp_path, m
     needed |= {each for each in app.command if each.endswith(".py")}
     assert {each.name for each in tmp_path.iterdir()} == {"app.toml", "test_app.py", *needed}
     for plan in ("no-faults", "kill-worker@before-commit"):
-        assert f'"{plan}"' in Path("test_app.py").read_text() and plan in battery.suited(loaded)
+        assert f'"{plan}"' in Path("test_app.py").read_text() and plan in suited(loaded)
 
 
 def test_init_writes_nothing_if_one_file_is_there(tmp_path, capsys):

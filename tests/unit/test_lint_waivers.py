@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from onceproof.cli import commands, once
+from onceproof.cli import commands, smoke_run
 from onceproof.cli.main import main
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, registry, scenario
@@ -70,7 +70,7 @@ def test_a_waiver_reaches_its_lint_through_the_plan(tmp_path):
 def test_the_command(good_run, tmp_path, monkeypatch, capsys, found, reasons, status, says):
     page(good_run, tmp_path / "run", lints=found)
     judged = replace(results.read(tmp_path / "run" / "results.json"), reasons=reasons)
-    monkeypatch.setattr(once, "once", lambda *_: (judged, tmp_path))
+    monkeypatch.setattr(smoke_run, "run", lambda *_: (judged, tmp_path))
     assert main(["lint", "copy-broker-killed"]) == status
     assert says in capsys.readouterr().out
 

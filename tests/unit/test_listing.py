@@ -12,7 +12,7 @@ from pyspark.sql import SparkSession
 from onceproof.cli import commands, main
 from onceproof.harness.base.errors import suggestion
 from onceproof.harness.model import registry
-from onceproof.suite.batch import _link, _where
+from onceproof.suite.runner import _how_far, _link_latest
 from tests.unit.good_run import GoodRun
 
 _COMMAND = (sys.executable, "-m", "onceproof.cli.main")
@@ -65,8 +65,8 @@ def test_runs_with_their_verdicts(
     judged = good_run.write(tmp_path / "runs" / "good-1-20261124T080000")
     good_run.write(tmp_path / "runs" / "all-20261124T090000" / "other-7-20261124T090001")
     main.main(["verify", str(judged)])
-    _link(judged)
-    _link(judged)
+    _link_latest(judged)
+    _link_latest(judged)
     assert (tmp_path / "runs" / "latest").resolve() == judged
     capsys.readouterr()
     found = json.loads(said(capsys, "runs", "--runs", str(tmp_path / "runs"), "--json"))
@@ -90,8 +90,8 @@ def test_what_was_meant() -> None:
 
 
 def test_how_far_a_batch_is() -> None:
-    assert _where(0, 67, 0.0) == "1 of 67"
-    assert _where(2, 67, 120.0) == "3 of 67, about 65 min left"
+    assert _how_far(0, 67, 0.0) == "1 of 67"
+    assert _how_far(2, 67, 120.0) == "3 of 67, about 65 min left"
 
 
 def test_help_says_what_the_exit_status_means(capsys: pytest.CaptureFixture[str]) -> None:

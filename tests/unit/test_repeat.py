@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from onceproof.cli import once, scenarios
+from onceproof.cli import scenarios, smoke_run
 from onceproof.cli.main import main
 from onceproof.cli.parser import parser
 from onceproof.harness.base import paths
@@ -67,7 +67,7 @@ def test_a_plan_that_a_later_battery_overwrites():
     Path("runs").mkdir()
     [(_, path)] = battery.write(Path("own.toml"), Path("runs"), ["rebalances"])
     loaded = scenario.load(path)
-    command = lookup.repeat_command(loaded, 7, str(path))
+    command = repeat.command(loaded, 7, runs=path.parent, source=path)
     own(OWN.replace("5000", "6000"))
     battery.write(Path("own.toml"), Path("runs"), ["rebalances"])
     assert repeats(command, loaded)
@@ -94,7 +94,7 @@ def test_an_option_that_restores_a_default():
         lambda: shipped(records=4_321),
         lambda: shipped().model_copy(update={"faults": ()}),
         lambda: scenarios.twin(shipped("late-end-txn")),
-        lambda: once.without_faults(shipped(), kafka="4.1.2"),
+        lambda: smoke_run.without_faults(shipped(), kafka="4.1.2"),
         lambda: scenarios.with_random(own()),
     ],
     ids=["in Python", "shrunk", "twin", "lint", "soak"],

@@ -6,8 +6,9 @@ import pytest
 
 from onceproof import HarnessError
 from onceproof.cli import main, scenarios
-from onceproof.harness.cluster import disks
-from onceproof.suite import batch
+from onceproof.harness.cluster import disks, pool
+from onceproof.run import spark_warmup
+from onceproof.suite.runner import Runner
 
 
 @pytest.fixture(autouse=True)
@@ -19,11 +20,11 @@ def ordinary_user(monkeypatch):
 def test_a_matrix_lists_a_skipped_cell_and_a_cluster_that_did_not_start(tmp_path, monkeypatch):
     tried = []
 
-    def refuse(scenario, *rest):
-        tried.append(scenario.name)
+    def refuse(*_, **__):
         raise HarnessError("broker1 exited")
 
-    monkeypatch.setattr(batch, "prepared", refuse)
+    monkeypatch.setattr(spark_warmup, "start_spark", lambda _, scenario: tried.append(scenario.name))
+    monkeypatch.setattr(pool, "lease", refuse)
     names, cells = ["copy-disk-full", "copy-hijacked", "copy-ring", "copy-minority"], tmp_path / "cells.json"
     assert main.main(["matrix", *names, "--runs", str(tmp_path), "--json", str(cells)]) == 3
     assert [(each["result"], each["as_expected"]) for each in json.loads(cells.read_text())] == [
@@ -44,7 +45,7 @@ def test_a_mistake_in_a_scenario_is_not_skipped(tmp_path, capsys):
 
 def test_a_soak_gives_its_runs_to_the_other_scenarios(tmp_path, monkeypatch):
     started = []
-    monkeypatch.setattr(batch, "run", lambda runs, *rest: started.extend(each.name for each, _ in runs))
+    monkeypatch.setattr(Runner, "each", lambda _, jobs, done: started.extend(each.name for each, _ in jobs))
     out = tmp_path / "out.json"
     main.main(["soak", "copy-small-disks-random", "copy-random", "--count=2", f"--runs={tmp_path}", f"--json={out}"])
     assert started == ["copy-random"] * 2

@@ -12,13 +12,13 @@ from onceproof.cli import scenarios
 from onceproof.cli.main import main
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import plan, targets
 from onceproof.harness.model.scenario import Scenario, load, parse
 from onceproof.harness.record import documents
-from onceproof.suite import batch, matrix, preflight
-from onceproof.suite.batch import Line
-from onceproof.suite.soak import Soak, read, soak
+from onceproof.suite import matrix, preflight
+from onceproof.suite.finished_run import Line
+from onceproof.suite.runner import Runner, by_cluster, told_to_stop
+from onceproof.suite.soak import Soak, read, run_counted
 
 
 def scenario(periods: int) -> Scenario:
@@ -176,14 +176,10 @@ def test_a_soak_that_is_resumed_has_the_same_runs(tmp_path: Path) -> None:
     (tmp_path / "soak.json").write_text(json.dumps([asdict(line) for line in soaked("valid", "unknown").lines]))
     before = read(tmp_path / "soak.json")
     assert before.lines == soaked("valid", "unknown").lines
-    with Progress(quiet=True) as progress:
-        how = batch.Options(folder=tmp_path, progress=progress, command=lambda *_: "")
-        copy = scenario(1).model_copy(update={"name": "copy"})
-        assert (
-            soak([copy], runs=2, seed=0, options=how, say=lambda _: None, done=before) is before
-        )  # there is nothing left to run
-        with pytest.raises(BadInput, match="the soak to resume has copy, seed 0; allowed: copy, seed 5"):
-            soak([copy], runs=2, seed=5, options=how, say=lambda _: None, done=before)
+    runner, copy = Runner(folder=tmp_path), scenario(1).model_copy(update={"name": "copy"})
+    assert run_counted(runner, [copy], runs=2, seed=0, say=lambda _: None, done=before) is before  # nothing is left
+    with pytest.raises(BadInput, match="the soak to resume has copy, seed 0; allowed: copy, seed 5"):
+        run_counted(runner, [copy], runs=2, seed=5, say=lambda _: None, done=before)
     (tmp_path / "soak.json").write_text('[{"scenario": "copy"}]')
     with pytest.raises(BadInput, match=r"this is not a file of the runs of a soak: 0\.seed: field required"):
         read(tmp_path / "soak.json")
@@ -255,15 +251,15 @@ def test_runs_of_equal_clusters_follow_each_other() -> None:
     one, other, third = (Scenario.model_validate({"name": name, "about": "a"}) for name in ("one", "other", "third"))
     other = other.model_copy(update={"cluster": other.cluster.model_copy(update={"version": "3.9.2"})})
     runs = [(each, seed) for seed in (1, 2) for each in (one, other, third)]
-    ordered = [(scenario.name, seed) for scenario, seed in batch.by_cluster(runs)]
+    ordered = [(scenario.name, seed) for scenario, seed in by_cluster(runs)]
     assert ordered == [("one", 1), ("third", 1), ("one", 2), ("third", 2), ("other", 1), ("other", 2)]
 
 
 def test_a_file_stop_ends_a_batch(tmp_path: Path) -> None:
-    assert not batch.told_to_stop(tmp_path)
+    assert not told_to_stop(tmp_path)
     (tmp_path / "stop").touch()
-    assert batch.told_to_stop(tmp_path)
-    assert not batch.told_to_stop(tmp_path)
+    assert told_to_stop(tmp_path)
+    assert not told_to_stop(tmp_path)
 
 
 @pytest.mark.parametrize("command", [["soak"], ["matrix", "copy-broker-killed"]], ids=["soak", "matrix"])

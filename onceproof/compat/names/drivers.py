@@ -6,14 +6,33 @@ MODULES: dict[str, tuple[str, ...]] = {
     "cli.libraries": ("tools.libraries",),
     "cli.manual": ("tools.manual",),
     "cli.marked_table": ("tools.marked_table",),
+    "cli.once": ("cli.smoke_run",),
     "cli.pins": ("tools.pins",),
     "cli.reference": ("tools.reference",),
     "pytest_aliases": ("compat.pytest_names",),
+    "suite.batch": ("compat.batch", "suite.runner", "suite.finished_run", "suite.index_page"),
     "suite.frameworks": ("tools.framework_table",),
+    "suite.hours": ("suite.timed_soak",),
     "suite.libraries": ("tools.library_table",),
     "suite.library_releases": ("tools.library_releases",),
+    "suite.overlapped": ("compat.batch",),
 }
 NAMES: dict[str, dict[str, str]] = {
+    "cli.once": {"once": "run"},
+    "cli.scenarios": {"repeat_command": "compat.suites:repeat_command"},
     "pytest_aliases": {"configure": "pytest_configure"},
+    "suite.battery": {
+        "Tried": "PlanResult",
+        "battery": "compat.suites:battery",
+        "suited": "suite.battery_plans:suited",
+        "tried_of": "compat.suites:tried_of",
+    },
+    "suite.explore.start": {"explore": "compat.suites:explore", "state_of": "compat.suites:state_of"},
+    "suite.explore.trials": {"Met": "CellOutcome", "Runner": "compat.suites:CellRunnerWithOptions"},
+    "suite.hours": {"soak": "compat.suites:soak_for_hours"},
+    "suite.lookup": {"repeat_command": "compat.suites:repeat_command"},
+    "suite.matrix": {"run": "compat.suites:run_matrix"},
+    "suite.replay": {"Player": "compat.suites:Player"},
+    "suite.soak": {"soak": "compat.suites:soak"},
 }
 HOOKS: dict[str, str] = {"cli.parser": "compat.flags:extend", "pytest_plugin": "compat.pytest_names:extend"}

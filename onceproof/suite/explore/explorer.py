@@ -20,9 +20,9 @@ from onceproof.harness.record import exploration
 from onceproof.harness.record.events import FaultOutcome
 from onceproof.harness.record.exploration import WORDS, Cell, Exploration, Status, Unexplained
 from onceproof.report import coverage
-from onceproof.suite import batch
 from onceproof.suite.explore import cells
-from onceproof.suite.explore.trials import Met, Runner, Trial
+from onceproof.suite.explore.trials import CellOutcome, CellRunner, Trial
+from onceproof.suite.runner import told_to_stop
 
 _FAULTS_IN_RUN, _FAULTS_UNTIL_FIRST = 80, 40
 _CELL_S, _RUN_S = 3.0, 25.0  # estimates, to fit the last run into the time that is left
@@ -52,16 +52,16 @@ class Limits:
 class Explorer:
     """An exploration that is under way. Its state and its map are written after each run; `say` is told of them."""
 
-    def __init__(self, runner: Runner, state: Exploration, limits: Limits, say: Callable[[str], None]) -> None:
+    def __init__(self, runner: CellRunner, state: Exploration, limits: Limits, say: Callable[[str], None]) -> None:
         self._runner, self._state, self._limits, self._say = runner, state, limits, say
-        self._folder = runner.options.folder
+        self._folder = runner.folder
         self._began, self._before_s = time.monotonic(), state.seconds
         self._stopped = False
 
     def explore(self) -> Exploration:
         """Go on until nothing is left, or the time is up. Raises BadInput if no cell is wanted, and HarnessError."""
         state = self._state
-        batch.told_to_stop(self._folder)
+        told_to_stop(self._folder)
         if not state.cells:
             self._learn()
         if state.cells and not any(map(self._limits.wants, state.cells)):
@@ -101,7 +101,7 @@ class Explorer:
         return float("inf") if minutes is None else minutes * 60 - (time.monotonic() - self._began)
 
     def _may_go_on(self) -> bool:
-        self._stopped |= batch.told_to_stop(self._folder)
+        self._stopped |= told_to_stop(self._folder)
         return not (self._stopped or self._found_enough()) and self._left_s() > _RUN_S + _CELL_S
 
     def _found_enough(self) -> bool:
@@ -139,9 +139,19 @@ class Explorer:
             return
         self._say(f"{len(trial.met)} cells in one run: {trial.results.headline}")
         self._add_cells(trial)
-        cleared, doubted = set(range(len(trial.met))) - trial.read_again(), set[int]()
+        doubted = self._explain_streaks(trial, streaks)
+        near_streaks = {index for each in streaks for index in range(each.start - 1, each.stop + 1)}
+        self._settle(trial, doubted=doubted, uncleared=doubted | near_streaks | trial.read_again())
+        if all(each.status == "untried" for each in chosen):
+            for each in chosen:
+                self._left_open(each, trial)
+        self._save()
+        self._say(self._state.summary)
+
+    def _explain_streaks(self, trial: Trial, streaks: Sequence[range]) -> set[int]:
+        """Run the suspects of each streak alone. Return the indexes of the cells up to the last unexplained streak."""
+        doubted = set[int]()
         for streak in streaks:
-            cleared -= {streak.start - 1, *streak, streak.stop}
             for index in streak:
                 trial.met[index].cell.suspected += 1
             near = (streak.start, streak.start + 1, streak.start - 1)
@@ -150,18 +160,17 @@ class Explorer:
             doubted |= set(range(streak.stop))
             if not self._found_enough():
                 self._unexplained(trial)
+        return doubted
+
+    def _settle(self, trial: Trial, *, doubted: set[int], uncleared: set[int]) -> None:
+        """Decide the open cells that a shared run has cleared or that hung in it; a doubted one loses an attempt."""
         for index, met in enumerate(trial.met):
             if met.cell.status != "untried":
                 continue
-            if met.outcome is not None and (index in cleared - doubted or met.outcome.reason):
+            if met.outcome is not None and (index not in uncleared or met.outcome.reason):
                 self._cleared(met, met.outcome, trial)
             elif index in doubted and not self._found_enough():
                 self._left_open(met.cell, trial)
-        if all(each.status == "untried" for each in chosen):
-            for each in chosen:
-                self._left_open(each, trial)
-        self._save()
-        self._say(self._state.summary)
 
     def _halve(self, chosen: Sequence[Cell], trial: Trial) -> None:
         self._say(f"{len(chosen)} cells in one run: {trial.results.headline}; each half is tried")
@@ -172,14 +181,14 @@ class Explorer:
         if trial.results.findings and len(self._state.failed) + len(self._state.unexplained) == before:
             self._unexplained(trial)
 
-    def _explain(self, candidates: Sequence[Met]) -> bool:
+    def _explain(self, candidates: Sequence[CellOutcome]) -> bool:
         """Try the cell with which a streak began, and then its neighbours; return whether one is a finding."""
         return any(
             self._alone(each.cell, repeat=True) if each.cell.status == "untried" else each.cell in self._state.failed
             for each in candidates
         )
 
-    def _cleared(self, met: Met, outcome: FaultOutcome, trial: Trial) -> None:
+    def _cleared(self, met: CellOutcome, outcome: FaultOutcome, trial: Trial) -> None:
         if outcome.reason and not self._found_enough():
             self._alone(met.cell, repeat=True, hung_in=trial)
         elif not outcome.reason:
@@ -228,7 +237,7 @@ class Explorer:
         return "KAFKA-17754" if keys["api"] == "EndTxn" else "KIP-890"
 
     @staticmethod
-    def _set(met: Met, status: Status, trial: Trial, *, says: str) -> None:
+    def _set(met: CellOutcome, status: Status, trial: Trial, *, says: str) -> None:
         cell = met.cell
         cell.status, cell.says, cell.run, cell.fault = status, says, trial.folder.name, met.fault
         cell.recovery_s = met.outcome.recovery_s if met.outcome and not met.missing else None

@@ -11,7 +11,6 @@ from typing import Any
 import tomli_w
 
 from onceproof.harness.base import files
-from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import requests
@@ -19,17 +18,18 @@ from onceproof.harness.record.events import Began, FaultBegins, FaultHealed, Fau
 from onceproof.harness.record.exploration import Cell
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.requests import Request
-from onceproof.harness.record.results import Results
-from onceproof.suite import batch, battery
+from onceproof.harness.record.results import SAMPLES_MAX, Results
+from onceproof.suite import battery
+from onceproof.suite import runner as runners
 from onceproof.suite.explore import suspects
 
-_SAMPLES_MAX = 200_000
+_SHARED_SAMPLES_MAX = 200_000
 _FIRST_AT_S = 0.5
 _SLUG_MAX, _NAME_MAX = 50, 20
 
 
 @dataclass(frozen=True, kw_only=True)
-class Met:
+class CellOutcome:
     """What a cell met in a run. `outcome` is that of its last fault, `fault`; None if the run ended before it."""
 
     cell: Cell
@@ -48,7 +48,7 @@ class Trial:
     results: Results
     events: Events
     input_topic: str
-    met: list[Met]
+    met: list[CellOutcome]
 
     @cached_property
     def requests(self) -> list[Request]:
@@ -76,13 +76,17 @@ class Trial:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Runner:
+class CellRunner:
     """Runs the application of `file`, which is `loaded`, under cells."""
 
     file: Path
     loaded: Scenario
-    options: batch.Options
-    clusters: Clusters
+    runner: runners.Runner  # not imported by name: an earlier release had another `Runner` in this module
+
+    @property
+    def folder(self) -> Path:
+        """The folder of the exploration."""
+        return self.runner.folder
 
     def run(self, cells: Sequence[Cell], *, seed: int, shared: bool) -> Trial:
         """Run cells one after the other. In a `shared` run they are optional. Raises HarnessError without a cluster."""
@@ -97,17 +101,14 @@ class Runner:
         if cells and cells[0].one_instance:
             raw["workload"] = raw.get("workload", {}) | {"workers": 1}
         tables = [tomli_w.dumps(raw), *(f"[[faults]]\n{tomli_w.dumps(each)}" for each in faults)]
-        path = self.options.folder / "scenarios" / f"{slug}.toml"
+        path = self.folder / "scenarios" / f"{slug}.toml"
         path.parent.mkdir(exist_ok=True)
         files.write(path, "\n".join(tables))
         wanted = scenario.load(path).model_copy(update={"cluster": self.loaded.cluster})
-        self.options.progress.seconds.clear()
-        run = batch.prepared(wanted, seed, self.options, self.clusters)
-        run.samples_max = _SAMPLES_MAX if shared else run.samples_max
-        results = run.all()
-        self.options.progress.phase("down")
+        finished = self.runner.run(wanted, seed, samples_max=_SHARED_SAMPLES_MAX if shared else SAMPLES_MAX)
+        run, results = finished.run, finished.results
         events, ids = run.history.events(), iter(each.id for each in run.plan.faults)
-        met = [_met(cell, [next(ids) for _ in cell.faults], events) for cell in cells]
+        met = [_outcome(cell, [next(ids) for _ in cell.faults], events) for cell in cells]
         topic = run.names.pipeline.sources[0].location
         return Trial(
             file=path, folder=run.folder, results=results, events=events, input_topic=topic, met=list(filter(None, met))
@@ -119,7 +120,7 @@ def _slug(name: str) -> str:
     return plain if len(plain) <= _SLUG_MAX else f"{plain[:_SLUG_MAX]}-{hashlib.sha256(name.encode()).hexdigest()[:6]}"
 
 
-def _met(cell: Cell, faults: Sequence[str], events: Events) -> Met | None:
+def _outcome(cell: Cell, faults: Sequence[str], events: Events) -> CellOutcome | None:
     begins = events.first(FaultBegins, fault=faults[0])
     if begins is None:
         return None
@@ -128,7 +129,7 @@ def _met(cell: Cell, faults: Sequence[str], events: Events) -> Met | None:
     last = outcomes[-1]
     if len(faults) > 1 and last and last.recovery_s is not None and missing is None:
         missing = _too_late(events, faults[0], cell.faults[0]["target"], last.at - last.recovery_s)
-    return Met(cell=cell, fault=faults[-1], at=begins.at, outcome=last, missing=missing)
+    return CellOutcome(cell=cell, fault=faults[-1], at=begins.at, outcome=last, missing=missing)
 
 
 def _too_late(events: Events, first: str, target: str, fired_at: float) -> str | None:

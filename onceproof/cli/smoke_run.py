@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import scenarios, values
-from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Expect, Scenario
 
@@ -27,35 +26,19 @@ def add_options(command: argparse.ArgumentParser, *, quiet: str) -> None:
     values.add_spark_master(command)
 
 
-def once(options: argparse.Namespace, loaded: Scenario, *, command: str = "") -> tuple[Results, Path]:
+def run(options: argparse.Namespace, loaded: Scenario, *, command: str = "") -> tuple[Results, Path]:
     """Run a scenario without its faults, and return its results and its folder.
 
     `command` repeats that (default: `repeat.command`). Raises BadInput when the scenario cannot be run.
     """
-    from onceproof.harness.cluster import pool
-    from onceproof.run.run import Run
-    from onceproof.suite import preflight, repeat
-
     bare = without_faults(loaded, kafka=options.kafka)
-    preflight.writable(options.runs)
-    preflight.machine(options.spark_master)
-    preflight.check(bare, str(options.scenario), options.spark_master)
+    runner = scenarios.runner(options, options.runs, source=options.scenario)
+    runner.command = (lambda *_: command) if command else None
+    runner.check({str(options.scenario): bare})
     scenarios.prepare([(bare.cluster.version, bare.workload.client)])
-    seed = secrets.randbelow(1_000_000)
-    with (
-        Progress(quiet=options.quiet) as progress,
-        pool.lease(bare.cluster, keep=options.keep, say=progress.say) as cluster,
-    ):
-        one = Run(
-            bare,
-            seed=seed,
-            cluster=cluster,
-            runs=options.runs,
-            progress=progress,
-            command=command or repeat.command(bare, seed, runs=options.runs, source=options.scenario),
-            master=options.spark_master,
-        )
-        return one.all(), one.folder
+    with runner:
+        finished = runner.run(bare, secrets.randbelow(1_000_000))
+    return finished.results, finished.run.folder
 
 
 def without_faults(loaded: Scenario, *, kafka: str | None) -> Scenario:

@@ -1,0 +1,107 @@
+"""One table for a terminal, Markdown, HTML and JUnit. A cell's text stays text in each of them.
+
+table = Table(("plan", "report"), [("kill", Link("report", "kill-1/report.html"))])
+table.markdown()        | kill | [report](kill-1/report.html) |
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from html import escape
+
+from rich import markup
+from rich.table import Table as TerminalTable
+
+from onceproof.harness.base.text import shown
+from onceproof.report.junit import Case, junit
+
+
+@dataclass(frozen=True)
+class Link:
+    """A text that links to `target`, unless that is empty."""
+
+    text: str
+    target: str
+
+
+@dataclass(frozen=True)
+class Bold:
+    """A text that stands out."""
+
+    text: str
+
+
+Cell = str | Link | Bold
+
+
+@dataclass(frozen=True)
+class Row:
+    """Cells with the row's class in HTML, and the test case that it is in JUnit."""
+
+    cells: Sequence[Cell]
+    html_class: str = ""
+    case: Case | None = None
+
+
+def markdown_text(text: str) -> str:
+    """Return a text that neither ends its cell in Markdown nor is read as HTML."""
+    return " ".join(text.split()).replace("&", "&amp;").replace("<", "&lt;").replace("|", "\\|")
+
+
+class Table:
+    """Rows below the heads of their columns. A row may be given as its cells."""
+
+    def __init__(self, heads: Sequence[str], rows: Iterable[Row | Sequence[Cell]]) -> None:
+        self._heads = heads
+        self._rows = [each if isinstance(each, Row) else Row(each) for each in rows]
+
+    def text(self) -> TerminalTable:
+        """Return the table for a console to print, without links and control characters."""
+
+        def plain(cells: Sequence[Cell]) -> list[str]:
+            return [markup.escape(shown(each if isinstance(each, str) else each.text)) for each in cells]
+
+        table = TerminalTable(*plain(self._heads), box=None)
+        for row in self._rows:
+            table.add_row(*plain(row.cells))
+        return table
+
+    def markdown(self, *, text: Callable[[str], str] = markdown_text, rules: Sequence[str] = ()) -> str:
+        """Return the table in Markdown, with a line break at its end.
+
+        `text` makes Markdown of a cell's text: `str` for texts that are Markdown already. `rules` are the cells below
+        the heads, such as `--:` for a column of numbers.
+        """
+
+        def cell(each: Cell) -> str:
+            if isinstance(each, str):
+                return text(each)
+            if isinstance(each, Bold):
+                return f"**{text(each.text)}**"
+            return f"[{text(each.text)}]({each.target})" if each.target else text(each.text)
+
+        def line(cells: Sequence[Cell]) -> str:
+            return f"| {' | '.join(map(cell, cells))} |\n"
+
+        rule = line(rules) if rules else "|---" * len(self._heads) + "|\n"
+        return line(self._heads) + rule + "".join(line(row.cells) for row in self._rows)
+
+    def html(self) -> str:
+        """Return the table as an element of a page."""
+
+        def cell(each: Cell) -> str:
+            if isinstance(each, str):
+                return escape(each)
+            if isinstance(each, Bold):
+                return f"<b>{escape(each.text)}</b>"
+            return f'<a href="{escape(each.target)}">{escape(each.text)}</a>' if each.target else escape(each.text)
+
+        def line(row: Row) -> str:
+            start = f"<tr class={row.html_class}>" if row.html_class else "<tr>"
+            return start + "".join(f"<td>{cell(each)}</td>" for each in row.cells) + "</tr>"
+
+        heads = "".join(f"<th>{escape(each)}" for each in self._heads)
+        return f"<table><tr>{heads}</tr>\n" + "\n".join(map(line, self._rows)) + "\n</table>"
+
+    def junit(self, name: str) -> str:
+        """Return the rows that are test cases as a test suite in XML."""
+        return junit(name, [row.case for row in self._rows if row.case])

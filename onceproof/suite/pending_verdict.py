@@ -1,0 +1,97 @@
+"""The verdict of a run that is judged while the next run is executed.
+
+A thread judges with this process's Spark session, which is warm, so the verdict comes within the seconds in which the
+next run's workers start. Over hours the memory of a session grows, so there a process judges and audits, and is
+replaced from time to time.
+"""
+
+import multiprocessing
+import shutil
+import time
+from collections.abc import Callable, Mapping, Sequence
+from concurrent import futures
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+import psutil
+
+from onceproof.harness.base import host
+from onceproof.harness.base.memory import resident_mb
+from onceproof.harness.record.results import Results
+from onceproof.run.run import Run
+from onceproof.suite.finished_run import FinishedRun, Usage
+from onceproof.suite.run_audit import audit_of
+
+_RUNS_OF_ONE_PROCESS = 20
+_PROCESS_DEADLINE_S = 1800.0
+_Verdict = tuple[Results, str, float]  # the results, the verdict of the audit, and the seconds since the epoch
+
+
+class PendingVerdict:
+    """Holds one recorded run at a time: `put`, `start`, `finish`. `done` gets it in the thread that calls `finish`.
+
+    `start` and `finish` do nothing when nothing waits for them.
+    """
+
+    def __init__(self, done: Callable[[FinishedRun], None], *, own_process: bool, master: str) -> None:
+        self._done, self._own_process, self._master = done, own_process, master
+        self._executor: futures.Executor = futures.ThreadPoolExecutor(1, "judges a run")
+        if own_process:
+            self._executor = futures.ProcessPoolExecutor(
+                1,
+                mp_context=multiprocessing.get_context("spawn"),
+                initializer=host.end_with_parent,
+                max_tasks_per_child=_RUNS_OF_ONE_PROCESS,
+            )
+        self._judge: Callable[[], _Verdict] | None = None
+        self._verdict: futures.Future[_Verdict] | None = None
+
+    def put(self, run: Run, phases: dict[str, float]) -> None:
+        """Take a run that `Run.record` has ended, whose phases took so many seconds."""
+        self._run, self._phases, self._ended_at = run, phases, time.time()
+        if self._own_process:
+            disk_mb = shutil.disk_usage(run.folder).used / 1e6
+            self._usage = Usage(memory_mb=round(resident_mb(psutil.Process())), disk_mb=round(disk_mb))
+            self._judge = partial(_judge_folder, run.folder, self._master, run.plan.scenario.checks)
+        else:
+            self._usage, self._judge = Usage(), partial(_judge_run, run, phases)
+
+    def start(self) -> None:
+        """Begin to judge."""
+        judge, self._judge = self._judge, None
+        if judge is not None:
+            self._verdict = self._executor.submit(judge)
+
+    def finish(self) -> None:
+        """Wait for the verdict, if it was started, and pass it on.
+
+        A thread has the deadlines of the checks (`verifiers/spark/time_limit.py`). Raises TimeoutError when a process
+        has no verdict after half an hour.
+        """
+        if self._verdict is None:
+            return
+        futures.wait([self._verdict], _PROCESS_DEADLINE_S if self._own_process else None)
+        verdict, self._verdict = self._verdict, None
+        if not verdict.done():
+            raise TimeoutError(f"{self._run.folder} is still being judged after {_PROCESS_DEADLINE_S:g} s")
+        results, audit, judged_at = verdict.result()
+        usage = replace(self._usage, lag_s=round(judged_at - self._ended_at, 1)) if self._own_process else self._usage
+        self._done(FinishedRun(run=self._run, results=results, phases=self._phases, audit=audit, usage=usage))
+
+    def close(self) -> None:
+        """End the thread or the process."""
+        self._executor.shutdown()
+
+
+def _judge_run(run: Run, phases: Mapping[str, float]) -> _Verdict:
+    return run.judge(phases), "", time.time()
+
+
+def _judge_folder(folder: Path, master: str, checks: Sequence[str]) -> _Verdict:
+    from onceproof.report import report
+    from onceproof.verifiers.verify import verify
+
+    results = verify(folder, master=master, checks=checks)
+    report.write(folder)
+    return results, audit_of(folder, master), time.time()

@@ -1,0 +1,267 @@
+"""Start runs: check what they need, lease their clusters, show their progress, and judge them.
+
+with Runner(folder=Path("runs")) as runner:
+    runner.check({"orders.toml": scenario})
+    runner.run(scenario, 7).results                     one run, for a command or for a search
+    runner.each([(scenario, 1), (other, 2)], done)      a list of jobs
+"""
+
+import os
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import BrokenExecutor
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+from typing import Literal, Self, TypeVar
+
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.progress import Progress
+from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.pool import Clusters
+from onceproof.harness.model import plan
+from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
+from onceproof.run import failed, spark_warmup
+from onceproof.run.run import Run
+from onceproof.suite import preflight, repeat
+from onceproof.suite.finished_run import FinishedRun
+from onceproof.suite.pending_verdict import PendingVerdict
+
+Job = tuple[Scenario, int]  # with its seed
+Overlap = Literal["none", "start", "run"]
+_T = TypeVar("_T")
+_STARTS_MAX = 2  # failures in a row after which a cluster is not tried again
+
+
+@dataclass(kw_only=True)
+class Runner:
+    """Executes runs below `folder`, and removes its clusters at the end of a `with` block, unless `keep` is set.
+
+    `master`, `mode`, `faults` and `quiet` are the options of `onceproof run`. `source` is the scenarios' file, from
+    which the command that repeats a run takes its secrets; `command` returns that command in place of
+    `repeat.command`. `shared_clusters` are the clusters of a longer session, which removes them itself.
+    """
+
+    folder: Path
+    master: str = "local[*]"
+    mode: Mode = "full"
+    faults: bool = True
+    keep: bool = False
+    quiet: bool = True
+    source: str | Path = ""
+    command: Callable[[Scenario, int], str] | None = None
+    shared_clusters: Clusters | None = None
+    _failed_starts: dict[str, list[HarnessError]] = field(default_factory=dict, init=False)
+
+    @cached_property
+    def progress(self) -> Progress:
+        """The progress of all runs. Its clock starts when it is first used, so after the checks."""
+        return Progress(quiet=self.quiet)
+
+    @cached_property
+    def _clusters(self) -> Clusters:
+        return self.shared_clusters or Clusters(keep=self.keep, say=self.progress.say)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        with self.progress:
+            self._keep_clusters_of(())
+
+    def check(self, scenarios: Mapping[str, Scenario]) -> None:
+        """Make the folder, and raise as `preflight` does if it, the machine or a scenario cannot be used.
+
+        A scenario's key is its file or its name, with which a refusal begins.
+        """
+        preflight.writable(self.folder)
+        preflight.machine(self.master)
+        for where, scenario in scenarios.items():
+            preflight.check(scenario, where, self.master)
+
+    def refusals(self, scenarios: Sequence[Scenario]) -> list[str]:
+        """Check as `check` does, but return why each scenario is to be skipped (`preflight.refusals`)."""
+        self.check({})
+        return preflight.refusals(scenarios, self.master)
+
+    def run(self, scenario: Scenario, seed: int, *, samples_max: int = SAMPLES_MAX) -> FinishedRun:
+        """Execute and judge one run, whose findings have up to `samples_max` samples. Raises as `prepare` does."""
+        self._keep_clusters_of([(scenario, seed)])
+        run = self.prepare(scenario, seed)
+        run.samples_max = samples_max
+        results = self._say_if_interrupted(run, run.all)
+        return FinishedRun(run=run, results=results, phases=self._end_phases())
+
+    def each(
+        self,
+        jobs: Iterable[Job],
+        done: Callable[[FinishedRun], None],
+        *,
+        overlap: Overlap = "none",
+        skip: Callable[[Scenario], bool] | None = None,
+        not_started: Callable[[Results], None] | None = None,
+    ) -> None:
+        """Execute jobs one after the other, and give each run to `done`, in their order. Raises as `prepare` does.
+
+        Of a sequence, the progress says how far it is, and a cluster is removed after its last job. Other jobs may be
+        endless. A file `stop` in the folder ends them before the next one, and is removed.
+
+        `overlap` is the part of the next run during which a run is judged (`pending_verdict`). With `start`, a thread
+        judges while the workers start, and the load waits for the verdict, so that no fault meets a busy machine. With
+        `run`, a process judges and audits, and nothing waits for it until the next run has ended.
+
+        `skip` is asked before each job. It may depend on the first run, which is therefore judged at once.
+        `not_started` gets the results of a job whose cluster did not come up, in place of the HarnessError.
+        """
+        began = time.monotonic()
+        told_to_stop(self.folder)  # removes a file that was meant for earlier jobs
+        pending = PendingVerdict(done, own_process=overlap == "run", master=self.master)
+        try:
+            for number, (scenario, seed) in enumerate(jobs):
+                if told_to_stop(self.folder):
+                    total = f" of {len(jobs)}" if isinstance(jobs, Sequence) else ""
+                    self.progress.say(f"stopped after {number}{total} runs, because there was a file stop")
+                    break
+                if skip is not None and skip(scenario):
+                    continue
+                if isinstance(jobs, Sequence) and len(jobs) > 1:
+                    self._keep_clusters_of(jobs[number:])
+                    self.progress.say(_how_far(number, len(jobs), time.monotonic() - began))
+                try:
+                    run = self.prepare(scenario, seed)
+                except HarnessError as error:
+                    if not_started is None:
+                        raise
+                    not_started(self._not_started(scenario, seed, error))
+                    continue
+                at_once = overlap == "none" or (skip is not None and not number)
+                self._execute(run, pending, done, overlap, at_once=at_once)
+        except BaseException:
+            with suppress(BrokenExecutor):  # Ctrl-C also ends a process that judges
+                self._finish(pending)
+            raise
+        self._finish(pending)
+
+    def _execute(
+        self, run: Run, pending: PendingVerdict, done: Callable[[FinishedRun], None], overlap: Overlap, *, at_once: bool
+    ) -> None:
+        """Execute a run while the one before it is judged. Then give it to `done`, or leave it pending."""
+        pending.start()
+        if overlap == "start":
+            run.before_load = pending.finish
+        results = self._say_if_interrupted(run, lambda: run.all() if at_once else run.record(hidden=overlap == "start"))
+        pending.finish()
+        phases = self._end_phases()
+        if results is None:
+            pending.put(run, phases)
+        else:
+            done(FinishedRun(run=run, results=results, phases=phases))
+
+    def _finish(self, pending: PendingVerdict) -> None:
+        """Judge the last run while the clusters are removed."""
+        with ExitStack() as steps:  # in reverse order, and each even if another raises
+            steps.callback(pending.close)
+            steps.callback(pending.finish)
+            steps.callback(self._keep_clusters_of, ())
+            pending.start()
+
+    def prepare(self, scenario: Scenario, seed: int) -> Run:
+        """Return a run whose cluster and Spark are up, and to which the link `latest` leads.
+
+        Raises BadInput when Spark does not accept a workload's SQL, and HarnessError when the cluster does not come
+        up. A cluster that has failed twice in a row is not tried again: its last error is raised at once.
+        """
+        self.progress.seconds.clear()
+        failures = self._failed_starts.setdefault(scenario.cluster.model_dump_json(), [])
+        if len(failures) >= _STARTS_MAX:
+            raise failures[-1]
+        self.progress.phase("up")
+        try:
+            analysed = spark_warmup.start_spark(self.master, scenario)
+            cluster = self._clusters.borrow(scenario.cluster)
+            analysed()
+            run = self.new_run(scenario, seed, cluster)
+        except HarnessError as error:
+            failures.append(error)
+            raise
+        failures.clear()
+        _link_latest(run.folder)
+        return run
+
+    def new_run(self, scenario: Scenario, seed: int, cluster: Cluster) -> Run:
+        """Return a run on a cluster that is up, whose steps the caller takes."""
+        return Run(
+            scenario,
+            seed=seed,
+            cluster=cluster,
+            runs=self.folder,
+            progress=self.progress,
+            command=self.repeat_command(scenario, seed),
+            master=self.master,
+            mode=self.mode,
+            faults=self.faults,
+        )
+
+    def repeat_command(self, scenario: Scenario, seed: int) -> str:
+        """Return the shell command that repeats a run."""
+        if self.command is not None:
+            return self.command(scenario, seed)
+        return repeat.command(scenario, seed, runs=self.folder, source=self.source, faults=self.faults, mode=self.mode)
+
+    def _say_if_interrupted(self, run: Run, steps: Callable[[], _T]) -> _T:
+        try:
+            return steps()
+        except KeyboardInterrupt:
+            self.progress.say(f"interrupted: {run.folder}")
+            raise
+
+    def _end_phases(self) -> dict[str, float]:
+        self.progress.phase("down")
+        return dict(self.progress.seconds)
+
+    def _keep_clusters_of(self, jobs: Iterable[Job]) -> None:
+        if self.shared_clusters is None:
+            self._clusters.keep_only(scenario.cluster for scenario, _ in jobs)
+
+    def _not_started(self, scenario: Scenario, seed: int, error: HarnessError) -> Results:
+        why = failed.reason(error, (), scenario.redaction.text)
+        self.progress.say(why.says)
+        command = self.repeat_command(scenario, seed)
+        results = failed.results(plan.make(scenario, seed), why, command=command, versions={}, mode=self.mode)
+        return replace(results, expectation=f"the run did not start: {why.says}")
+
+
+def by_cluster(runs: Iterable[Job]) -> list[Job]:
+    """Return the runs with those of equal clusters one after the other, otherwise in the same order.
+
+    A cluster is up from its first run to its last, and six processes in Java take time from the others' runs even if
+    nothing uses them.
+    """
+    of_clusters: dict[str, list[Job]] = {}
+    for scenario, seed in runs:
+        of_clusters.setdefault(scenario.cluster.model_dump_json(), []).append((scenario, seed))
+    return [each for mine in of_clusters.values() for each in mine]
+
+
+def told_to_stop(folder: Path) -> bool:
+    """Return whether there is a file `stop` in the folder, and remove it."""
+    there = (folder / "stop").exists()
+    (folder / "stop").unlink(missing_ok=True)
+    return there
+
+
+def _how_far(number: int, total: int, spent_s: float) -> str:
+    """Return how far a list of jobs is: "3 of 67, about 30 min left"."""
+    left = f", about {spent_s / number * (total - number) / 60:.0f} min left" if number else ""
+    return f"{number + 1} of {total}{left}"
+
+
+def _link_latest(folder: Path) -> None:
+    """Let the link `latest` next to a run's folder name it. A file system without links does without."""
+    link, work = folder.parent / "latest", folder.parent / f".latest-{os.getpid()}"
+    with suppress(OSError):
+        work.unlink(missing_ok=True)
+        work.symlink_to(folder.name)
+        work.replace(link)
