@@ -8,13 +8,13 @@ with Runner(folder=Path("runs")) as runner:
 
 import os
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import BrokenExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Literal, Self, TypeVar
+from typing import Literal, Self
 
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
@@ -31,7 +31,6 @@ from onceproof.suite.pending_verdict import PendingVerdict
 
 Job = tuple[Scenario, int]  # with its seed
 Overlap = Literal["none", "start", "run"]
-_T = TypeVar("_T")
 _STARTS_MAX = 2  # failures in a row after which a cluster is not tried again
 
 
@@ -91,7 +90,8 @@ class Runner:
         self._keep_clusters_of([(scenario, seed)])
         run = self.prepare(scenario, seed)
         run.samples_max = samples_max
-        results = self._say_if_interrupted(run, run.all)
+        with self._naming_if_interrupted(run):
+            results = run.all()
         return FinishedRun(run=run, results=results, phases=self._end_phases())
 
     def each(
@@ -151,7 +151,8 @@ class Runner:
         pending.start()
         if overlap == "start":
             run.before_load = pending.finish
-        results = self._say_if_interrupted(run, lambda: run.all() if at_once else run.record(hidden=overlap == "start"))
+        with self._naming_if_interrupted(run):
+            results = run.all() if at_once else run.record(hidden=overlap == "start")
         pending.finish()
         phases = self._end_phases()
         if results is None:
@@ -210,9 +211,10 @@ class Runner:
             return self.command(scenario, seed)
         return repeat.command(scenario, seed, runs=self.folder, source=self.source, faults=self.faults, mode=self.mode)
 
-    def _say_if_interrupted(self, run: Run, steps: Callable[[], _T]) -> _T:
+    @contextmanager
+    def _naming_if_interrupted(self, run: Run) -> Iterator[None]:
         try:
-            return steps()
+            yield
         except KeyboardInterrupt:
             self.progress.say(f"interrupted: {run.folder}")
             raise
