@@ -11,9 +11,7 @@ A class is proved only if the description would have exposed it: a check's `limi
 
 from collections.abc import Mapping, Sequence
 
-from onceproof.harness.model.legacy.declarations import pipeline_of
-from onceproof.harness.model.pipeline import Level, Pipeline
-from onceproof.harness.model.workload import Declaration
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record.results import CheckResult
 from onceproof.verifiers.evidence.check import ALLOWED
 
@@ -59,14 +57,8 @@ _OF_POSITIONS: Mapping[str, tuple[str, ...]] = {
 _BY_MODEL = ("lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess")
 
 
-def level(workload: Pipeline | Declaration) -> Level:
-    """Return the level of proof that a pipeline allows."""
-    return pipeline_of(workload).level
-
-
-def classes(workload: Pipeline | Declaration, checks: Sequence[CheckResult]) -> dict[str, str]:
+def by_class(pipeline: Pipeline, checks: Sequence[CheckResult]) -> dict[str, str]:
     """Return how far each class was judged, by class. `checks` are the results of the run."""
-    pipeline = pipeline_of(workload)
     judged = {each.name for each in checks if not each.not_judged}
     found = {cls: _how(cls, needed, pipeline, judged) for cls, needed in FOUND_BY.items()}
     if pipeline.tables:

@@ -19,7 +19,8 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import registry
 from onceproof.harness.model.numbering import NUMBER
 from onceproof.harness.record import payload
-from onceproof.workloads import load_files
+from onceproof.workloads.load_files import reader
+from onceproof.workloads.load_files.record import RECORD_BYTES_MAX, FileRecord
 
 _AMOUNTS = 1_000
 _TIMESTAMP_MAX = 253_402_300_799_999  # the end of the year 9999
@@ -41,9 +42,7 @@ class TimedRecord(Record):
 
 
 class Load(Protocol):
-    """The inputs of a source. `records_max` is how many there are at most; None if no end is known."""
-
-    records_max: int | None
+    """The inputs of a source."""
 
     def record(self, number: int) -> Record:
         """Return the input with this number, from 0, which is the same each time. Raises IndexError behind the end."""
@@ -60,8 +59,6 @@ def load(config: Mapping[str, Any]) -> Load:
 
 class _Payload:
     """The payload of onceproof's own workloads."""
-
-    records_max: int | None = None
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._seed, self._bytes = config["seed"], config["record_bytes"]
@@ -96,8 +93,8 @@ class _Encoding:
             except ValueError as error:
                 raise BadInput(f"{self.where}: {where}: {part}: {error}") from None
         size = sum(len(each or b"") for each in (*encoded, *(part for each in headers for part in each)))
-        if size > load_files.RECORD_BYTES_MAX:
-            raise BadInput(f"{self.where}: {where}: {size:,} bytes; allowed: at most {load_files.RECORD_BYTES_MAX:,}")
+        if size > RECORD_BYTES_MAX:
+            raise BadInput(f"{self.where}: {where}: {size:,} bytes; allowed: at most {RECORD_BYTES_MAX:,}")
         numbered = [
             *(each for each in headers if each[0] != NUMBER),
             (NUMBER, str(self.first_number + number).encode()),
@@ -139,8 +136,6 @@ def amount(number: int) -> int:
 class _OfFunction:
     """What a function of a Python file returns."""
 
-    records_max: int | None = None
-
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._named, self._seed, self._encoding = config["load"], config["seed"], _Encoding(config)
         self._make: Callable[[int, random.Random], Any] = registry.get("load", self._named)
@@ -179,45 +174,27 @@ class _OfFile:
     def __init__(self, config: Mapping[str, Any]) -> None:
         self._path, self._encoding = Path(config["load"]), _Encoding(config)
         self._options = {key: config[key] for key in ("layout", "key_field", "timestamp_field") if key in config}
-        self._records: Generator[load_files.FileRecord, None, None] | None = None
+        self._records: Generator[FileRecord, None, None] | None = None
         self._next = 0
-        self._length: int | None = None
         self.record(0)
         self.close()
-
-    @property
-    def records_max(self) -> int | None:
-        """The number of records in the file, for which all of it is read."""
-        number = self._next
-        while self._length is None:
-            try:
-                self._read(number)
-            except IndexError:
-                break
-            number += 1
-        return self._length
-
-    @records_max.setter
-    def records_max(self, length: int | None) -> None:
-        self._length = length
 
     def record(self, number: int) -> Record:
         found = self._read(number)
         parts = found.key, found.value, found.headers, found.timestamp_ms
         return self._encoding.record(number, found.where, parts, as_text=True)
 
-    def _read(self, number: int) -> load_files.FileRecord:
+    def _read(self, number: int) -> FileRecord:
         try:
             if self._records is None or number < self._next:
                 self.close()
-                self._records = load_files.records(self._path, **self._options)
+                self._records = reader.records(self._path, **self._options)
             for found in self._records:
                 self._next += 1
                 if self._next > number:
                     return found
         except BadInput as error:
             raise BadInput(f"{self._encoding.where}: {error}") from None
-        self._length = self._next
         raise IndexError(number)
 
     def close(self) -> None:

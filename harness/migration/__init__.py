@@ -1,1 +1,1 @@
-"""Reads the tables of earlier releases. The history, the manifest and the results are migrated by their own readers."""
+"""Reads the tables and workloads of earlier releases. History, manifest and results are migrated by their readers."""

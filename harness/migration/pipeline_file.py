@@ -11,10 +11,9 @@ from pathlib import Path
 from pydantic import TypeAdapter
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import declaration, plan
-from onceproof.harness.model.legacy.declarations import pipeline_of
-from onceproof.harness.model.pipeline import PREFIX, Pipeline
-from onceproof.harness.model.workload import Declaration
+from onceproof.harness.migration import workload_file
+from onceproof.harness.model import compiler, plan
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import collected, documents
 
 SCHEMA_VERSION = 1
@@ -30,7 +29,7 @@ def write(pipeline: Pipeline, folder: Path) -> None:
 
 def path(folder: Path) -> Path:
     """Return the file of a run folder that has its pipeline."""
-    older = folder / declaration.FILE
+    older = folder / workload_file.FILE
     return older if older.exists() and not (folder / FILE).exists() else folder / FILE
 
 
@@ -39,7 +38,7 @@ def read(folder: Path) -> Pipeline:
     file = path(folder)
     if file.name != FILE:
         partitions = plan.read(folder / "plan.json").scenario.workload.partitions
-        return in_folder(declaration.read(folder), folder, partitions=partitions)
+        return with_run_names(compiler.of_workload(workload_file.read(folder), partitions=partitions), folder)
     raw = documents.read(file, schema_version=SCHEMA_VERSION, missing=f"a run folder has a {FILE}")
     pipeline = documents.parse(file, {key: each for key, each in raw.items() if key != "schema_version"}, _PIPELINE)
     if problem := _problem(pipeline):
@@ -47,10 +46,9 @@ def read(folder: Path) -> Pipeline:
     return pipeline
 
 
-def in_folder(declared: Declaration | Pipeline, folder: Path, *, partitions: int = 1) -> Pipeline:
-    """Return the pipeline of a declaration with the names that its run generated, as far as its tables tell them."""
-    pipeline = pipeline_of(declared, partitions=partitions)
-    if pipeline.prefix != PREFIX or not (folder / "tables" / "collect.json").exists():
+def with_run_names(pipeline: Pipeline, folder: Path) -> Pipeline:
+    """Return a pipeline with the names that the run of a folder generated; unchanged if the folder has no tables."""
+    if not (folder / "tables" / "collect.json").exists():
         return pipeline
     return pipeline.of_run(collected.read(folder)["partitions"][0]["topic"].removesuffix("-input"))
 

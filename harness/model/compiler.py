@@ -12,6 +12,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import selector
 from onceproof.harness.model.app import AppSpec
+from onceproof.harness.model.contract import Contract, Expression
 from onceproof.harness.model.description import Description
 from onceproof.harness.model.descriptors import inline_descriptors
 from onceproof.harness.model.endpoints import EndpointSpec
@@ -43,7 +44,7 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
     made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",)}
     topics = (Sink(**topic(name), compared=name != middle, **made) for name in workload.topics)
     tables = (Sink(name=name, location=generated(name, "table"), kind="table", **made) for name in workload.tables)
-    return Pipeline(
+    pipeline = Pipeline(
         name=workload.name,
         about=workload.about,
         workload=key,
@@ -61,6 +62,36 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
         claim=workload.claim,
         wiring=workload.wiring,
     )
+    return pipeline if workload.contract is None else _with_contract(pipeline, workload.contract)
+
+
+def _with_contract(pipeline: Pipeline, contract: Contract) -> Pipeline:
+    """Return the pipeline of a workload whose outputs are compared as its contract says, and not by their digests."""
+    selects = pipeline.expectation.outputs.split(" UNION ALL ")
+
+    def described(sink: Sink) -> Sink:
+        due = [each for each in selects if each.startswith(f"SELECT '{sink.name}' ")]
+        return replace(
+            sink,
+            url=contract.databases.get(sink.name, ""),
+            input=contract.ids[sink.name].selector if sink.name in contract.ids else None,
+            least=sum("'least', 0" not in each for each in due) if due else 1,
+            most=len(due) or 1,
+            ordered=contract.in_order,
+            columns={name: each.selector for name, each in contract.columns.get(sink.name, {}).items()},
+        )
+
+    input_id = Expression(sql=contract.id).selector if contract.id else None
+    expectation = replace(
+        pipeline.expectation,
+        identity="",
+        placed=contract.same_partition,
+        model=contract.model,
+        compare=contract.compare,
+        counted=bool(contract.model) and contract.compare == "each",
+    )
+    source = replace(pipeline.sources[0], load=contract.load, id=input_id)
+    return replace(pipeline, sources=(source,), sinks=tuple(map(described, pipeline.sinks)), expectation=expectation)
 
 
 def of_application(described: Description, work: WorkloadSpec) -> Pipeline:

@@ -1,6 +1,6 @@
-"""The contract of an application, as earlier releases stored it in a workload. A pipeline has taken its place.
+"""The field `contract` of a workload, which describes an application's outputs in a workload.json of release 09c7219.
 
-`harness/model/legacy/declarations.py` converts between the two.
+`compiler.of_workload` makes it part of the pipeline.
 """
 
 import re
@@ -8,15 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
-from onceproof.harness.model.numbering import BAIT, NUMBER
-from onceproof.harness.model.selector import NO_OTHER_FIELDS
+from onceproof.harness.model.selector import NO_OTHER_FIELDS, Selector
 
-__all__ = ["BAIT", "NO_OTHER_FIELDS", "NUMBER", "Compare", "Contract", "Expression", "Level", "expression"]
-Level = Literal[0, 1, 2]
-Compare = Literal["each", "final-per-key", "steps"]
-_KINDS = "key, value, json: $.PATH, header: NAME, sql: EXPRESSION"
-_PATH = re.compile(r"\$[^'\\\x00-\x1f]+")
-_HEADER = re.compile(r"[^\x00-\x1f]{1,200}")
+_JSON_FIELD = re.compile(r"get_json_object\(cast\(value AS string\), '(\$[^'\\]+)'\)")
+_WHOLE = {"cast(key AS string)": Selector(kind="key"), "cast(value AS string)": Selector(kind="value")}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,23 +26,14 @@ class Expression:
     sql: str
     named: str = ""
 
-
-def expression(text: str) -> Expression:
-    """Return the expression that a scenario writes in one of these forms. Raises ValueError for any other text.
-
-    `key` and `value` as text; `json: $.order.id`, a field of a JSON value; `header: source`, a header as text;
-    `sql: cast(conv(hex(value), 16, 10) AS bigint)`, any expression.
-    """
-    kind, _, rest = (part.strip() for part in text.partition(":"))
-    if kind in ("key", "value") and not rest:
-        return Expression(sql=f"cast({kind} AS string)")
-    if kind == "json" and _PATH.fullmatch(rest):
-        return Expression(sql=f"get_json_object(cast(value AS string), '{rest}')")
-    if kind == "header" and _HEADER.fullmatch(rest):
-        return Expression(sql="cast(header AS string)", named=rest)
-    if kind == "sql" and rest:
-        return Expression(sql=rest)
-    raise ValueError(f"{text!r:.80}: allowed: {_KINDS}")
+    @property
+    def selector(self) -> Selector:
+        """The same place in a record, as a pipeline names it."""
+        if self.named:
+            return Selector(kind="header", text=self.named)
+        if found := _JSON_FIELD.fullmatch(self.sql):
+            return Selector(kind="value", text=found[1])
+        return _WHOLE.get(self.sql) or Selector(kind="sql", text=self.sql)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,21 +61,6 @@ class Contract:
     columns: Mapping[str, Mapping[str, Expression]] = field(default_factory=dict)
     databases: Mapping[str, str] = field(default_factory=dict)
     model: str = ""
-    compare: Compare = "each"
+    compare: Literal["each", "final-per-key", "steps"] = "each"
     same_partition: bool = False
     in_order: bool = True
-
-    @property
-    def level(self) -> Level:
-        """The level of proof that the contract allows."""
-        return 2 if self.model else 1 if self.ids else 0
-
-    def column(self, topic: str, name: str) -> Expression:
-        """Return where an output of a topic has a column of the model."""
-        found = self.columns.get(topic, {}).get(name)
-        return found or expression(name if name in ("key", "value") else f"json: $.{name}")
-
-    def header(self, topic: str) -> str:
-        """Return the name of the header of a topic's outputs that is read; empty if there is none."""
-        mine = [self.ids[topic]] if topic in self.ids else []
-        return next((each.named for each in (*mine, *self.columns.get(topic, {}).values()) if each.named), "")

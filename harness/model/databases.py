@@ -17,7 +17,7 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 
 SQLITE, POSTGRESQL = "sqlite", "postgresql"  # the databases that a run has by itself
 OF_THE_RUN = "{database}"  # the database of a run, in the description of an application
-SQLITE_URL, POSTGRESQL_URL = "jdbc:sqlite:", "jdbc:postgresql:"
+SQLITE_URL = "jdbc:sqlite:"
 _TIMEOUT_S = 30
 _ENVIRONMENT = re.compile(r"\{env:([A-Za-z_][A-Za-z0-9_]*)\}")
 

@@ -9,31 +9,16 @@ so that they differ from those of every other run.
 from collections.abc import Mapping
 
 from onceproof.harness.model.compiler import generated
-from onceproof.harness.model.legacy.declarations import pipeline_of
 from onceproof.harness.model.pipeline import PREFIX, Pipeline
-from onceproof.harness.model.workload import Declaration
 
 
 class Names:
     """The names of one run, which are those of its `pipeline`. Generated ones begin with `prefix`."""
 
-    def __init__(
-        self,
-        *,
-        prefix: str,
-        outputs: tuple[str, ...] = (),
-        intermediate_topic: str = "",
-        tables: tuple[str, ...] = (),
-        pipeline: Pipeline | None = None,
-    ) -> None:
-        """Name a pipeline; without one, that of a workload with these topics and tables."""
-        shape = Declaration(
-            name="", about="", expected="", topics=outputs, intermediate_topic=intermediate_topic, tables=tables
-        )
+    def __init__(self, *, prefix: str, pipeline: Pipeline) -> None:
         self.prefix = prefix
-        self.pipeline = (pipeline or pipeline_of(shape)).of_run(prefix)
-        self.outputs, self.tables = self.pipeline.topics, self.pipeline.tables
-        self.intermediate_topic = next((each.name for each in self.pipeline.traced), "")
+        self.pipeline = pipeline.of_run(prefix)
+        self.outputs = self.pipeline.topics
 
     @property
     def input(self) -> str:
@@ -87,6 +72,6 @@ class Names:
         return self.pipeline.stage_of(worker).transactional_id.replace("{instance}", str(worker))
 
 
-def names(plan_digest: str, run_number: int, workload: Pipeline | Declaration) -> Names:
+def names_of_run(plan_digest: str, run_number: int, pipeline: Pipeline) -> Names:
     """Return the names of run `run_number` of a plan on a cluster; `plan_digest` is `Plan.digest`."""
-    return Names(prefix=f"op-{plan_digest}-{run_number}", pipeline=pipeline_of(workload))
+    return Names(prefix=f"op-{plan_digest}-{run_number}", pipeline=pipeline)

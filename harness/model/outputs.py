@@ -12,8 +12,7 @@ They stand in the place of a workload's name.
 """
 
 import re
-from importlib import import_module
-from typing import Annotated, Any, Literal
+from typing import Annotated, Literal
 
 from pydantic import Field, field_validator, model_validator
 
@@ -135,10 +134,3 @@ def _range(text: str) -> tuple[int, int]:
     """Return the least and the greatest number of outputs; (1, 0) if the text is no range."""
     found = _EACH.fullmatch(text)
     return (int(found[1]), int(found[2] or found[1])) if found else (1, 0)
-
-
-def __getattr__(name: str) -> Any:
-    """Return a name that earlier releases had here."""
-    if name not in ("LoadSpec", "Topic", "problem", "workload"):
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module("onceproof.harness.model.legacy.descriptions"), name)

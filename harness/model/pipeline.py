@@ -13,8 +13,7 @@ in the database. An input is (topic, partition, offset). Tables and events give 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from importlib import import_module
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model.selector import NO_OTHER_FIELDS, PAYLOAD, Selector
@@ -313,9 +312,3 @@ class Pipeline:
     def in_database(self) -> bool:
         """Whether the workers keep their offsets in a database, with the outputs."""
         return self.claim.position == "database"
-
-    if not TYPE_CHECKING:
-
-        def __getattr__(self, name: str) -> Any:
-            """Return an attribute of the `Workload` that earlier releases had in the place of a pipeline."""
-            return import_module("onceproof.harness.model.legacy.declarations").attribute(self, name)

@@ -16,12 +16,11 @@ from dataclasses import replace
 from functools import cache, partial
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, cast
 
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, suggestion
-from onceproof.harness.model.legacy import imports as legacy_imports
-from onceproof.harness.model.legacy import protocols as legacy
 from onceproof.harness.model.system import OF_EXISTING, System
 from onceproof.harness.model.workload import Workload
 
@@ -55,6 +54,10 @@ except BaseException:
     pass  # the process that asks finds out itself
 os.write(told, {_LOADED!r})
 """
+
+# `onceproof.compat` adds to these, for the files that were written against earlier releases.
+FILE_PREPARERS: list[Callable[[Kind, ModuleType], None]] = []  # called before a file's module is executed
+PART_CONVERTERS: list[Callable[[Any], Any]] = []  # each returns a part from a file as today's type
 
 Part = TypeVar("Part")
 
@@ -160,8 +163,8 @@ def _from_file(kind: Kind, name: str) -> Any:
     found = foreign.call(_unusable(kind, name), lambda: getattr(module, attribute, none))
     if found is none:
         raise BadInput(f"{kind} {name!r}: {path} has no {attribute}")
-    if issubclass(type(found), legacy.Workload):
-        return foreign.call(_unusable(kind, name), cast(legacy.Workload, found).current)
+    for convert in PART_CONVERTERS:
+        found = foreign.call(_unusable(kind, name), partial(convert, found))
     return found
 
 
@@ -184,8 +187,8 @@ def _module(kind: Kind, name: str, path: str) -> Any:
     if key in sys.modules:
         return sys.modules[key]
     module = importlib.util.module_from_spec(spec)
-    if kind == "workload":
-        legacy_imports.allow_in(module)
+    for prepare in FILE_PREPARERS:
+        prepare(kind, module)
     sys.modules[key] = module
     try:
         foreign.call(f"{kind} {name!r}: {path} cannot be loaded", partial(spec.loader.exec_module, module))

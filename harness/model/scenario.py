@@ -34,7 +34,6 @@ from onceproof.harness.model.bug import BugSpec, ClientErrorSpec
 from onceproof.harness.model.description import Description
 from onceproof.harness.model.endpoints import Name
 from onceproof.harness.model.inputs import LoadSpec
-from onceproof.harness.model.legacy.declarations import pipeline_of
 from onceproof.harness.model.lints import LintsSpec
 from onceproof.harness.model.numbering import SOURCES_MAX
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
@@ -187,7 +186,8 @@ class Scenario(Strict):
         if described := self.description:
             return compiler.of_application(described, self.workload)
         work = self.workload
-        return pipeline_of(registry.workload(work.name), partitions=work.partitions, key=work.name, app=self.app)
+        workload = registry.workload(work.name)
+        return compiler.of_workload(workload, partitions=work.partitions, key=work.name, app=self.app)
 
     @property
     def newest_release(self) -> str:

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, fields
 from typing import Any, Literal, Protocol
 
-from onceproof.harness.model.contract import NO_OTHER_FIELDS, Contract
+from onceproof.harness.model.contract import Contract
+from onceproof.harness.model.selector import NO_OTHER_FIELDS
 
 CONTENT = "xxhash64(key, value)"
 _TOPIC = re.compile("[a-z][a-z-]{0,79}")
@@ -73,7 +74,7 @@ class Aggregate:
     `state_of`  those topics; the outputs on them that were made from the same input must have these keys and totals
     """
 
-    __pydantic_config__ = NO_OTHER_FIELDS  # for `harness/model/declaration.py`
+    __pydantic_config__ = NO_OTHER_FIELDS  # for reading it from a run folder
     total: str
     amount: str
     over: str = "topic"
@@ -186,49 +187,9 @@ class Declaration:
         return ""
 
     @property
-    def sends_positions(self) -> bool:
-        """Whether the pipeline claims that the offsets of the records it read are in the transaction of its outputs."""
-        return self.claim.transactional and self.claim.position == "in-transaction"
-
-    @property
-    def read_topics(self) -> tuple[str, ...]:
-        """The topics that a group of workers reads: the input, and the intermediate topic of a chain."""
-        return tuple(filter(None, ("input", self.intermediate_topic)))
-
-    @property
-    def own_tables(self) -> tuple[str, ...]:
-        """The tables that onceproof's own workers write, not those of an application."""
-        return self.tables if self.contract is None else ()
-
-    @property
     def in_database(self) -> bool:
         """Whether the workers keep their positions in a database, with the outputs."""
         return self.claim.position == "database"
-
-    @property
-    def commits_in_transactions(self) -> bool:
-        """Whether the pipeline claims that every offset is committed in a transaction, of whichever outputs."""
-        return self.claim.transactional and self.claim.position in ("in-transaction", "transactional")
-
-    @property
-    def identified(self) -> bool:
-        """Whether outputs are compared with inputs: an output names its input."""
-        return self.contract is None or bool(self.contract.ids)
-
-    @property
-    def placed(self) -> bool:
-        """Whether an output must be in the partition that `expected` says."""
-        return self.contract is None or self.contract.same_partition
-
-    @property
-    def compared(self) -> tuple[str, ...]:
-        """The topics and tables whose records or rows are compared with the expected outputs."""
-        return (*self.judged, *self.tables)
-
-    @property
-    def judged(self) -> tuple[str, ...]:
-        """The topics whose records are compared with the expected outputs."""
-        return tuple(topic for topic in self.topics if topic != self.intermediate_topic)
 
 
 def _wrong_type(part: Any) -> str:

@@ -159,11 +159,6 @@ class CheckResult:
     limits: Sequence[Limit] = ()
 
     @property
-    def counts(self) -> dict[str, int]:
-        """Deprecated: the earlier name of `compared`."""
-        return self.compared
-
-    @property
     def says(self) -> str:
         """The result in words: the classes found, `not judged: …`, `not known: …`, or `holds for …` with counts."""
         if self.findings:

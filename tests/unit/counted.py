@@ -3,7 +3,7 @@
 from contextlib import closing
 from itertools import islice
 
-from onceproof.workloads.load_files import records
+from onceproof.workloads.load_files.reader import records
 
 
 def count(path, *, most):

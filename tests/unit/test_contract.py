@@ -11,8 +11,7 @@ import pytest
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import declaration
-from onceproof.harness.model.contract import NUMBER
+from onceproof.harness.model.numbering import NUMBER
 from onceproof.harness.model.scenario import Scenario, parse
 from onceproof.verifiers.evidence import sql_analysis
 from onceproof.workloads import load
@@ -39,7 +38,7 @@ def scenario(**tables: Any) -> Scenario:
 
 def test_the_level_follows_from_the_tables() -> None:
     assert [
-        each.pipeline.contract and each.pipeline.contract.level
+        each.pipeline.level
         for each in (
             scenario(outputs={"enriched": {}}, model=None),
             scenario(model=None),
@@ -209,12 +208,6 @@ def test_wrong_expressions_are_refused(spark: SparkSession) -> None:
         sql_analysis.analyse(spark, scenario(outputs=several))
 
 
-def test_a_declaration_is_read_as_it_was_written(tmp_path: Path) -> None:
-    made = scenario(outputs={"enriched": {"input": "header: id", "columns": {"total": "json: $.total"}}}).pipeline
-    declaration.write(made, tmp_path)
-    assert declaration.read(tmp_path).contract == made.contract
-
-
 def config(what: str) -> dict[str, Any]:
     return {"load": what, "seed": 3, "keys": 10, "key_skew": 0.0, "record_bytes": 150}
 
@@ -243,8 +236,9 @@ def test_the_records_of_a_file_are_inputs(tmp_path: Path) -> None:
     lines, table = tmp_path / "orders.jsonl", tmp_path / "orders.parquet"
     lines.write_text('{"key": "a", "value": {"id": 1}}\n{"key": null, "value": "two"}\n')
     made = load.load(config(str(lines)))
-    assert made.records_max == 2
     assert made.record(0)[:2] == (b"a", b'{"id": 1}') and made.record(1)[:2] == (None, b"two")
+    with pytest.raises(IndexError):
+        made.record(2)
     pq.write_table(pa.table({"key": [b"a"], "value": [b"\x00\xff"]}), table)
     assert load.load(config(str(table))).record(0)[:2] == (b"a", b"\x00\xff")
     lines.write_text('{"value": "two"\n')

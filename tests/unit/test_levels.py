@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from pyspark.sql import SparkSession
 
-from onceproof.harness.model.contract import BAIT
+from onceproof.harness.model.numbering import BAIT
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.record.results import CheckResult, Results
 from onceproof.verifiers import levels
@@ -268,7 +268,7 @@ def test_rows_of_a_table_are_in_no_log() -> None:
     ).pipeline
     assert (workload.topics, workload.judged, workload.compared) == ((), (), ("rows",))
     checks = [CheckResult(name=name, claim="", compared={}) for name in ("atomicity", "exactly-once", "zombies")]
-    found = levels.classes(workload, checks)
+    found = levels.by_class(workload, checks)
     assert [found[cls] for cls in ("lost", "aborted-read", "torn-transaction", "zombie-write", "reordered")] == [
         "proved",
         "by presence",
@@ -289,7 +289,7 @@ def test_rows_of_a_table_are_in_no_log() -> None:
 def test_what_the_offsets_of_an_application_can_show(position: str, seldom: set[str]) -> None:
     raw = DescribedRun(level=2, app={**APP, "position": position}).raw
     checks = [CheckResult(name=each, claim="") for needed in levels.FOUND_BY.values() for each in needed]
-    found = levels.classes(parse(raw, where="test").pipeline, checks)
+    found = levels.by_class(parse(raw, where="test").pipeline, checks)
     assert {cls for cls, how in found.items() if how == levels.PRESENCE} == seldom
 
 

@@ -9,7 +9,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.workloads.load_files import records
+from onceproof.workloads.load_files.reader import records
 from tests import fresh
 from tests.unit.counted import count
 
@@ -70,7 +70,7 @@ def test_a_row_group_is_not_read_whole(tmp_path):
 def test_text_needs_no_pyarrow(tmp_path):
     (tmp_path / "a.csv").write_text("a\n1\n")
     program = (
-        "import pathlib, sys; from onceproof.workloads.load_files import records; "
+        "import pathlib, sys; from onceproof.workloads.load_files.reader import records; "
         "print(len(list(records(pathlib.Path(sys.argv[1])))), 'pyarrow' in sys.modules)"
     )
     assert fresh.printed(program, str(tmp_path / "a.csv")) == "1 False\n"

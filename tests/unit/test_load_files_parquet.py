@@ -10,7 +10,8 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.workloads.load_files import RECORD_BYTES_MAX, FileRecord, records
+from onceproof.workloads.load_files.reader import records
+from onceproof.workloads.load_files.record import RECORD_BYTES_MAX, FileRecord
 from tests.unit.counted import count
 
 NOON_NS = 1_706_702_400 * 10**9  # 2024-01-31T12:00:00Z

@@ -10,7 +10,9 @@ import psutil
 import pytest
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.workloads.load_files import RECORD_BYTES_MAX, FileRecord, json_rows, records
+from onceproof.workloads.load_files import json_rows
+from onceproof.workloads.load_files.reader import records
+from onceproof.workloads.load_files.record import RECORD_BYTES_MAX, FileRecord
 from tests.unit.counted import count
 
 GOOD = '{"key": "a", "value": "x"}\n'

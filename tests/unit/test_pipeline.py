@@ -12,10 +12,9 @@ from onceproof.harness.cluster import admin
 from onceproof.harness.context.created import Created
 from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.migration import pipeline_file
-from onceproof.harness.model import declaration, plan, registry, templates
+from onceproof.harness.model import plan, templates
 from onceproof.harness.model.databases import transaction
-from onceproof.harness.model.legacy.declarations import pipeline_of
-from onceproof.harness.model.names import Names, names
+from onceproof.harness.model.names import names_of_run
 from onceproof.harness.model.scenario import parse
 from onceproof.suite import smaller
 from onceproof.workloads.processes.destinations import murmur2
@@ -38,10 +37,10 @@ def shop(app=None, **tables):
 
 
 def test_names_are_generated_or_the_applications_own():
-    run = names("abc", 7, shop().pipeline)
+    run = names_of_run("abc", 7, shop().pipeline)
     assert run.topics == {"orders.v2": "op-abc-7-orders.v2", "customers": "Customers_1", "joined": "op-abc-7-joined"}
     assert (run.group, run.transactional_id(1), run.input) == ("billing", "billing-1", "op-abc-7-orders.v2")
-    assert list(names("abc", 7, shop({"names": "fixed"}).pipeline).topics.values()) == [
+    assert list(names_of_run("abc", 7, shop({"names": "fixed"}).pipeline).topics.values()) == [
         "orders.v2",
         "Customers_1",
         "joined",
@@ -77,7 +76,7 @@ def test_partition_indexes_count_through_the_sources():
 def test_workers_are_numbered_through_the_stages():
     stages = {"a": {"reads": ["orders.v2", "customers"], "instances": 2}, "b": {"reads": ["joined"], "command": ["b"]}}
     loaded = shop({"stages": stages, "group": ""})
-    run = names("abc", 7, loaded.pipeline)
+    run = names_of_run("abc", 7, loaded.pipeline)
     assert (loaded.workload.workers, loaded.pipeline.claim.position) == (3, "transactional")
     assert [run.read_by(worker)[0] for worker in range(3)] == ["op-abc-7-group-a"] * 2 + ["op-abc-7-group-b"]
     assert [each.command for each in loaded.app.programs] == [("shop",), ("b",)]
@@ -118,24 +117,6 @@ def test_a_table_is_dropped_only_if_the_run_has_created_it(tmp_path):
             assert cursor.execute("SELECT count(*) FROM sqlite_master").fetchone() == (left,)
 
 
-@pytest.mark.parametrize("name", registry.names("workload"))
-def test_a_pipeline_answers_as_its_workload_did(tmp_path, name):
-    workload = registry.workload(name)
-    pipeline = parse({"name": "x", "about": "x", "workload": {"name": name}}, where="x").pipeline
-    assert pipeline.transform is workload.transform and pipeline.compared == workload.compared
-    for each in (workload, pipeline):
-        (folder := tmp_path / type(each).__name__).mkdir()
-        declaration.write(each, folder)
-    assert declaration.read(tmp_path / "Pipeline") == declaration.read(tmp_path / "Workload")
-    assert pipeline_of(workload, partitions=6).sinks == pipeline.sinks
-
-
-def test_names_are_made_as_they_were():
-    run = Names(prefix="op-1", outputs=("middle", "output"), intermediate_topic="middle", tables=("rows",))
-    assert run.read == (("op-1-group", "op-1-input"), ("op-1-group-middle", "op-1-middle"))
-    assert (run.table("rows"), run.table("positions"), run.read_by(3)) == ("op_1_rows", "op_1_positions", run.read[1])
-
-
 @pytest.mark.parametrize(
     ("text", "filled"),
     [
@@ -156,7 +137,7 @@ def test_a_configuration_file_is_filled_for_each_instance(tmp_path):
     loaded = shop(
         {"folder": str(tmp_path), "files": {"a.properties": "app.in"}, "command": ["x", "{file:a.properties}"]}
     )
-    run = names("abc", 7, loaded.pipeline)
+    run = names_of_run("abc", 7, loaded.pipeline)
     [_, path], _ = loaded.app.filled(run, 1, bootstrap="b:1", database="", state=tmp_path / "state" / "worker-1")
     assert (tmp_path / path).read_text() == "servers=b:1\nid=billing-1\nin=Customers_1\nhome=${HOME}\n"
     (tmp_path / "app.in").write_text("servers={bootstrp}")

@@ -16,9 +16,7 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.migration import pipeline_file
-from onceproof.harness.model.legacy.declarations import pipeline_of
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.model.workload import Declaration
 
 _CALL_JAVA = ("reflect", "java_method", "try_reflect")
 _OPERATORS = frozenset(
@@ -56,14 +54,14 @@ _OPERATORS = frozenset(
 )
 
 
-def check(spark: SparkSession, declared: Pipeline | Declaration, folder: Path) -> None:
-    """Check the SQL of a workload that a verdict executes. Raises BadInput with the file and the key."""
+def require_queries(spark: SparkSession, pipeline: Pipeline, folder: Path) -> None:
+    """Raise BadInput, with the file and the key, unless all SQL that a verdict executes is a query on the inputs."""
     state: Any = spark._jsparkSession.sessionState()
     functions = state.functionRegistry().listFunction()  # newer versions of Spark qualify them: system.builtin.reflect
     for index, name in enumerate(functions.mkString("\n").split("\n")):
         if name.rpartition(".")[2] in _CALL_JAVA:
             state.functionRegistry().dropFunction(functions.apply(index))
-    for key, sql in _queries(pipeline_of(declared)).items():
+    for key, sql in _queries(pipeline).items():
         try:
             problem = _problem(state.sqlParser().parsePlan(sql))
         except (PySparkException, Py4JError) as error:

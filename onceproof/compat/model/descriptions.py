@@ -2,11 +2,11 @@
 
 from collections.abc import Mapping
 
+from onceproof.compat.model import declarations
 from onceproof.harness.model import compiler, description
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.endpoints import Name as Topic
 from onceproof.harness.model.inputs import LoadSpec
-from onceproof.harness.model.legacy import declarations
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.spec import WorkloadSpec
 from onceproof.harness.model.workload import Workload

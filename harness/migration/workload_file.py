@@ -2,9 +2,7 @@
 
 import json
 from dataclasses import asdict, fields
-from importlib import import_module
 from pathlib import Path
-from typing import cast
 
 from pydantic import TypeAdapter
 
@@ -26,7 +24,5 @@ def write(workload: Declaration, folder: Path) -> None:
 def read(folder: Path) -> Declaration:
     """Read the workload.json of a run folder. Raises BadInput with the file and the key when it is damaged."""
     path = folder / FILE
-    if not path.exists() and (folder / "pipeline.json").exists():
-        return cast(Declaration, import_module("onceproof.harness.migration.pipeline_file").read(folder))
     raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="a run folder has a workload.json")
     return documents.parse(path, {key: each for key, each in raw.items() if key != "schema_version"}, _DECLARATION)

@@ -1,60 +1,26 @@
 """Converts between a pipeline and the `Declaration` that earlier releases stored and passed in its place."""
 
-import re
-from dataclasses import fields, replace
+from dataclasses import fields
 from typing import Any
 
-from onceproof.harness.model import compiler
+from onceproof.compat.model.contracts import expression
+from onceproof.harness.model import compiler, registry
 from onceproof.harness.model.app import AppSpec
-from onceproof.harness.model.contract import Contract, Expression, expression
-from onceproof.harness.model.pipeline import Pipeline, Sink
+from onceproof.harness.model.contract import Contract, Expression
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.selector import Selector
 from onceproof.harness.model.workload import Declaration, Workload
 
-_JSON = re.compile(r"get_json_object\(cast\(value AS string\), '(\$[^'\\]+)'\)")
 _OF_A_WORKLOAD = {*(each.name for each in fields(Workload)), "own_tables", "placed", "problem"}
 
 
 def pipeline_of(
     declared: Declaration | Pipeline, *, partitions: int = 1, key: str = "", app: AppSpec | None = None
 ) -> Pipeline:
-    """Return what `compiler.of_workload` does, with the declaration's contract; a pipeline is returned as it is."""
+    """Compile a declaration; a pipeline is returned as it is."""
     if isinstance(declared, Pipeline):
         return declared
-    pipeline, contract = compiler.of_workload(declared, partitions=partitions, key=key, app=app), declared.contract
-    if contract is None:
-        return pipeline
-
-    def described(sink: Sink) -> Sink:
-        due = [part for part in declared.expected.split(" UNION ALL ") if part.startswith(f"SELECT '{sink.name}' ")]
-        return replace(
-            sink,
-            url=contract.databases.get(sink.name, ""),
-            input=_selector(contract.ids[sink.name]) if sink.name in contract.ids else None,
-            least=sum("'least', 0" not in part for part in due) if due else 1,
-            most=len(due) or 1,
-            ordered=contract.in_order,
-            columns={name: _selector(each) for name, each in contract.columns.get(sink.name, {}).items()},
-        )
-
-    identified = _selector(Expression(sql=contract.id)) if contract.id else None
-    modelled: dict[str, Any] = {"model": contract.model, "compare": contract.compare}
-    modelled["counted"] = bool(contract.model) and contract.compare == "each"
-    return replace(
-        pipeline,
-        sources=(replace(pipeline.sources[0], load=contract.load, id=identified),),
-        sinks=tuple(map(described, pipeline.sinks)),
-        expectation=replace(pipeline.expectation, identity="", placed=contract.same_partition, **modelled),
-    )
-
-
-def _selector(old: Expression) -> Selector:
-    if old.named:
-        return Selector(kind="header", text=old.named)
-    if found := _JSON.fullmatch(old.sql):
-        return Selector(kind="value", text=found[1])
-    whole = {expression("key").sql: Selector(kind="key"), expression("value").sql: Selector(kind="value")}
-    return whole.get(old.sql) or Selector(kind="sql", text=old.sql)
+    return compiler.of_workload(declared, partitions=partitions, key=key, app=app)
 
 
 def _expression(new: Selector) -> Expression:
@@ -102,7 +68,55 @@ def attribute(pipeline: Pipeline, name: str) -> Any:
     if name not in _OF_A_WORKLOAD or name in Pipeline.__dataclass_fields__:
         raise AttributeError(f"'Pipeline' object has no attribute {name!r}")
     if name in ("transform", "state") and pipeline.workload:
-        from onceproof.harness.model import registry
-
         return getattr(registry.workload(pipeline.workload), name)
     return getattr(workload_of(pipeline), name)
+
+
+class PipelineMembers:
+    """The old members of `Pipeline`."""
+
+    __getattr__ = attribute
+
+
+class DeclarationMembers(Declaration):
+    """The old members of `Declaration`, which are questions to a pipeline now."""
+
+    @property
+    def sends_positions(self) -> bool:
+        """Whether the pipeline claims that the offsets of the records it read are in the transaction of its outputs."""
+        return self.claim.transactional and self.claim.position == "in-transaction"
+
+    @property
+    def read_topics(self) -> tuple[str, ...]:
+        """The topics that a group of workers reads: the input, and the intermediate topic of a chain."""
+        return tuple(filter(None, ("input", self.intermediate_topic)))
+
+    @property
+    def own_tables(self) -> tuple[str, ...]:
+        """The tables that onceproof's own workers write, not those of an application."""
+        return self.tables if self.contract is None else ()
+
+    @property
+    def commits_in_transactions(self) -> bool:
+        """Whether the pipeline claims that every offset is committed in a transaction, of whichever outputs."""
+        return self.claim.transactional and self.claim.position in ("in-transaction", "transactional")
+
+    @property
+    def identified(self) -> bool:
+        """Whether outputs are compared with inputs: an output names its input."""
+        return self.contract is None or bool(self.contract.ids)
+
+    @property
+    def placed(self) -> bool:
+        """Whether an output must be in the partition that `expected` says."""
+        return self.contract is None or self.contract.same_partition
+
+    @property
+    def compared(self) -> tuple[str, ...]:
+        """The topics and tables whose records or rows are compared with the expected outputs."""
+        return (*self.judged, *self.tables)
+
+    @property
+    def judged(self) -> tuple[str, ...]:
+        """The topics whose records are compared with the expected outputs."""
+        return tuple(topic for topic in self.topics if topic != self.intermediate_topic)

@@ -1,15 +1,10 @@
-"""The types that a workload file of release 1034e51 imports from `harness.protocols`, and that release's own workloads.
+"""The types that a workload file of release 1034e51 imports from `harness.protocols`, and its own workloads."""
 
-`workloads.json` has the declarations of its workloads. They cannot be today's, because the digests in a run's tables
-were made with the SQL of their time.
-"""
-
-import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass, fields
 from functools import cache
-from pathlib import Path
 
+from onceproof.harness.migration import workloads_1034e51
 from onceproof.harness.model import workload
 from onceproof.harness.model.workload import CONTENT, Aggregate, Claim, Output, Source, State, one_on_each
 
@@ -64,10 +59,11 @@ _CHANGED = ("via", "wiring", "rows")
 @cache
 def built_in() -> Mapping[str, Workload]:
     """Return the workloads that came with the release, without their code, by name."""
-    found = {}
-    for name, keys in json.loads(Path(__file__).with_name("workloads.json").read_text(encoding="utf-8")).items():
-        keys["topics"] = tuple(keys.get("topics", ["output"]))
-        keys["wiring"] = Wiring(**keys.get("wiring", {}))
-        keys["aggregate"] = Aggregate(**keys["aggregate"]) if "aggregate" in keys else None
-        found[name] = Workload(name=name, **keys)
-    return found
+    return {name: _as_released(each) for name, each in workloads_1034e51.built_in().items()}
+
+
+def _as_released(declared: workload.Declaration) -> Workload:
+    same = {each.name: getattr(declared, each.name) for each in fields(Workload) if each.name in vars(declared)}
+    wiring = {each.name: getattr(declared.wiring, each.name) for each in fields(Wiring) if each.name != "names"}
+    same["wiring"] = Wiring(**wiring, names=declared.wiring.transactional_id_scope)
+    return Workload(**same, via=declared.intermediate_topic)

@@ -1,4 +1,4 @@
-"""Deprecated: a model's rows and the outputs with their columns as text, for checks written against 09c7219.
+"""A model's rows and the outputs with their columns as text, for checks written against 09c7219.
 
 The check `model` compares by type, from `model_rows` and `contents`.
 """
@@ -9,8 +9,8 @@ from functools import reduce
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.compat.model.declarations import workload_of
 from onceproof.harness.model.contract import Contract
-from onceproof.harness.model.legacy.declarations import workload_of
 from onceproof.harness.model.pipeline import Sink, Source
 from onceproof.verifiers.collect import selection
 from onceproof.verifiers.evidence import contents, model_rows

@@ -16,8 +16,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from onceproof.harness.model.legacy import protocols
-from onceproof.harness.model.workload import Workload
+from onceproof.compat.model import protocols
+from onceproof.harness.model import workload
 
 _MODULES = {
     "harness": {
@@ -30,7 +30,7 @@ _MODULES = {
         name: f"onceproof.workloads.{name}" for name in ("bank", "chain", "controls", "copy", "fan_out", "sums")
     },
 }
-_ROOT = Path(__file__).resolve().parents[3]
+_ROOT = Path(workload.__file__).resolve().parents[2]  # has the folders harness/ and workloads/
 
 
 def allow_in(module: ModuleType) -> None:
@@ -76,6 +76,6 @@ def _package(name: str) -> ModuleType:
 
 def _as_released(value: object) -> object:
     """Return a built-in workload as the release had it, so that `dataclasses.replace` takes the old arguments."""
-    if isinstance(value, Workload) and value.name in protocols.built_in():
+    if isinstance(value, workload.Workload) and value.name in protocols.built_in():
         return replace(protocols.built_in()[value.name], transform=value.transform, state=value.state)
     return value

@@ -1,1 +1,0 @@
-"""Workloads as release 1034e51 defined them, for its workload files and its run folders."""

@@ -1,0 +1,3 @@
+"""Constants of earlier releases that onceproof itself does not use."""
+
+POSTGRESQL_URL = "jdbc:postgresql:"
