@@ -3,19 +3,12 @@
 No description states them, and the deadlines of a run follow from them.
 """
 
-from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
-from onceproof.harness.record import apis
+from onceproof.harness.record import apis, memberships
+from onceproof.harness.record.requests import Body
 
-_NAMES_A_GROUP = (
-    apis.JOIN_GROUP,
-    apis.CONSUMER_GROUP_HEARTBEAT,
-    apis.STREAMS_GROUP_HEARTBEAT,
-    apis.OFFSET_COMMIT,
-    apis.TXN_OFFSET_COMMIT,
-)
+_NAMES_A_GROUP = (*memberships.JOINS, apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT)
 # With these protocols a client asks for no session time-out: it is a setting of the brokers.
 _SESSION_SETTINGS = {
     apis.CONSUMER_GROUP_HEARTBEAT: "group.consumer.session.timeout.ms",
@@ -41,7 +34,7 @@ class ClientProfile:
     groups: dict[int, frozenset[str]] = field(default_factory=dict)
     _committed_at: dict[tuple[int, int], float] = field(default_factory=dict)
 
-    def on_request(self, worker: int, api: int, body: Mapping[str, Any]) -> None:
+    def on_request(self, worker: int, api: int, body: Body) -> None:
         """Take a request of a worker."""
         self.session_timeout_s = max(self.session_timeout_s, body.get("sessionTimeoutMs", 0) / 1000)
         self.session_setting = _SESSION_SETTINGS.get(api, self.session_setting)

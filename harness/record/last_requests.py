@@ -1,21 +1,13 @@
 """The last request of each worker and its answer, to say where an instance hangs."""
 
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
 
-from onceproof.harness.record import apis
+from onceproof.harness.record import apis, memberships
 from onceproof.harness.record.refusals import error_codes, error_name
+from onceproof.harness.record.requests import Body
 
 # A client sends these in the background, whatever its application does.
-_BACKGROUND = (
-    apis.FETCH,
-    apis.FIND_COORDINATOR,
-    apis.HEARTBEAT,
-    apis.LEAVE_GROUP,
-    apis.CONSUMER_GROUP_HEARTBEAT,
-    apis.STREAMS_GROUP_HEARTBEAT,
-)
+_BACKGROUND = (apis.FETCH, apis.FIND_COORDINATOR, apis.HEARTBEAT, apis.LEAVE_GROUP, *memberships.HEARTBEATS)
 
 
 @dataclass(frozen=True)
@@ -33,7 +25,7 @@ class LastRequests:
         self.error_codes: set[int] = set()
         self._joining: dict[tuple[str, int], float] = {}
 
-    def on_request(self, row: Mapping[str, Any], body: Mapping[str, Any]) -> None:
+    def on_request(self, row: Body, body: Body) -> None:
         """Take a request: a row of the table `requests`, with its body."""
         if row["api"] == apis.JOIN_GROUP:
             self._joining[row["link"], row["connection"]] = row["at"]
@@ -41,7 +33,7 @@ class LastRequests:
             answer = "has acks=0" if body.get("acks") == 0 else "has no answer"
             self._last[row["worker"]] = _Request(row["api"], row["at"], answer)
 
-    def on_response(self, row: Mapping[str, Any], response: Mapping[str, Any]) -> None:
+    def on_response(self, row: Body, response: Body) -> None:
         """Take the response to such a request."""
         self.on_close((row["link"], row["connection"]))
         codes = error_codes(response)

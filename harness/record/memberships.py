@@ -13,16 +13,16 @@ task, or its process ends.
 
 import struct
 import threading
-from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
 
 from onceproof.harness.record import assignments
 from onceproof.harness.record.apis import CONSUMER_GROUP_HEARTBEAT, JOIN_GROUP, STREAMS_GROUP_HEARTBEAT, SYNC_GROUP
+from onceproof.harness.record.requests import Body, Process
 
-APIS = (JOIN_GROUP, SYNC_GROUP, CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT)
+HEARTBEATS = (CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT)  # these also join and assign
+JOINS = (JOIN_GROUP, *HEARTBEATS)
+APIS = (JOIN_GROUP, SYNC_GROUP, *HEARTBEATS)
 CONSUMER, STREAMS, CONNECT = "consumer", "streams", "connect"
-Process = tuple[int, int]  # worker and incarnation
 Share = tuple[str, int]  # a topic and its partition, or a connector and its task
 
 
@@ -49,7 +49,7 @@ class Memberships:
         self.member_ids: dict[int, set[str]] = {}
         self.delay_s = 0.0
 
-    def on_request(self, process: Process, api: int, body: Mapping[str, Any]) -> None:
+    def on_request(self, process: Process, api: int, body: Body) -> None:
         """Take a request of one of `APIS`."""
         group = body.get("groupId", "")
         with self._lock:
@@ -63,7 +63,7 @@ class Memberships:
                 repartitioned = [topic["name"] for topic in each.get("repartitionSourceTopics", ())]
                 self._source_topics[group, each["subtopologyId"]] = [*each.get("sourceTopics", ()), *repartitioned]
 
-    def on_response(self, process: Process, api: int, body: Mapping[str, Any], response: Mapping[str, Any]) -> bool:
+    def on_response(self, process: Process, api: int, body: Body, response: Body) -> bool:
         """Take the response to such a request. Returns whether it has an assignment."""
         if api == JOIN_GROUP and response.get("memberId"):
             with self._lock:
@@ -83,7 +83,7 @@ class Memberships:
             self._members[key] = member
         return True
 
-    def _assigned(self, member: _Member, api: int, response: Mapping[str, Any]) -> set[Share] | None:
+    def _assigned(self, member: _Member, api: int, response: Body) -> set[Share] | None:
         """Return all that a member has after a response; None if the response does not say."""
         if api == STREAMS_GROUP_HEARTBEAT:
             if (tasks := response.get("activeTasks")) is None:

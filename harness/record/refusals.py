@@ -10,7 +10,7 @@ from typing import Any
 
 from confluent_kafka import KafkaError
 
-from onceproof.harness.record.apis import KEYS, Api
+from onceproof.harness.record import apis
 
 # By their names on a broker: ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, REBALANCE_IN_PROGRESS, FENCED_INSTANCE_ID,
 # FENCED_MEMBER_EPOCH, STALE_MEMBER_EPOCH, TRANSACTION_ABORTABLE
@@ -39,24 +39,23 @@ _NAMES = {
     120: "TRANSACTION_ABORTABLE",
 }
 _REPORTED = _ABORTABLE | FATAL
-_OF_TRANSACTIONS: tuple[Api, ...] = (
-    "Produce",
-    "InitProducerId",
-    "AddPartitionsToTxn",
-    "AddOffsetsToTxn",
-    "EndTxn",
-    "TxnOffsetCommit",
+TRANSACTION_APIS = (
+    apis.INIT_PRODUCER_ID,
+    apis.PRODUCE,
+    apis.ADD_PARTITIONS_TO_TXN,
+    apis.ADD_OFFSETS_TO_TXN,
+    apis.TXN_OFFSET_COMMIT,
+    apis.END_TXN,
 )
-_CALLS = {KEYS[name]: name for name in _OF_TRANSACTIONS}
 
 
 def refusals(api: int, response: Mapping[str, Any]) -> list[dict[str, Any]]:
     """Return the keys of an event `error` for each of the errors in a response to a request of a transaction."""
-    if api not in _CALLS:
+    if api not in TRANSACTION_APIS:
         return []
     return [
         {
-            "call": _CALLS[api],
+            "call": apis.NAMES[api],
             "code": error_name(code),
             "text": KafkaError(code).str(),
             "abortable": code in _ABORTABLE,

@@ -1,11 +1,14 @@
-"""Reads tables/requests.parquet: each request with its decoded bodies and the process that sent it."""
+"""Reads tables/requests.parquet: each request with its decoded bodies and the process that sent it.
+
+A connection belongs to the process of its worker that had been started last when its first request came. So what a
+killed process had sent is its own, even if it is read after its successor has started.
+"""
 
 import json
-from bisect import bisect_right
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import pyarrow.parquet as pq
 
@@ -14,11 +17,29 @@ from onceproof.harness.record.events import RequestDropped, Started
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.refusals import error_codes
 from onceproof.harness.record.tables import REQUESTS
-from onceproof.harness.record.transaction_state import transactional_id_of
 
 Body = Mapping[str, Any]
-Process = tuple[int, int]  # a worker, and how often it had been started
 Partition = tuple[str, int]
+Producer = tuple[int, int]  # producer id and epoch
+_TABLE = "tables/requests.parquet"
+
+
+class Process(NamedTuple):
+    """An incarnation of a worker."""
+
+    worker: int
+    incarnation: int
+
+    def __str__(self) -> str:
+        return f"worker-{self.worker}"
+
+
+class Call(NamedTuple):
+    """A request without its bodies. `error` is the code in the response; None if no response has reached the client."""
+
+    process: Process
+    at: float
+    error: int | None = 0
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -42,6 +63,12 @@ class Request:
     def worker(self) -> int:
         """The number of the worker that sent it."""
         return self.process[0]
+
+    @property
+    def call(self) -> Call:
+        """Who sent it when, and what that client was told."""
+        reached = self.answered is not None and not self.dropped
+        return Call(self.process, self.at, self.response.get("errorCode", 0) if reached else None)
 
     @property
     def decoded(self) -> bool:
@@ -74,10 +101,8 @@ class Request:
         """The offsets that it commits, or that an OffsetFetch was told: -1 if none is committed."""
         body = self.response if self.api == apis.OFFSET_FETCH else self.body
         return {
-            (topic.get("name", ""), each["partitionIndex"]): each["committedOffset"]
-            for group in body.get("groups") or [body]
-            for topic in group.get("topics") or ()
-            for each in topic.get("partitions") or ()
+            partition: each["committedOffset"]
+            for partition, each in partition_entries(body)
             if "partitionIndex" in each and "committedOffset" in each and not each.get("errorCode")
         }
 
@@ -87,9 +112,32 @@ class Request:
         return error_codes(self.response)
 
 
-def dropped_responses(events: Events) -> set[tuple[str, int, int]]:
-    """Return the link, the connection and the correlation id of each request whose response a fault has dropped."""
-    return {(each.link, each.connection, each.correlation) for each in events.of(RequestDropped)}
+def transactional_id_of(body: Body) -> str:
+    """Return the transactional id that a request names; empty if it has none."""
+    return body.get("transactionalId") or body.get("v3AndBelowTransactionalId") or ""
+
+
+def producer_of(body: Body) -> Producer | None:
+    """Return the producer id and epoch of a request of a transaction; None if it has none."""
+    holder = next(iter(body.get("batches", ())), body)
+    producer = holder.get("producerId", body.get("v3AndBelowProducerId"))
+    epoch = holder.get("producerEpoch", body.get("v3AndBelowProducerEpoch"))
+    return None if producer is None or epoch is None else (producer, epoch)
+
+
+def partition_entries(body: Body) -> Iterator[tuple[Partition, Body]]:
+    """Yield what a Fetch, or a request or response about committed offsets, has for each partition."""
+    for group in body.get("groups") or [body]:
+        for topic in group.get("topics") or ():
+            name = topic.get("name") or topic.get("topic", "")
+            for each in topic.get("partitions") or ():
+                yield (name, each.get("partitionIndex", each.get("partition"))), each
+
+
+def produce_results(response: Body) -> dict[Partition, Body]:
+    """Return what the response to a Produce has for each partition."""
+    topics = response.get("responses", ())
+    return {(topic.get("name", ""), each["index"]): each for topic in topics for each in topic["partitionResponses"]}
 
 
 def read(folder: Path, events: Events | None, *, window: tuple[float, float] | None = None) -> list[Request] | None:
@@ -97,26 +145,36 @@ def read(folder: Path, events: Events | None, *, window: tuple[float, float] | N
 
     Without `events`, each worker counts as one process. Raises BadInput when the table is damaged.
     """
-    path = folder / "tables" / "requests.parquet"
-    if not path.exists():
-        return None
-    REQUESTS.check([path])
-    starts: dict[str, list[float]] = {}
-    for each in () if events is None else events.of(Started):
-        starts.setdefault(each.source, []).append(each.at)
-    dropped = set() if events is None else dropped_responses(events)
+    return list(stream(folder, events, window=window)) if (folder / _TABLE).exists() else None
+
+
+def stream(folder: Path, events: Events | None, *, window: tuple[float, float] | None = None) -> Iterator[Request]:
+    """Yield what `read` returns of a folder that has the table. Only some rows are Python objects at a time."""
+    REQUESTS.check([path := folder / _TABLE])
+    events = Events([]) if events is None else events
+    processes = _processes(path, events)
+    dropped = {(each.link, each.connection, each.correlation) for each in events.of(RequestDropped)}
     filters = None if window is None else [("at", ">=", window[0]), ("at", "<=", window[1])]
-    return [
-        Request(
-            at=row["at"],
-            answered=row["answered"],
-            process=(row["worker"], max(1, bisect_right(starts.get(f"worker-{row['worker']}", ()), row["at"]))),
-            link=row["link"],
-            api=row["api"],
-            version=row["version"],
-            body=json.loads(row["request"]),
-            response=json.loads(row["response"] or "{}"),
-            dropped=(row["link"], row["connection"], row["correlation"]) in dropped,
-        )
-        for row in pq.read_table(path, filters=filters).sort_by("at").to_pylist()
-    ]
+    for part in pq.read_table(path, filters=filters).sort_by("at").to_batches(max_chunksize=4096):
+        for row in part.to_pylist():
+            yield Request(
+                at=row["at"],
+                answered=row["answered"],
+                process=processes[row["worker"], row["link"], row["connection"]],
+                link=row["link"],
+                api=row["api"],
+                version=row["version"],
+                body=json.loads(row["request"]),
+                response=json.loads(row["response"] or "{}"),
+                dropped=(row["link"], row["connection"], row["correlation"]) in dropped,
+            )
+
+
+def _processes(path: Path, events: Events) -> dict[tuple[int, str, int], Process]:
+    """Return the process of each worker, link and connection."""
+    key, starts, found = ["worker", "link", "connection"], events.of(Started), {}
+    for row in pq.read_table(path, columns=[*key, "at"]).group_by(key).aggregate([("at", "min")]).to_pylist():
+        before = (each for each in starts if each.source == f"worker-{row['worker']}" and each.at <= row["at_min"])
+        incarnation = max((each.incarnation or 1 for each in before), default=1)
+        found[row["worker"], row["link"], row["connection"]] = Process(row["worker"], incarnation)
+    return found

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from onceproof.harness.record import apis as api
 from onceproof.harness.record import undecodable
 from onceproof.harness.record.apis import NAMES
+from onceproof.harness.record.memberships import HEARTBEATS
 from onceproof.harness.record.refusals import error_name
-from onceproof.harness.record.requests import Partition, Process, Request
+from onceproof.harness.record.requests import Partition, Process, Request, partition_entries, producer_of
 
 TRANSACTION, GROUP, LEADER = "transaction coordinator", "group coordinator", "partition leader"
 ROLES: Mapping[int, str] = {
@@ -15,10 +16,10 @@ ROLES: Mapping[int, str] = {
         (api.INIT_PRODUCER_ID, api.ADD_PARTITIONS_TO_TXN, api.ADD_OFFSETS_TO_TXN, api.END_TXN), TRANSACTION
     ),
     **dict.fromkeys((api.OFFSET_COMMIT, api.OFFSET_FETCH, api.TXN_OFFSET_COMMIT, api.JOIN_GROUP), GROUP),
-    **dict.fromkeys((api.SYNC_GROUP, api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT), GROUP),
+    **dict.fromkeys((api.SYNC_GROUP, *HEARTBEATS), GROUP),
     **dict.fromkeys((api.PRODUCE, api.FETCH), LEADER),
 }
-_HEARTBEATS = (api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT)
+_SENDS = (api.PRODUCE, api.ADD_PARTITIONS_TO_TXN)
 _ROUTINE = {51, 79}  # CONCURRENT_TRANSACTIONS and MEMBER_ID_REQUIRED occur in every run
 _LISTED_MAX = 3
 Names = Callable[[str], str]  # the scenario's name of a topic
@@ -56,18 +57,14 @@ def messages(requests: Iterable[Request], names: Names) -> list[Message]:
         if each.api == api.FETCH:  # a consumer fetches while the producer sends, and ends no run
             runs.append([each])
             continue
-        mine, sends = foldable.setdefault(each.process, {}), each.api in (api.PRODUCE, api.ADD_PARTITIONS_TO_TXN)
+        mine, sends = foldable.setdefault(each.process, {}), each.api in _SENDS
         what = _epoch(each) if sends else (each.link, _fields([each], names))
         key = (sends, each.api, each.transactional_id, what, _answer(each, names))
         if key not in mine:
-            foldable[each.process] = mine = {old: run for old, run in mine.items() if sends and _of_sends(run)}
+            foldable[each.process] = mine = {old: run for old, run in mine.items() if sends and run[0].api in _SENDS}
             runs.append(mine.setdefault(key, []))
         mine[key].append(each)
     return [_message(run, names) for run in runs]
-
-
-def _of_sends(run: Sequence[Request]) -> bool:
-    return run[0].api in (api.PRODUCE, api.ADD_PARTITIONS_TO_TXN)
 
 
 def _idle(each: Request) -> bool:
@@ -75,7 +72,7 @@ def _idle(each: Request) -> bool:
         return not each.body.get("topics")
     assigned = each.response.get("assignment") is not None or each.response.get("activeTasks") is not None
     return (
-        each.api in _HEARTBEATS and each.answered is not None and each.generation > 0 and not (assigned or each.errors)
+        each.api in HEARTBEATS and each.answered is not None and each.generation > 0 and not (assigned or each.errors)
     )
 
 
@@ -97,8 +94,7 @@ def _message(run: Sequence[Request], names: Names) -> Message:
 
 
 def _epoch(each: Request) -> int:
-    body = (each.body.get("batches") or [each.body])[0]
-    return int(body.get("producerEpoch", body.get("v3AndBelowProducerEpoch", -1)))
+    return producer[1] if (producer := producer_of(each.body)) else -1
 
 
 def _fields(run: Sequence[Request], names: Names) -> str:
@@ -107,7 +103,7 @@ def _fields(run: Sequence[Request], names: Names) -> str:
         return "not decoded"
     said = [_subject(run, names)]
     if first.generation >= 0:
-        said.append(f"{'member epoch' if first.api in _HEARTBEATS else 'generation'} {first.generation}")
+        said.append(f"{'member epoch' if first.api in HEARTBEATS else 'generation'} {first.generation}")
     elif first.api == api.TXN_OFFSET_COMMIT:
         said.append("no generation")
     if _epoch(first) >= 0:
@@ -126,14 +122,7 @@ def _subject(run: Sequence[Request], names: Names) -> str:
             where = _listed([f"{names(topic)}/{number}" for topic, number in places])
             return f"{records:,} record{'' if records == 1 else 's'}{outside} to {where}"
         case api.FETCH:
-            return _offsets(
-                {
-                    (topic.get("name") or topic.get("topic", ""), each["partition"]): each["fetchOffset"]
-                    for topic in first.body.get("topics", ())
-                    for each in topic.get("partitions", ())
-                },
-                names,
-            )
+            return _offsets({place: each["fetchOffset"] for place, each in partition_entries(first.body)}, names)
         case api.OFFSET_COMMIT | api.TXN_OFFSET_COMMIT:
             return _offsets(first.offsets, names)
         case api.OFFSET_FETCH:

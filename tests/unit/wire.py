@@ -10,6 +10,7 @@ from onceproof.harness.record.history import Events
 from onceproof.harness.record.tables import REQUESTS
 
 INPUT, OUTPUT, GROUP = "op-1-input", "op-1-output", "op-1-group"
+PRODUCER = {"producerId": 7, "producerEpoch": 0}
 
 
 def _topics(offsets, topic=INPUT):
@@ -28,7 +29,7 @@ class Wire:
         source = f"worker-{worker}"
         incarnation = len(self.history.of(Started, source=source)) + 1
         self.events.append(Started(at=self.at, source=source, incarnation=incarnation, pid=1))
-        return Instance(self, worker)
+        return Instance(self, worker, incarnation)
 
     def fault(self):
         self.events.append(FaultBegins(at=self.at, fault="0-zombie", name="zombie", open_transactions=None))
@@ -46,14 +47,15 @@ class Wire:
 
 
 class Instance:
-    """A process. With `error=None`, a request gets no answer."""
+    """A process, with one connection to each broker. With `error=None`, a request gets no answer."""
 
-    def __init__(self, wire, worker):
-        self.wire, self.worker = wire, worker
+    def __init__(self, wire, worker, incarnation):
+        self.wire, self.worker, self.connection = wire, worker, incarnation
 
     def ask(self, api, body, error=0, broker=1, **response):
         self.wire.at += 0.1
         row = {"at": self.wire.at, "worker": self.worker, "link": f"lane{self.worker + 1}->broker{broker}", "api": api}
+        row["connection"] = self.connection
         if error is not None:
             row |= {"answered": self.wire.at + 0.01, "response": json.dumps({"errorCode": error, **response})}
         self.wire.rows.append({**row, "request": json.dumps(body)})
@@ -80,11 +82,11 @@ class Instance:
 
     def produce(self, name, topic=OUTPUT, idempotent=True, error=0, broker=1):
         batch = {"topic": topic, "partition": broker - 1, "records": 5, "transactional": bool(name)}
-        batch |= {"producerId": 7, "producerEpoch": 0} if idempotent else {"producerId": -1, "producerEpoch": -1}
+        batch |= PRODUCER if idempotent else {"producerId": -1, "producerEpoch": -1}
         return self.ask(0, {"transactionalId": name, "acks": -1, "batches": [batch]}, error, broker)
 
     def send_offsets(self, name, offsets, member=True, error=0):
-        return self.ask(28, {"transactionalId": name, "producerEpoch": 0, **self._offsets(offsets, member)}, error)
+        return self.ask(28, {"transactionalId": name, **PRODUCER, **self._offsets(offsets, member)}, error)
 
     def commit_offsets(self, offsets, member=True):
         return self.ask(8, self._offsets(offsets, member))
@@ -94,7 +96,7 @@ class Instance:
         return {"groupId": GROUP, "topics": _topics(offsets), **who}
 
     def end(self, name, error=0):
-        return self.ask(26, {"transactionalId": name, "producerEpoch": 0, "committed": True}, error, broker=2)
+        return self.ask(26, {"transactionalId": name, **PRODUCER, "committed": True}, error, broker=2)
 
     def transaction(self, name, offsets, member=True):
         return self.produce(name).send_offsets(name, offsets, member).end(name)

@@ -12,7 +12,7 @@ import pyarrow.compute as pc
 import pyarrow.dataset as ds
 
 from onceproof.harness.record import provenance
-from onceproof.verifiers.causes.clients import Batch, Clients, Commit, Transaction
+from onceproof.verifiers.causes.clients import Batch, Clients, ClientTransaction, Commit
 from onceproof.verifiers.evidence.facts import Facts
 
 UNKNOWN = -1  # in the place of a batch's number
@@ -25,7 +25,7 @@ class Span(NamedTuple):
     last: int
 
 
-class Log:
+class RequestEffects:
     """The logs of a run, beside its requests. It sets `appended` of their batches and `committed` of transactions.
 
     `commits` has the offsets that took effect in each input partition, in the order in which they were sent.
@@ -67,11 +67,11 @@ class Log:
         return pa.concat_tables(parts)
 
     @cached_property
-    def written(self) -> dict[tuple[Transaction, int], Span]:
+    def written(self) -> dict[tuple[ClientTransaction, int], Span]:
         """The inputs of each partition of which a transaction wrote visible outputs."""
         partition = pc.divide(self.outputs["input"], provenance.packed_place(1, 0))
         grouped = self.outputs.append_column("partition", partition).group_by(["batch", "partition"])
-        spans: dict[tuple[Transaction, int], Span] = {}
+        spans: dict[tuple[ClientTransaction, int], Span] = {}
         for row in rows(grouped.aggregate([("input", "min"), ("input", "max")])):
             if (batch := self.batch(row["batch"])) and batch.transaction:
                 first, last = (provenance.place(row[name])[1] for name in ("input_min", "input_max"))

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from onceproof.verifiers.causes.clients import Process
+from onceproof.harness.record.requests import Process
 from onceproof.verifiers.causes.run import Run
 from onceproof.verifiers.causes.symptoms import Gap, Misplaced, Surplus
 

@@ -5,9 +5,10 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 
 from onceproof.harness.record.events import Assigned, Exited
+from onceproof.harness.record.requests import Process
 from onceproof.verifiers.causes import symptoms
-from onceproof.verifiers.causes.clients import Batch, Clients, Commit, Process, Transaction
-from onceproof.verifiers.causes.log import Log
+from onceproof.verifiers.causes.clients import Batch, Clients, ClientTransaction, Commit
+from onceproof.verifiers.causes.log import RequestEffects
 from onceproof.verifiers.causes.symptoms import Gap, Surplus
 from onceproof.verifiers.evidence.facts import Facts
 
@@ -18,7 +19,7 @@ class Run:
     def __init__(self, facts: Facts) -> None:
         self.facts, self.pipeline = facts, facts.pipeline
         self.clients = Clients(facts)
-        self.log = Log(facts, self.clients)
+        self.log = RequestEffects(facts, self.clients)
         self._lost: dict[tuple[object, ...], int] = {}
 
     @property
@@ -43,7 +44,7 @@ class Run:
         return {row["partition"]: row["offset_max"] for row in last.to_pylist()}
 
     @cached_property
-    def aborted(self) -> list[Transaction]:
+    def aborted(self) -> list[ClientTransaction]:
         """The transactions that were not committed, in the order of their beginnings."""
         return [each for each in self.clients.transactions if not each.committed]
 

@@ -20,7 +20,7 @@ import pyarrow.parquet as pq
 from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.record import provenance
 from onceproof.verifiers.causes.clients import Batch, Commit
-from onceproof.verifiers.causes.log import Log, rows
+from onceproof.verifiers.causes.log import RequestEffects, rows
 from onceproof.verifiers.evidence.facts import Facts
 
 BY_SAMPLE = ("offset-divergence", "unprotected", "zombie-write")
@@ -93,7 +93,7 @@ class Misplaced:
     commit: Commit | None
 
 
-def surpluses(facts: Facts, log: Log) -> list[Surplus]:
+def surpluses(facts: Facts, log: RequestEffects) -> list[Surplus]:
     """Return the inputs that have more outputs on a sink than it allows; each once, even if several sinks show it."""
     found: dict[tuple[Any, ...], Surplus] = {}
     seen: set[int] = set()
@@ -118,7 +118,7 @@ def ledger(facts: Facts) -> pa.Table:
     return pa.concat_tables(parts).drop_null()
 
 
-def gaps(facts: Facts, log: Log) -> list[Gap]:
+def gaps(facts: Facts, log: RequestEffects) -> list[Gap]:
     """Return the inputs without an output on a sink, below the committed offset or else before one with an output."""
     placed = ledger(facts).sort_by([("partition", "ascending"), ("offset", "ascending")])
     inputs = pc.add(pc.multiply(placed["partition"].cast(pa.int64()), provenance.packed_place(1, 0)), placed["offset"])
@@ -132,7 +132,7 @@ def gaps(facts: Facts, log: Log) -> list[Gap]:
     ]
 
 
-def _gaps_of(facts: Facts, log: Log, sink: Sink, inputs: pa.Array, seen: set[int]) -> Iterator[Gap]:
+def _gaps_of(facts: Facts, log: RequestEffects, sink: Sink, inputs: pa.Array, seen: set[int]) -> Iterator[Gap]:
     """Yield the gaps of one sink. `inputs` are all in order; those in `seen` are in gaps of other sinks."""
     outputs = log.outputs.filter(pc.field("topic").isin(facts.pipeline.alternatives(sink.name)))
     batches = outputs["batch"].take(pc.index_in(inputs, outputs["input"].combine_chunks()))
@@ -169,7 +169,7 @@ def input_of(facts: Facts, sample: Mapping[str, Any]) -> tuple[int, int] | None:
     return None if index is None or place["offset"] is None else (index, place["offset"])
 
 
-def misplaced(facts: Facts, log: Log, sample: Mapping[str, Any]) -> Misplaced | None:
+def misplaced(facts: Facts, log: RequestEffects, sample: Mapping[str, Any]) -> Misplaced | None:
     """Return a sample of one of the classes in `BY_SAMPLE` with its requests; None if they were not recorded."""
     place = input_of(facts, sample)
     if place is None:

@@ -29,6 +29,7 @@ from onceproof.harness.model.workload import Declaration
 from onceproof.harness.record import requests
 from onceproof.harness.record.events import FaultBegins, FaultHealed
 from onceproof.harness.record.history import Events
+from onceproof.harness.record.refusals import TRANSACTION_APIS
 from onceproof.harness.record.requests import Request
 from onceproof.harness.record.results import Lint
 from onceproof.harness.record.tables import BATCHES
@@ -127,7 +128,7 @@ def lints(
         faults=[] if events is None else list(_faults(events)),
     )
     left_out = {*_HARMLESS.get(design.pipeline.guarantee, ()), *(["short-timeout"] if faults else [])}
-    if any(each.api in transactions.APIS and not each.decoded for each in recorded):
+    if any(each.api in TRANSACTION_APIS and not each.decoded for each in recorded):
         left_out |= {"empty-commit", "short-timeout"}  # they need every request of a transaction
     return [
         Lint(

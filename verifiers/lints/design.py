@@ -7,9 +7,8 @@ from functools import cached_property
 
 from onceproof.harness.model.pipeline import PREFIX, Pipeline
 from onceproof.harness.record import apis as api
+from onceproof.harness.record.memberships import JOINS
 from onceproof.harness.record.requests import Partition, Process, Request
-
-_JOINS = (api.JOIN_GROUP, api.CONSUMER_GROUP_HEARTBEAT, api.STREAMS_GROUP_HEARTBEAT)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -39,7 +38,7 @@ class Design:
     @cached_property
     def joined(self) -> dict[Process, float]:
         """When each process first asked to join a group that assigns partitions."""
-        joins = (each for each in reversed(self.of(*_JOINS)) if each.body.get("protocolType") != "connect")
+        joins = (each for each in reversed(self.of(*JOINS)) if each.body.get("protocolType") != "connect")
         return {each.process: each.at for each in joins}
 
     @cached_property
@@ -121,7 +120,7 @@ class Design:
 
     @cached_property
     def _groups(self) -> set[str]:
-        return {each.group for each in self.pipeline.stages} | {each.group for each in self.of(*_JOINS)}
+        return {each.group for each in self.pipeline.stages} | {each.group for each in self.of(*JOINS)}
 
     def unnamed(self, topic: str) -> bool:
         """Return whether a topic is known by its name, and is none of the scenario."""

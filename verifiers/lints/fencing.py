@@ -30,7 +30,7 @@ def new_transactional_id(design: Design) -> Iterator[Request]:
     known: set[str] = set()
     for each in design.inits:
         worker, start = each.process
-        left = any((each.process, name) not in taken for name in unfenced.get((worker, start - 1), ()))
+        left = any((each.process, name) not in taken for name in unfenced.get(Process(worker, start - 1), ()))
         if left and each.transactional_id not in known:
             yield each
         known.add(each.transactional_id)

@@ -7,41 +7,30 @@ restored from a checkpoint commits its predecessor's transaction, which may be c
 from collections.abc import Iterator
 
 from onceproof.harness.record import apis as api
+from onceproof.harness.record.refusals import TRANSACTION_APIS
 from onceproof.harness.record.requests import Process, Request
+from onceproof.harness.record.transactions import Transaction, Transactions, aborts_previous
 from onceproof.verifiers.lints.design import Design
-
-APIS = (
-    api.INIT_PRODUCER_ID,
-    api.PRODUCE,
-    api.ADD_PARTITIONS_TO_TXN,
-    api.ADD_OFFSETS_TO_TXN,
-    api.TXN_OFFSET_COMMIT,
-    api.END_TXN,
-)
 
 
 def empty_commit(design: Design) -> Iterator[Request]:
     """Yield the commits of nothing. A checkpoint has a transaction whether or not there were records."""
-    for end, began, _ in _ends(design):
-        if began is None and end.body.get("committed") and not design.checkpointed:
+    for end, transaction in _ends(design):
+        if transaction is None and end.body.get("committed") and not design.checkpointed:
             yield end
 
 
 def short_timeout(design: Design) -> Iterator[Request]:
     """Yield the ends of transactions that lasted longer than their producer's time-out."""
-    return (end for end, began, timeout_s in _ends(design) if began is not None and end.at - began > timeout_s)
+    return (end for end, each in _ends(design) if each and end.at - each.began_at > each.timeout_s)
 
 
-def _ends(design: Design) -> Iterator[tuple[Request, float | None, float]]:
-    """Yield each EndTxn with the time of its transaction's first request, if it has one, and the time-out (s)."""
-    timeouts_s: dict[tuple[Process, str], float] = {}
-    began: dict[tuple[Process, str], float | None] = {}  # no entry after an EndTxn
-    for each in design.of(*APIS):
-        key = each.process, each.transactional_id
-        if each.api == api.INIT_PRODUCER_ID:
-            timeouts_s[key], began[key] = each.body.get("transactionTimeoutMs", 0) / 1000, None
-        elif each.api != api.END_TXN:
-            if began.get(key) is None:
-                began[key] = each.at
-        elif key in began and key in timeouts_s:
-            yield each, began.pop(key), timeouts_s[key]
+def _ends(design: Design) -> Iterator[tuple[Request, Transaction | None]]:
+    """Yield each EndTxn that the lints look at, with its transaction; None if it directly follows an InitProducerId."""
+    transactions, unused = Transactions(Transaction), dict[tuple[Process, str], bool]()
+    for each in design.of(*TRANSACTION_APIS):
+        key, found = (each.process, each.transactional_id), transactions.on_request(each.call, each.api, each.body)
+        first = (found.end_requests == 1 and found.process == each.process) if found else unused.get(key)
+        if each.api == api.END_TXN and first:
+            yield each, found
+        unused[key] = aborts_previous(each.api, each.body)

@@ -5,5 +5,25 @@ MODULES: dict[str, tuple[str, ...]] = {
 }
 NAMES: dict[str, dict[str, str]] = {
     "harness.record.narrator": {"Narrator": "TransactionTracker"},
+    "harness.record.requests": {
+        "Process.key": "compat.requests:OldMembers.key",
+        "dropped_responses": "compat.requests:dropped_responses",
+    },
+    "harness.record.transaction_state": {
+        "Process": "TrackedProcess",
+        "Producer": "harness.record.requests:Producer",
+        "Transaction": "compat.requests:TrackerTransaction",
+        "TrackedTransaction.committed": "compat.requests:OldMembers.committed",
+        "TrackedTransaction.invoked": "compat.requests:OldMembers.invoked",
+        "producer_of": "harness.record.requests:producer_of",
+        "transactional_id_of": "harness.record.requests:transactional_id_of",
+    },
+    "harness.record.transaction_tracker": {
+        "TransactionTracker.asked": "on_request",
+        "TransactionTracker.told": "on_response",
+    },
+    "verifiers.causes.clients": {"Transaction": "compat.requests:CauseTransaction"},
+    "verifiers.causes.log": {"Log": "RequestEffects"},
+    "verifiers.lints.transactions": {"APIS": "TRANSACTION_APIS"},
 }
 HOOKS: dict[str, str] = {}

@@ -7,13 +7,13 @@ The missing inputs must begin at the committed offset, reach the offset that the
 one, and be at least as many as it had records.
 """
 
-from onceproof.verifiers.causes.clients import Commit, Transaction
+from onceproof.verifiers.causes.clients import ClientTransaction, Commit
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Gap
 
 
-def _skipped(run: Run, gap: Gap, commit: Commit, aborted: Transaction) -> bool:
+def _skipped(run: Run, gap: Gap, commit: Commit, aborted: ClientTransaction) -> bool:
     """Return whether the inputs of an aborted transaction are in the gap."""
     if aborted.process != commit.process or not gap.between_commits(aborted.ended_at):
         return False

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from onceproof.harness.record.events import WorkloadFailed
-from onceproof.verifiers.causes.clients import Call, Process
+from onceproof.harness.record.requests import Call, Process
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run
 

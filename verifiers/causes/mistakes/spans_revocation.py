@@ -7,13 +7,13 @@ With an eager rebalance the partition may also come back to the same process, wh
 and reads the same inputs into the transaction that is still open.
 """
 
-from onceproof.verifiers.causes.clients import Batch, Transaction
+from onceproof.verifiers.causes.clients import Batch, ClientTransaction
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Misplaced, Surplus
 
 
-def _lost_at(run: Run, transaction: Transaction, partition: int) -> float | None:
+def _lost_at(run: Run, transaction: ClientTransaction, partition: int) -> float | None:
     """Return when the process of a transaction lost a partition, if that was before the commit and for all of it.
 
     A process that has lost the partition before the transaction began, and not got it back, had kept its records.
@@ -30,7 +30,7 @@ def _lost_at(run: Run, transaction: Transaction, partition: int) -> float | None
     return lost_at
 
 
-def _lost(run: Run, transaction: Transaction | None, partition: int) -> tuple[str, list[float]] | None:
+def _lost(run: Run, transaction: ClientTransaction | None, partition: int) -> tuple[str, list[float]] | None:
     """Return the beginning of the sentence and its times, if the transaction spans the loss of the partition."""
     if transaction is None or not transaction.commits or not run.direct:
         return None

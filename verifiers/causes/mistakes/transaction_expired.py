@@ -8,13 +8,14 @@ process that commits offsets loses nothing when its own transaction expires, unl
 """
 
 from onceproof.harness.record.refusals import FATAL, error_name
-from onceproof.verifiers.causes.clients import Call, Transaction
+from onceproof.harness.record.requests import Call
+from onceproof.verifiers.causes.clients import ClientTransaction
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Gap
 
 
-def _refused(transaction: Transaction) -> Call | None:
+def _refused(transaction: ClientTransaction) -> Call | None:
     """Return the commit that was refused after the time-out, if no request had ended the transaction before."""
     expired_at = transaction.began_at + transaction.timeout_s
     refused = next((each for each in transaction.commits if each.error in FATAL), None)
