@@ -76,7 +76,7 @@ def strike_links(
     already = len(context.cluster.proxies.broken(links))
 
     def undo() -> None:
-        if not context.cluster.heal_links(links, fault=fault.id, close=close):
+        if not context.cluster.proxies.restore_links(links, fault=fault.id, close=close):
             context.note(ToxiproxyRestarted(fault=fault.id))
 
     try:

@@ -53,17 +53,17 @@ def strike_node(context: FaultContext, fault: PlannedFault[NodeSpec], node: str,
     The state after is read as soon as the node is no longer running, at the latest after five seconds.
     """
     context.note(FaultTarget(fault=fault.id, role=fault.spec.target, node=node))
-    before = context.cluster.state(node)
+    before = context.nodes.state(node)
     act(node)
     with suppress(DeadlineError):  # the state that is recorded below then shows that the fault had no effect
-        until(f"{node} not to be running", lambda: context.cluster.state(node) != "running", deadline_s=_HIT_DEADLINE_S)
+        until(f"{node} not to be running", lambda: context.nodes.state(node) != "running", deadline_s=_HIT_DEADLINE_S)
     context.note(
         NodeState(
             fault=fault.id,
             node=node,
             before=before,
-            state=context.cluster.state(node),
-            exit_code=context.cluster.exit_code(node),
+            state=context.nodes.state(node),
+            exit_code=context.nodes.exit_code(node),
         )
     )
 
@@ -82,12 +82,12 @@ def make_end(context: FaultContext, fault: PlannedFault[BrokerSpec], act: Callab
 
     Raises DeadlineError when no broker has the role for twenty seconds, or it still runs after thirty.
     """
-    node, cluster = context.node(fault.spec.target), context.cluster
+    node, nodes = context.node(fault.spec.target), context.nodes
     context.note(FaultTarget(fault=fault.id, role=fault.spec.target, node=node))
-    before = cluster.state(node)
+    before = nodes.state(node)
     act(node)
-    until(f"{node} to shut down", lambda: cluster.state(node) == "exited", deadline_s=_END_DEADLINE_S)
-    state, code = cluster.state(node), cluster.exit_code(node)
+    until(f"{node} to shut down", lambda: nodes.state(node) == "exited", deadline_s=_END_DEADLINE_S)
+    state, code = nodes.state(node), nodes.exit_code(node)
     context.note(NodeState(fault=fault.id, node=node, before=before, state=state, exit_code=code))
     return node
 

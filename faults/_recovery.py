@@ -80,10 +80,10 @@ class Recovery:
         self._events: list[Event] = []
         self._first = len(context.history)
         self._fired_at = 0.0
-        loaded_s = time.time() - context.workers.began_ms / 1000
+        loaded_s = time.time() - context.workers.processes.began_ms / 1000
         self.left_out = fault.spec.optional and (loaded_s > _LOAD_S or self._load_ended())
         if fault.spec.after is None or getattr(context.plan.faults[fault.spec.after].spec, "recover", True):
-            incarnation = context.workers.incarnation(self.worker)
+            incarnation = context.workers.incarnations.number(self.worker)
             context.note(FaultTarget(fault=fault.id, role=fault.spec.target, incarnation=incarnation))
 
     def __call__(self) -> None:
@@ -145,13 +145,15 @@ class Recovery:
         """Kill the target; it is started again when all else is undone."""
         workers = self.context.workers
         workers.kill(self.worker)
-        self.undos.insert(0, lambda: workers.release(self.worker))
+        self.undos.insert(0, lambda: workers.incarnations.release(self.worker))
         self._follow()
 
     def rebalance(self) -> bool:
         """Remove another instance from the target's group, which joins again; return whether there was one."""
         stage = self.context.names.pipeline.stage_of(self.worker)
-        return self.remove_members([each for each in self.context.workers.of_stage(stage) if each != self.worker][:1])
+        return self.remove_members(
+            [each for each in self.context.workers.incarnations.of_stage(stage) if each != self.worker][:1]
+        )
 
     def finish(self, missing: str | None) -> None:
         """Undo the fault, wait for the recovery, and record the outcome. `missing` is why the fault did not fire."""
@@ -240,7 +242,7 @@ class Recovery:
             context.workers.kill(worker)
         self._follow()
         for worker in everyone:
-            context.workers.release(worker)
+            context.workers.incarnations.release(worker)
         if still := self._await_commits(time.monotonic(), set()):
             context.note(Stalled(reason=f"the application is hung, also after a restart: {still}"))
 

@@ -60,7 +60,7 @@ def links(spec: RequestSpec) -> list[str]:
     For a target that is a node these are all links from brokers to brokers, since its role is resolved later.
     """
     if spec.target.startswith("worker-"):
-        return topology.lane_links(topology.lane_of_worker(int(spec.target.removeprefix("worker-"))))
+        return topology.worker_links(int(spec.target.removeprefix("worker-")))
     return [name for name in topology.to_brokers() if name.startswith("broker")]
 
 

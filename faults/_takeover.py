@@ -19,7 +19,7 @@ def await_takeover(context: FaultContext, worker: int, *, deadline_s: float, com
     if not workers.session_timeout_s:
         raise DeadlineError(f"worker-{worker} is a member of no group, so it has no session that could end")
     stage = pipeline.stage_of(worker)
-    others = set(workers.of_stage(stage)) - {worker}
+    others = set(workers.incarnations.of_stage(stage)) - {worker}
     lost = workers.assignments(stage).get(worker, set())
     if not (lost and others):
         context.aborted.wait(workers.session_timeout_s + _MARGIN_S)

@@ -16,6 +16,7 @@ from pydantic import Field as Key
 
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec, When
@@ -39,6 +40,11 @@ class AbortSpec(FaultSpec):
     when: AbortWhen
     lasts_s: Annotated[float, Key(gt=0, le=600)] = 0.5
 
+    def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
+        """Refuse an application."""
+        why = "since nobody but the application can abort its transaction"
+        return f"name: {self.name}: not with [app], {why}" if app else ""
+
 
 class Abort:
     """A worker aborts its transaction, as if its own code had failed."""
@@ -51,9 +57,11 @@ class Abort:
         """Tell the worker, which waits at the phase, to abort."""
         worker = fault.spec.when.worker
         context.note(
-            FaultTarget(fault=fault.id, role=f"worker-{worker}", incarnation=context.workers.incarnation(worker))
+            FaultTarget(
+                fault=fault.id, role=f"worker-{worker}", incarnation=context.workers.incarnations.number(worker)
+            )
         )
-        context.workers.go(worker, fault.id, abort=True)
+        context.workers.incarnations.process(worker).send("go", fault=fault.id, abort=True)
         return lambda: None
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:

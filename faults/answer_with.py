@@ -62,7 +62,7 @@ class AnswerWith:
 
     def wired(self, spec: AnswerWithSpec) -> list[str]:
         """Return the links that must lead through the request proxy."""
-        return topology.lane_links(topology.lane_of_worker(spec.worker))
+        return topology.worker_links(spec.worker)
 
     def inject(self, context: FaultContext, fault: PlannedFault[AnswerWithSpec]) -> Recovery:
         """Give the request proxy its rule."""
@@ -94,7 +94,7 @@ def _rule(recovery: Recovery, spec: AnswerWithSpec, action: Action) -> None:
             "versions": [version for each in entries for version in each.all_versions],
             "only": entries[0].only,
         }
-    links = recovery.context.cluster.links_of_worker(spec.worker)
+    links = topology.worker_links(spec.worker, recovery.context.cluster.brokers)
     proxy.rule(recovery.id, links=links, action=action, api=spec.api, requests=spec.requests, answer=answer)
     recovery.undos.append(lambda: proxy.release(recovery.id))
 
@@ -102,7 +102,7 @@ def _rule(recovery: Recovery, spec: AnswerWithSpec, action: Action) -> None:
 def _answer(recovery: Recovery, spec: AnswerWithSpec) -> str | None:
     """Let the fault take its course, and return why it did not fire; None if it did."""
     if spec.provoke == "restart":
-        recovery.context.workers.leave(spec.worker)
+        recovery.context.workers.incarnations.leave(spec.worker)
     elif spec.provoke == "rebalance" and not recovery.rebalance():
         return f"the group of {spec.target} has no other instance as a member"
     kind: type[RequestEvent] = RequestAnswered
@@ -136,7 +136,7 @@ def _own(recovery: Recovery, kind: type[RequestEvent]) -> list[RequestEvent]:
 def _await_request(recovery: Recovery, spec: AnswerWithSpec, kind: type[RequestEvent]) -> bool:
     """Wait until a request is taken. A worker that goes on for a while without sending one is not waited for."""
     deadline = time.monotonic() + recovery.patience_s
-    old = recovery.context.workers.incarnation(spec.worker) if spec.provoke == "restart" else 0
+    old = recovery.context.workers.incarnations.number(spec.worker) if spec.provoke == "restart" else 0
     while not recovery.wait(kind, lambda each: each.fault == recovery.id, _ANSWER_S / 10):
         begun = [each.at for each in recovery.of(Began) if each.source == spec.target and each.incarnation > old]
         if time.monotonic() > deadline or (len(begun) > _COMMITS and time.monotonic() - begun[0] > _QUIET_S):

@@ -48,6 +48,11 @@ class DeleteRecordsSpec(FaultSpec):
         """Return the topics that a group reads; others have no committed offset to delete up to."""
         return workload.read_topics
 
+    def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
+        """Refuse an application that commits no offsets."""
+        without_offsets = app and pipeline.claim.position == "none"
+        return f"name: {self.name}: needs the offsets that a group commits" if without_offsets else ""
+
 
 class DeleteRecords:
     """Records are deleted relative to the committed offsets."""

@@ -59,7 +59,7 @@ class Expire:
     name: ClassVar = "expire"
     about: ClassVar = "Lets a worker wait until its transaction, transactional id or producer id has expired."
     params: ClassVar = ExpireSpec
-    needs: ClassVar = frozenset({"transaction-state"})
+    needs: ClassVar = frozenset({"transaction-state", "settings"})
 
     def inject(self, context: FaultContext, fault: PlannedFault[ExpireSpec]) -> Undo:
         """Wait until it has expired. Raises DeadlineError when it has not within 60 s, or was not known before."""

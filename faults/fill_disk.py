@@ -40,16 +40,15 @@ class FillDisk:
 
         Raises DeadlineError when no node has the role for 20 s, or the broker still runs after 30 s.
         """
-        cluster = context.cluster
 
         def fill(broker: str) -> None:
-            context.note(Noted(fault=fault.id, what="filled", data={"bytes": cluster.fill_disk(broker)}))
+            context.note(Noted(fault=fault.id, what="filled", data={"bytes": context.nodes.fill_disk(broker)}))
 
         node = make_end(context, fault, fill)
 
         def undo() -> None:
-            cluster.make_room()
-            cluster.start(node)
+            context.nodes.make_room()
+            context.nodes.start(node)
 
         return undo
 

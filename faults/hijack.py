@@ -56,7 +56,7 @@ class Hijack:
                 fault=fault.id,
                 role=fault.spec.target,
                 node=name,
-                incarnation=context.workers.incarnation(worker),
+                incarnation=context.workers.incarnations.number(worker),
             )
         )
         initialise(context, name)

@@ -125,7 +125,7 @@ class HoldRequest:
             )
         context.aborted.wait(_SETTLES_S)
         if spec.until is not None:
-            context.workers.go(spec.until.worker, fault.id + _UNTIL)
+            context.workers.proceed(spec.until.worker, fault.id + _UNTIL)
 
 
 FAULT = HoldRequest()

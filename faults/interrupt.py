@@ -68,7 +68,7 @@ class Interrupt:
         if recovery.left_out:
             return recovery
         if spec.phase == "fetched":
-            links = context.cluster.links_of_worker(spec.worker)
+            links = topology.worker_links(spec.worker, context.cluster.brokers)
             wire(context).rule(fault.id, links=links, action="watch", api="Fetch")
             recovery.undos.append(lambda: wire(context).release(fault.id))
         else:
@@ -107,8 +107,8 @@ def _kill(recovery: Recovery) -> str | None:
 
 def _terminate(recovery: Recovery) -> str | None:
     context = recovery.context
-    process = recovery.spec.target, context.workers.incarnation(recovery.worker)
-    context.workers.leave(recovery.worker)
+    process = recovery.spec.target, context.workers.incarnations.number(recovery.worker)
+    context.workers.incarnations.leave(recovery.worker)
     recovery.idle(_HANDLED_S)
     recovery()
     assert context.plan.scenario.app is not None  # `unfit`
@@ -129,7 +129,7 @@ def _pause(recovery: Recovery) -> str | None:
         for each in event.partitions
     }
     taken = None
-    if recovery.remove_members([worker]) and len(workers.of_stage(stage)) > 1:
+    if recovery.remove_members([worker]) and len(workers.incarnations.of_stage(stage)) > 1:
         taken = recovery.wait(Assigned, lambda e: e.worker != worker and not had.isdisjoint(e.partitions), _TAKEOVER_S)
 
     def succeeds(event: Outcome) -> bool:

@@ -31,8 +31,8 @@ class Kill:
 
     def inject(self, context: FaultContext, fault: PlannedFault[NodeSpec]) -> Undo:
         """Kill the node; the returned function starts it again."""
-        node = strike(context, fault, context.cluster.kill)
-        return lambda: context.cluster.start(node)
+        node = strike(context, fault, context.nodes.kill)
+        return lambda: context.nodes.start(node)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that kill a node for 3 to 8 seconds, or None if the period already affects a node."""

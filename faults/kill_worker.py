@@ -29,6 +29,7 @@ from pydantic import Field as Key
 
 from onceproof.faults._requests import wire
 from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
@@ -70,7 +71,7 @@ class KillWorker:
         60 s longer than its own time-outs.
         """
         worker = int(fault.spec.target.removeprefix("worker-"))
-        killed = context.workers.incarnation(worker)
+        killed = context.workers.incarnations.number(worker)
         context.note(FaultTarget(fault=fault.id, role=fault.spec.target, incarnation=killed))
         context.aborted.wait(fault.spec.after_s)
         pipeline = context.names.pipeline
@@ -82,7 +83,7 @@ class KillWorker:
             return lambda: None
 
         def undo() -> None:
-            context.workers.release(worker)
+            context.workers.incarnations.release(worker)
             if context.plan.scenario.app is not None:
                 _await_return(context, fault.id, worker, killed)
 
@@ -102,7 +103,7 @@ class KillWorker:
 
 
 def _kill_after_produce(context: FaultContext, fault: str, worker: int) -> None:
-    links = context.cluster.links_of_worker(worker)
+    links = topology.worker_links(worker, context.cluster.brokers)
     wire(context).rule(fault, links=links, action="drop-response", api="Produce", requests=0)
     try:
         with suppress(DeadlineError):

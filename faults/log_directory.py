@@ -35,12 +35,11 @@ class LogDirectory:
 
         Raises DeadlineError when no node has the role for 20 s, or the broker still runs after 30 s.
         """
-        cluster = context.cluster
-        node = make_end(context, fault, cluster.take_log_directory)
+        node = make_end(context, fault, context.nodes.take_log_directory)
 
         def undo() -> None:
-            cluster.give_log_directories_back()
-            cluster.start(node)
+            context.nodes.give_log_directories_back()
+            context.nodes.start(node)
 
         return undo
 

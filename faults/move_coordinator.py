@@ -75,8 +75,8 @@ class MoveCoordinator:
             self._until_prepared(context, name, spec.end)  # while the worker waits, so that it cannot commit first
 
         def undo() -> None:
-            context.cluster.heal_links(links, fault=fault.id, close=True)
-            context.cluster.start(node)
+            context.cluster.proxies.restore_links(links, fault=fault.id, close=True)
+            context.nodes.start(node)
 
         return undo
 
@@ -92,9 +92,9 @@ class MoveCoordinator:
         context.note(Prepared(fault=fault.id, state=state, coordinator=node))
         if spec.end == "commit":
             self._initialise(context, fault, name)
-        context.cluster.kill(node)
+        context.nodes.kill(node)
         killed = time.monotonic()
-        context.cluster.heal_links(links, fault=fault.id, close=True)
+        context.cluster.proxies.restore_links(links, fault=fault.id, close=True)
 
         def moved() -> Transaction | None:
             found = admin.transaction(name)

@@ -31,8 +31,8 @@ class Pause:
 
     def inject(self, context: FaultContext, fault: PlannedFault[NodeSpec]) -> Undo:
         """Freeze the node; the returned function lets it continue."""
-        node = strike(context, fault, context.cluster.pause)
-        return lambda: context.cluster.resume(node)
+        node = strike(context, fault, context.nodes.pause)
+        return lambda: context.nodes.resume(node)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that freeze a node for 3 to 8 seconds, or None if the period already affects a node."""

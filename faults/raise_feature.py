@@ -41,7 +41,7 @@ class RaiseFeature:
     name: ClassVar = "raise-feature"
     about: ClassVar = "Raises a feature of the brokers while workers run."
     params: ClassVar = RaiseFeatureSpec
-    needs: ClassVar = frozenset({"features"})
+    needs: ClassVar = frozenset({"features", "settings"})
 
     def inject(self, context: FaultContext, fault: PlannedFault[RaiseFeatureSpec]) -> Undo:
         """Raise the feature. Raises DeadlineError when the brokers do not report the level within 30 s."""

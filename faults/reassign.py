@@ -18,7 +18,7 @@ from typing import Any, ClassVar
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.admin import Admin
-from onceproof.harness.cluster.described import PartitionState
+from onceproof.harness.cluster.described import INTERNAL_TOPICS, PartitionState
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.pipeline import Pipeline
@@ -28,7 +28,6 @@ from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import FaultTarget, Reassigned
 from onceproof.harness.record.history import Events
 
-_INTERNAL = ("__transaction_state", "__consumer_offsets")
 _DEADLINE_S = 60.0
 States = dict[int, PartitionState]  # by partition number
 
@@ -43,7 +42,7 @@ class ReassignSpec(FaultSpec):
 
     def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the topics whose replicas can be reassigned."""
-        return (*workload.input_topics, *workload.topics, *_INTERNAL)
+        return (*workload.input_topics, *workload.topics, *INTERNAL_TOPICS)
 
 
 class Reassign:
@@ -52,6 +51,7 @@ class Reassign:
     name: ClassVar = "reassign"
     about: ClassVar = "Moves the replicas of a topic away from their leaders and back, and elects preferred leaders."
     params: ClassVar = ReassignSpec
+    needs: ClassVar = frozenset({"settings"})
 
     def inject(self, context: FaultContext, fault: PlannedFault[ReassignSpec]) -> Undo:
         """Take one replica from each partition; the returned function adds it again and elects the preferred leaders.
@@ -59,7 +59,7 @@ class Reassign:
         Both raise DeadlineError when the brokers have not done so within 60 s.
         """
         role = fault.spec.topic
-        topic = role if role in _INTERNAL else context.names.topic(role)
+        topic = role if role in INTERNAL_TOPICS else context.names.topic(role)
         admin = context.cluster.admin
         before = admin.partitions(topic)
         context.note(FaultTarget(fault=fault.id, role=role, node=topic, partitions=sorted(before)))
@@ -92,7 +92,7 @@ class Reassign:
         """
         if chance.node() is None:
             return None
-        topic = chance.dice.choice((*chance.workload.input_topics, *chance.topics, *_INTERNAL))
+        topic = chance.dice.choice((*chance.workload.input_topics, *chance.topics, *INTERNAL_TOPICS))
         return {"topic": topic, "lasts_s": chance.seconds(3, 6)}
 
     def missing(self, fault: PlannedFault[ReassignSpec], events: Events) -> str | None:

@@ -59,14 +59,14 @@ class Rebalances:
                 WorkerSentAway(
                     fault=fault.id,
                     role=f"worker-{worker}",
-                    incarnation=context.workers.incarnation(worker),
+                    incarnation=context.workers.incarnations.number(worker),
                 )
             )
             if work.static_member:
                 context.workers.kill(worker)
-                context.workers.release(worker)
+                context.workers.incarnations.release(worker)
             else:
-                context.workers.leave(worker)
+                context.workers.incarnations.leave(worker)
             context.aborted.wait(spec.every_s)
         return lambda: None
 
@@ -99,7 +99,7 @@ def _await_assigned(context: FaultContext, worker: int) -> None:
 
     It may have to wait until the session of its last incarnation has ended, if that did not leave its group.
     """
-    incarnation = f"worker-{worker}", context.workers.incarnation(worker)
+    incarnation = f"worker-{worker}", context.workers.incarnations.number(worker)
     with suppress(DeadlineError):
         deadline_s = _ASSIGNED_S + context.workers.session_timeout_s
         context.wait("an assignment", Assigned, lambda each: each.process == incarnation, deadline_s=deadline_s)

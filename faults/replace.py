@@ -20,6 +20,7 @@ from pydantic import Field as Key
 from onceproof.faults._fencing import not_fenced
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.process import Child
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec, When
@@ -41,6 +42,11 @@ class ReplaceSpec(FaultSpec):
     when: When
     by: Annotated[int, Key(ge=0, le=3)]
     fenced: Literal["epoch", "never"]
+
+    def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
+        """Refuse an application."""
+        why = "since the requests of two processes of one instance cannot be told apart"
+        return f"name: {self.name}: not with [app], {why}" if app else ""
 
 
 class Replaced:
@@ -71,12 +77,12 @@ class Replace:
                 fault=fault.id,
                 role=f"worker-{worker}",
                 by=f"worker-{spec.by}",
-                incarnation=context.workers.incarnation(worker),
-                successor_after=context.workers.incarnation(spec.by),
+                incarnation=context.workers.incarnations.number(worker),
+                successor_after=context.workers.incarnations.number(spec.by),
             )
         )
         context.workers.pause(worker)
-        zombie = context.workers.replace(worker, spec.by)
+        zombie = context.workers.incarnations.replace(worker, spec.by)
         zombie.send("go", fault=fault.id)  # the `go` that the nemesis sends reaches the successor only
         return Replaced(zombie)
 

@@ -49,6 +49,7 @@ class Retention:
     name: ClassVar = "retention"
     about: ClassVar = "Lets retention remove all records of a topic that has been read, its producers' last ones too."
     params: ClassVar = RetentionSpec
+    needs: ClassVar = frozenset({"settings"})
 
     def inject(self, context: FaultContext, fault: PlannedFault[RetentionSpec]) -> Undo:
         """Wait until the topic has been read, and let retention remove its records.

@@ -54,13 +54,13 @@ class Stop:
         not in sync again within 60 s after a restart.
         """
         if fault.spec.target != "every-broker":
-            node = strike(context, fault, context.cluster.stop)
-            return lambda: context.cluster.start(node)
+            node = strike(context, fault, context.nodes.stop)
+            return lambda: context.nodes.start(node)
         brokers = [topology.node_of(number) for number in topology.BROKERS]
         for node in brokers:
-            strike_node(context, fault, node, context.cluster.stop)
+            strike_node(context, fault, node, context.nodes.stop)
             context.aborted.wait(fault.spec.lasts_s)
-            context.cluster.start(node)
+            context.nodes.start(node)
             await_in_sync(context, f"{node} back in sync", deadline_s=_BACK_DEADLINE_S)
         return lambda: None
 

@@ -75,13 +75,13 @@ class UncleanElection:
         if fault.spec.allowed:
             cluster.admin.set_topic_config(topic, "unclean.leader.election.enable", "true")
         context.note(FaultTarget(fault=fault.id, role=fault.spec.target, node=node))
-        cluster.kill(node)
+        context.nodes.kill(node)
         until(f"{node} to be out of the ISR", lambda: behind not in state().isr, deadline_s=_DEADLINE_S)
         time.sleep(_BEHIND_S)
         isr = state().isr
         for each in others:
-            cluster.kill(f"broker{each}")
-        cluster.start(node)
+            context.nodes.kill(f"broker{each}")
+        context.nodes.start(node)
         until(f"{node} to be the only one", lambda: cluster.admin.brokers() == [behind], deadline_s=_DEADLINE_S)
 
         def note(step: str) -> None:
@@ -93,7 +93,7 @@ class UncleanElection:
         def undo() -> None:
             note("before-the-others")
             for each in others:
-                cluster.start(f"broker{each}")
+                context.nodes.start(f"broker{each}")
 
         return undo
 

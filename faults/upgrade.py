@@ -80,9 +80,9 @@ class Upgrade:
 
 
 def _restart(node: str, context: FaultContext, fault: PlannedFault[UpgradeSpec]) -> None:
-    before = context.cluster.image(node)
-    context.cluster.replace(node, fault.spec.to)
-    context.note(NodeReplaced(fault=fault.id, node=node, before=before, image=context.cluster.image(node)))
+    before = context.nodes.image(node)
+    context.nodes.replace(node, fault.spec.to)
+    context.note(NodeReplaced(fault=fault.id, node=node, before=before, image=context.nodes.image(node)))
 
 
 def _in_sync(after: str, context: FaultContext) -> None:

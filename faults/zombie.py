@@ -96,7 +96,7 @@ class Zombie:
         """
         worker = fault.spec.when.worker
         assigned = self._assigned(context, fault.spec)
-        incarnation = context.workers.incarnation(worker)
+        incarnation = context.workers.incarnations.number(worker)
         context.note(FaultTarget(fault=fault.id, role=f"worker-{worker}", incarnation=incarnation, partitions=assigned))
         context.workers.pause(worker)
         return lambda: context.workers.resume(worker)

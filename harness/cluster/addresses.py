@@ -31,6 +31,16 @@ class Address:
     ports: int
     subnet: str
 
+    @property
+    def toxiproxy_port(self) -> int:
+        """The port of Toxiproxy's API."""
+        return self.ports * 100
+
+    @property
+    def wire_port(self) -> int:
+        """The control port of the request proxy."""
+        return self.ports * 100 + 4
+
 
 def free_address(kind: str = "onceproof") -> Address:
     """Return an unused project name, which begins with `kind`, a block of a hundred host ports and a /24 subnet.

@@ -108,10 +108,12 @@ class Admin:
 
     def broker_setting(self, name: str) -> str:
         """Return the value of a setting of the first registered broker."""
-        resources = self._common.config.ConfigResource
-        broker = resources(resources.Type.BROKER, str(self.brokers()[0]))
-        found = self._get(self._client.describeConfigs(jpype.java.util.List.of(broker)).all())
-        return str(found.get(broker).get(name).value())
+        return self._setting("BROKER", str(self.brokers()[0]), name)
+
+    def _setting(self, kind: str, owner: str, name: str) -> str:
+        resource = self._common.config.ConfigResource(self._common.config.ConfigResource.Type.valueOf(kind), owner)
+        entry = self._get(self._client.describeConfigs(jpype.java.util.List.of(resource)).all()).get(resource).get(name)
+        return "" if entry is None else str(entry.value())
 
     def highest_feature(self, name: str) -> int:
         """Return the highest level of a feature that the queried node supports (KIP-584), or 0 if there is none."""
@@ -228,9 +230,7 @@ class Admin:
 
     def topic_setting(self, topic: str, name: str) -> str:
         """Return the value of a setting of a topic."""
-        resource = self._common.config.ConfigResource(self._common.config.ConfigResource.Type.TOPIC, topic)
-        entry = self._get(self._client.describeConfigs(jpype.java.util.List.of(resource)).all()).get(resource).get(name)
-        return "" if entry is None else str(entry.value())
+        return self._setting("TOPIC", topic, name)
 
     def reassign(self, topic: str, replicas: Mapping[int, Sequence[int]]) -> None:
         """Begin to reassign partitions of a topic to these replicas, the preferred leader first (KIP-455)."""
@@ -403,3 +403,22 @@ def _strings(values: Iterable[str]) -> Any:
     for value in values:
         strings.add(jpype.JString(value))
     return strings
+
+
+class Admins:
+    """The two Admin clients of a cluster, each of which is made when it is first used."""
+
+    def __init__(self, connection: Connection, name: str) -> None:
+        self._connection, self._name = connection, name
+        self._made: dict[bool, Admin] = {}
+
+    def get(self, *, patient: bool) -> Admin:
+        """Return the client with the long or with the short time-out."""
+        if patient not in self._made:
+            self._made[patient] = Admin(self._connection, name=self._name, patient=patient)
+        return self._made[patient]
+
+    def close(self) -> None:
+        """Close them. This call is idempotent."""
+        while self._made:
+            self._made.popitem()[1].close()

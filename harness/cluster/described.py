@@ -5,6 +5,7 @@ from typing import Literal
 
 Partition = tuple[str, int]
 Isolation = Literal["read_committed", "read_uncommitted"]
+INTERNAL_TOPICS = ("__transaction_state", "__consumer_offsets")
 # The states of a transactional id in which its transaction has not completed, as Kafka spells them.
 OPEN_STATES = ("Ongoing", "PrepareCommit", "PrepareAbort", "PrepareEpochFence")
 

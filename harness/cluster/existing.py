@@ -6,6 +6,8 @@ Each lane has a link to each broker, on a port of 127.0.0.1. Faults of workers, 
 There are no nodes to act on, and the logs are fetched over the protocol.
 """
 
+# ruff: noqa: D102  # the protocols describe the methods
+
 import json
 import logging
 import subprocess
@@ -14,41 +16,47 @@ from collections.abc import Callable, Iterable
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from onceproof.harness.artifacts import images
 from onceproof.harness.base import host, paths
+from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster import access, addresses, containers, disks, gateway, topology
 from onceproof.harness.cluster.addresses import Address
-from onceproof.harness.cluster.admin import Admin, AdminError
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.admin import Admin, AdminError, Admins
 from onceproof.harness.cluster.creations import Creations
+from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.links import Proxies
+from onceproof.harness.cluster.protocols import Cluster, OnEvent, Shared
 from onceproof.harness.cluster.request_proxy import Wire
+from onceproof.harness.cluster.services import Services
+from onceproof.harness.model import capabilities
 from onceproof.harness.model.spec import ClusterSpec
 
 _HOST = "127.0.0.1"
 _ADDRESS_FILE = "existing.json"
 _UP_DEADLINE_S = 30.0
-_WIRE_PORT = 4
 _NO_ID = "A" * 22  # of a topic, in a request that has its name
 _log = logging.getLogger(__name__)
 
 
-class ExistingCluster(Cluster):
+class ExistingCluster(Cluster, Shared):
     """The cluster of `spec.bootstrap`. Raises BadInput when it cannot be reached. The lock of addresses is held."""
 
-    creations: Creations
+    version = "unknown"  # no request tells the release of a broker
     cleanup_s = 15.0  # Kafka's default transaction.abort.timed.out.transaction.cleanup.interval.ms, and a margin
 
     def __init__(self, spec: ClusterSpec, address: Address) -> None:
         self._properties = Path(spec.command_config).absolute() if spec.command_config else None
         self._secured = access.connection(spec.bootstrap, self._properties)
         self._advertised = access.brokers(self._secured)
-        super().__init__(spec, address)
-        self.nodes, self.brokers, self.creations = (), tuple(sorted(self._advertised)), Creations(self.folder)
+        self.spec, self.system = spec, capabilities.system_of(spec)
+        self.address, self.folder = address, paths.clusters_dir() / address.name
+        self.brokers, self.used_up = tuple(sorted(self._advertised)), False
+        self.wire: Wire | None = None
+        self.creations = Creations(self.folder)
         pairs = [(lane, broker) for lane in topology.LANES for broker in self.brokers]
         ports = iter(addresses.free_ports(3 * len(pairs), address))
         # The ports of Toxiproxy, of the request proxy and of the gateway.
@@ -57,18 +65,25 @@ class ExistingCluster(Cluster):
             topology.Link(name=f"lane{lane}->broker{broker}", listen=f"{_HOST}:{own}", upstream=f"{_HOST}:{last}")
             for (lane, broker), (own, _, last) in self._ports.items()
         ]
-        self.proxies = Proxies(address.ports * 100, self._links)
+        self._services = Services(address.name, Redaction())
+        self.proxies = Proxies(address.toxiproxy_port, self._links, self._services.restart_toxiproxy)
+        self._admins = Admins(self.connection(topology.OBSERVER_LANE), address.name)
         self._gateway: gateway.Gateway | None = None
         self._proxy: subprocess.Popen[bytes] | None = None
 
     @property
-    def version(self) -> str:
-        """No request tells the release of a broker."""
-        return "unknown"
+    def admin(self) -> Admin:
+        return self._admins.get(patient=False)
+
+    @property
+    def patient_admin(self) -> Admin:
+        return self._admins.get(patient=True)
 
     def bootstrap(self, lane: int) -> str:
-        """Return the `bootstrap.servers` of a lane."""
         return ",".join(f"{_HOST}:{self._ports[lane, broker][0]}" for broker in self.brokers)
+
+    def connection(self, lane: int) -> Connection:
+        return Connection(bootstrap=self.bootstrap(lane))
 
     def log_dirs(self) -> dict[str, Path]:
         """Return the folder for what is fetched of each broker, by node name."""
@@ -93,13 +108,13 @@ class ExistingCluster(Cluster):
         ]
         self._gateway = gateway.Gateway(self._secured, self._advertised, links, self.spec.release)
         labels = {containers.LABEL: self.address.name, containers.HOME_LABEL: str(paths.home())}
-        self._docker.containers.run(
+        self._services.engine.containers.run(
             images.TOXIPROXY_IMAGE,
-            ["-host", _HOST, "-port", str(self.address.ports * 100), "-config", "/links.json"],
+            ["-host", _HOST, "-port", str(self.address.toxiproxy_port), "-config", "/links.json"],
             name=f"{self.address.name}-toxiproxy-1",
             labels={**labels, "com.docker.compose.service": "toxiproxy"},
             volumes={str(self.folder / "links.json"): {"bind": "/links.json", "mode": "ro,z"}},
-            user=host.container_user(self._docker.info()),
+            user=host.container_user(self._services.engine.info()),
             network_mode="host",
             cap_drop=["ALL"],
             read_only=True,
@@ -117,7 +132,6 @@ class ExistingCluster(Cluster):
         until(what, self.admin.brokers, deadline_s=_UP_DEADLINE_S, abort=abort)
 
     def guard(self, on_refusal: Callable[[str], None]) -> None:
-        """Let no request change the topics and groups that exist now; `on_refusal` is told of one that would have."""
         assert self._gateway is not None
         own_topics, own_groups = self.creations.recorded()  # what an earlier run could not delete
         names = {
@@ -139,12 +153,7 @@ class ExistingCluster(Cluster):
             return False
 
     def put_wire(
-        self,
-        links: Iterable[str],
-        on_event: Callable[[dict[str, Any]], None],
-        *,
-        report: Iterable[str] = (),
-        release: str = "",
+        self, links: Iterable[str], on_event: OnEvent, *, report: Iterable[str] = (), release: str = ""
     ) -> None:
         """Start the request proxy as `Cluster.put_wire` does, for all links of the lanes that these links belong to."""
 
@@ -152,42 +161,45 @@ class ExistingCluster(Cluster):
             lanes = {each.partition("->")[0] for each in some}
             return {each.name for each in self._links if each.name.partition("->")[0] in lanes}
 
-        control = self.address.ports * 100 + _WIRE_PORT
+        control = self.address.wire_port
         self._proxy = gateway.start_proxy(self.folder / "links.json", control, release or self.spec.release)
         self.wire = Wire(control, on_event)
         if reported := of_lanes(report):
             self.wire.report(reported)
         wanted, ports = of_lanes(links), zip(self._links, self._ports.values(), strict=True)
-        self._wired = {link.name: f"{_HOST}:{own[1]}" for link, own in ports if link.name in wanted}
-        self.proxies.lead(self._wired)
+        self.proxies.lead({link.name: f"{_HOST}:{own[1]}" for link, own in ports if link.name in wanted})
 
     def take_wire_out(self) -> None:
-        """Route every link directly to the gateway and end the request proxy, if there is one."""
+        self._end_wire()
+        self.proxies.lead_directly()
+
+    def _end_wire(self) -> None:
         if self.wire is not None:
             self.wire.close()
         if self._proxy is not None:
             self._proxy.kill()
             self._proxy.wait(_UP_DEADLINE_S)
-        wired, self._wired, self.wire, self._proxy = self._wired, {}, None, None
-        if wired:
-            self.proxies.lead({link.name: link.upstream for link in self._links if link.name in wired})
+        self.wire, self._proxy = None, None
 
     def heal(self) -> None:
-        """Restore every link. This call is idempotent."""
-        self._or_restarted(self.proxies.heal_all)
+        self.proxies.restore_all()
+
+    def watch_exits(self, on_exit: Callable[[Exit], None], on_blind: Callable[[str], None]) -> Watch:
+        return self._services.watch_exits(on_exit, on_blind)
+
+    def collect_logs(self, folder: Path, *, since_s: float) -> None:
+        self._services.collect_log("toxiproxy", folder, since_s=since_s)
 
     def down(self) -> None:
         """End the proxies. The folder stays, for `clean`, if it records something that could not be deleted."""
-        while self._admins:
-            self._admins.popitem()[1].close()
+        self._admins.close()
         if self._gateway is not None:
             self._gateway.close()
-        containers.remove(self.address.name, self._docker)
-        self._wired = {}
-        self.take_wire_out()
+        containers.remove(self.address.name, self._services.engine)
+        self._end_wire()
         if tidy(self.folder, _log.warning):
             disks.remove(self.folder)
-        self._docker.close()
+        self._services.engine.close()
 
 
 def tidy(folder: Path, say: Callable[[str], None]) -> bool:

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, Protocol
 
 from onceproof.harness.cluster.containers import LABEL
 
@@ -62,6 +62,13 @@ class Exit:
 
     node: str
     code: int
+
+
+class Watch(Protocol):
+    """A watch for exits."""
+
+    def close(self) -> None:
+        """End the watch. This call is idempotent."""
 
 
 class Exits:

@@ -15,20 +15,21 @@ Several faults may affect the same link. Each of them adds toxics of its own, an
 
 import time
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
 from itertools import count
-from threading import RLock
+from threading import Lock, RLock
 from typing import Any, Literal
 
 import requests
 import toxiproxy.proxy
 import toxiproxy.server
 
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import topology
 
@@ -38,6 +39,7 @@ _API_TIMEOUT_S = 5.0
 # removals of twelve seconds were seen. It can also hang for good (Toxiproxy issue 558).
 _LINK_TIMEOUT_S = 13.0  # for all toxics of a link
 _RESET_TIMEOUT_S = 25.0  # for all links
+_RESTART_DEADLINE_S = 20.0
 _FOREVER_MS = 24 * 3600 * 1000
 _BOTH = ("upstream", "downstream")
 # Toxic, attributes and directions of each mode that adds toxics.
@@ -93,11 +95,15 @@ class Proxies:
     """The Toxiproxy proxies of one cluster, by the name of their link. `fault` is the id of the fault that affects it.
 
     All methods raise HarnessError when Toxiproxy reports an error or does not answer within five seconds. It has 13 s
-    to remove all toxics of a link, and 25 s to remove those of all links.
+    to remove all toxics of a link, and 25 s to remove those of all links. `restart` restarts its process.
     """
 
-    def __init__(self, api_port: int, links: Iterable[topology.Link] | None = None) -> None:
-        self._api_port = api_port
+    def __init__(
+        self, api_port: int, links: Iterable[topology.Link] | None = None, restart: Callable[[], None] = lambda: None
+    ) -> None:
+        self._api_port, self._restart = api_port, restart
+        self._restarting, self._restarts = Lock(), 0
+        self._detours: dict[str, str] = {}  # the upstreams of the links that do not lead directly to their nodes
         self._known = {
             link.name: toxiproxy.proxy.Proxy(name=link.name, upstream=link.upstream, listen=link.listen, enabled=True)
             for link in links or topology.links()
@@ -128,8 +134,14 @@ class Proxies:
     def lead(self, upstreams: Mapping[str, str]) -> None:
         """Change the upstreams of links, which closes their open connections."""
         with self._here(), self._changing:
+            routes = self._detours | dict(upstreams)
+            self._detours = {name: to for name, to in routes.items() if to != self._known[name].upstream}
             for name, upstream in upstreams.items():
                 _Endpoint.post(f"/proxies/{name}", json=self._definition(name, upstream))
+
+    def lead_directly(self) -> None:
+        """Give all links the upstreams back that `lead` has changed."""
+        self.lead({name: self._known[name].upstream for name in self._detours})
 
     def break_links(self, names: Iterable[str], mode: Mode, *, fault: str) -> None:
         """Break these links in one of the modes that the module describes."""
@@ -234,3 +246,32 @@ class Proxies:
         with self._changing, self._here(removal_s=_RESET_TIMEOUT_S):
             self._damage.clear()
             toxiproxy.server.Toxiproxy().reset()
+
+    def restore_links(self, names: Iterable[str], *, fault: str, close: bool) -> bool:
+        """Do as `heal_links` does; return False when Toxiproxy had to be restarted for it."""
+        return self._or_restarted(lambda: self.heal_links(names, fault=fault, close=close))
+
+    def restore_all(self) -> None:
+        """Do as `heal_all` does, if necessary by a restart of Toxiproxy."""
+        self._or_restarted(self.heal_all)
+
+    def _or_restarted(self, heal: Callable[[], None]) -> bool:
+        """Call `heal`; when it fails, restart Toxiproxy and return False.
+
+        A restart closes the connections of every link and loses the bytes that Toxiproxy held.
+        """
+        restarts = self._restarts
+        with suppress(HarnessError):
+            heal()
+            return True
+        with self._restarting:
+            if self._restarts > restarts:  # by another thread, meanwhile
+                with suppress(HarnessError):
+                    heal()
+                    return False
+            self._restarts += 1
+            self._restart()
+            until("Toxiproxy to restart with healthy links", self.healthy, deadline_s=_RESTART_DEADLINE_S)
+            self.lead(self._detours)
+            self.apply_again()
+            return False

@@ -22,7 +22,8 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import consent, containers, disks, existing, leftovers, spark_master
 from onceproof.harness.cluster.addresses import Address, free_address, lock_file
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.compose_cluster import ComposeCluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model.spec import ClusterSpec
 
 Say = Callable[[str], None]
@@ -236,7 +237,7 @@ def _reopen(name: str, spec: ClusterSpec) -> Cluster | None:
         stored = json.loads((paths.clusters_dir() / name / "cluster.json").read_text())
         if spec.has_secrets or ClusterSpec.model_validate(stored["spec"]) != spec:
             return None
-        return Cluster(spec, Address(**stored["address"]))
+        return ComposeCluster(spec, Address(**stored["address"]))
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
@@ -245,7 +246,7 @@ def _make(spec: ClusterSpec, say: Say) -> tuple[Cluster, FileLock]:
     paths.made(paths.clusters_dir())
     with FileLock(lock_file(), timeout=_OTHERS_DEADLINE_S):  # one cluster starts at a time
         address = free_address()
-        cluster = (existing.ExistingCluster if spec.bootstrap else Cluster)(spec, address)
+        cluster = (existing.ExistingCluster if spec.bootstrap else ComposeCluster)(spec, address)
         lock = FileLock(lease_file(address.name), thread_local=False)
         lock.acquire(timeout=0)
         what = f"the proxies to {spec.bootstrap}" if spec.bootstrap else f"{spec.system} {spec.version}"

@@ -24,8 +24,8 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import addresses, composed, containers, pool, spark_master, topology
-from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.containers import engine
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.cluster.spark_master import LABEL
 
 _KIND = "onceproof-spark"
@@ -118,7 +118,7 @@ def reaching(master: str, cluster: Cluster) -> Iterator[str]:
     name = workers[0].labels[containers.LABEL]
     try:
         with FileLock(pool.lease_file(name), timeout=_OTHERS_DEADLINE_S):
-            network = engine().networks.get(cluster.apps_network)
+            network = engine().networks.get(f"{cluster.address.name}_apps")
             for worker in workers:
                 _leave_all_but_own(worker, name)
                 network.connect(worker)

@@ -109,6 +109,11 @@ def lane_links(lane: int, brokers: Iterable[int] = BROKERS) -> list[str]:
     return [f"lane{lane}->{broker(each)}" for each in brokers]
 
 
+def worker_links(worker: int, brokers: Iterable[int] = BROKERS) -> list[str]:
+    """Return the links of a worker's lane, one to each broker."""
+    return lane_links(lane_of_worker(worker), brokers)
+
+
 def lane_name(worker: int) -> str:
     """Return what the names of a worker's links begin with."""
     return f"lane{lane_of_worker(worker)}"

@@ -20,11 +20,11 @@ from typing import TypeVar
 
 from onceproof.harness.base.deadlines import Seconds, until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
-from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.cluster import Cluster
-from onceproof.harness.context.created import Created
+from onceproof.harness.cluster import protocols, topology
+from onceproof.harness.cluster.protocols import Cluster, Nodes
 from onceproof.harness.context.journal import Journal
-from onceproof.harness.context.workers import Workers
+from onceproof.harness.context.owned_resources import OwnedResources
+from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.events import Event, Finished, Stalled
@@ -44,12 +44,17 @@ class FaultContext:
 
     plan: Plan
     cluster: Cluster
-    workers: Workers
+    workers: WorkerSet
     names: Names
     history: History
     requests: Journal = field(default_factory=Journal)
-    created: Created = field(default_factory=Created)
+    created: OwnedResources = field(default_factory=OwnedResources)
     aborted: threading.Event = field(default_factory=threading.Event)
+
+    @property
+    def nodes(self) -> Nodes:
+        """The nodes of the cluster, for a fault that has `nodes` among its `needs`."""
+        return protocols.nodes(self.cluster)
 
     def note(self, event: E) -> E:
         """Append an event to the history with the source `nemesis`, and return it as written."""

@@ -8,7 +8,7 @@
 from pathlib import Path
 
 from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model.databases import POSTGRESQL, SQLITE, SQLITE_URL
 from onceproof.harness.model.plan import Plan
 

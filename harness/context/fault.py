@@ -123,9 +123,9 @@ class Drawn(Protocol):
 
 
 class NeedsCapabilities(Protocol):
-    """A fault that needs capabilities of the system (`harness/model/system.py`).
+    """A fault that needs capabilities of the cluster (`harness/model/system.py`).
 
-    A scenario is refused when its system does not have them.
+    A scenario is refused when its cluster does not offer them, a battery skips the plan, and the fault is not drawn.
     """
 
     @property

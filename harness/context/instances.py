@@ -5,13 +5,17 @@ tracker reports its transactions as the events of a worker. An instance that end
 orchestrator would do; one that ends several times in a row without a committed transaction ends the run.
 """
 
+# ruff: noqa: D102  # the protocol describes the methods
+
 import copy
 import os
 import shutil
 import signal
+import threading
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,31 +24,58 @@ from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster import app_container, topology
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Member, Partition
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.cluster.request_proxy import Wire
 from onceproof.harness.context import databases
 from onceproof.harness.context.fixed_port import FixedPort
+from onceproof.harness.context.incarnations import Incarnations
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error
-from onceproof.harness.context.process import Child
+from onceproof.harness.context.processes import Processes, Programs
 from onceproof.harness.context.tracker_thread import TrackerThread
-from onceproof.harness.context.workers import Workers
+from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.app import AppSpec, files_of, inputs_in
 from onceproof.harness.model.databases import address
+from onceproof.harness.model.names import Names
 from onceproof.harness.model.pipeline import Stage
+from onceproof.harness.model.plan import Plan
 from onceproof.harness.model.spec import When
 from onceproof.harness.record.events import Event, FaultBegins, FaultHealed, FaultNotDone, Spawned, parse
+from onceproof.harness.record.history import History
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 
-Narration = TrackerThread  # its name in release 09c7219
 _KILL_MARGIN_S = 5.0
 _DEFAULT_SESSION_S = 45.0
 _SPAWN_DEADLINE_S = 20.0
 
 
-class Instances(Workers):
-    """The instances of a run's application, and its other processes."""
+class Instances(WorkerSet):
+    """The instances of the application of the run in `folder`. With `stops`, requests wait at the plan's phases."""
 
-    def _prepare(self) -> None:
+    def __init__(
+        self,
+        plan: Plan,
+        cluster: Cluster,
+        names: Names,
+        history: History,
+        folder: Path,
+        *,
+        programs: Programs,
+        stops: bool = True,
+    ) -> None:
+        self._plan, self._cluster, self._names, self._folder = plan, cluster, names, folder
+        self._pipeline, self._programs, self._stops = names.pipeline, programs, stops
+        self.processes = Processes(plan, cluster, names, history, folder, programs=programs)
+        self.failures = self.processes.failures
+        self.incarnations = Incarnations(
+            self.processes,
+            launch=self._launch,
+            on_event=self._on_event,
+            on_crash=self._on_crash,
+            on_last_restart=self._on_last_restart,
+        )
+        assert plan.scenario.app is not None
+        self._app, self._history, self._lock = plan.scenario.app, history, threading.Lock()
         self._spawned: dict[int, Spawned] = {}
         self._paused: dict[int, list[str]] = {}  # an instance: the stops at which it may go on when it is resumed
         topics = TopicNames(self._cluster.admin.topic_names)
@@ -64,25 +95,16 @@ class Instances(Workers):
         self._port: FixedPort | None = None
 
     @property
-    def _app(self) -> AppSpec:
-        app = self._plan.scenario.app
-        assert app is not None  # of a scenario with [app] only
-        return app
-
-    @property
     def tracker(self) -> TransactionTracker:
-        """What the requests of the instances tell; complete after `stop_workers` only."""
         return self._tracking.tracker
-
-    narrator = tracker  # its name in release 09c7219
 
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id that an instance uses; before its first transaction, the one it was given."""
-        return self.tracker.transactional_ids.get(worker) or super().transactional_id(worker)
+        return self.tracker.transactional_ids.get(worker) or self._names.transactional_id(worker)
 
     def owns(self, transactional_id: str) -> bool:
         """Return whether a transactional id is one of this run, or one that an instance has used."""
-        return super().owns(transactional_id) or transactional_id in self.tracker.all_transactional_ids
+        return transactional_id.startswith(self._names.prefix) or transactional_id in self.tracker.all_transactional_ids
 
     def is_member(self, worker: int, member: Member) -> bool:
         """Return whether a member of a group is this instance, as its own requests say."""
@@ -123,28 +145,29 @@ class Instances(Workers):
     def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
         """Return the partitions or Connect tasks of each instance of a stage that has been given an assignment."""
         held = self.tracker.memberships.by_worker()
-        return {worker: held[worker] for worker in self.of_stage(stage) if worker in held}
+        return {worker: held[worker] for worker in self.incarnations.of_stage(stage) if worker in held}
 
     def whereabouts(self) -> str:
         """Return the last request of each instance with its answer, and its last error or line."""
         last, now = self.tracker.last_requests, time.monotonic()
         return "; ".join(
-            f"worker-{worker}: {last.says(worker, now)}, and its log has: {last_error(self.log(worker))}"
-            for worker in range(self._plan.scenario.workload.workers)
+            f"worker-{worker}: {last.says(worker, now)}, and its log has: {self._last_error(worker)}"
+            for worker in self.incarnations.workers
         )
+
+    def _last_error(self, worker: int) -> str:
+        return last_error(self.incarnations.process(worker).log)
 
     def on_proxy_event(self, event: Mapping[str, Any]) -> None:
         """Take an event of the request proxy about an instance's request or response."""
         self._tracking.on_event(event)
-
-    hears = on_proxy_event  # its name in release 09c7219
 
     def _on_fault(self, event: Event) -> None:
         if isinstance(event, FaultBegins):
             self._faults.add(event.fault)
         elif isinstance(event, FaultHealed | FaultNotDone) and event.fault in self._faults:
             self._faults.discard(event.fault)
-            for worker in range(self._plan.scenario.workload.workers):
+            for worker in self.incarnations.workers:
                 self.failures.committed(worker)
 
     def _on_crash(self, worker: int, code: int, log: Path) -> None:
@@ -152,19 +175,15 @@ class Instances(Workers):
         self.failures.ended(worker, code, says, under_fault=bool(self._faults))
 
     def _on_last_restart(self, worker: int, says: str) -> None:
-        self.failures.end(WorkloadError(f"{says}: {last_error(self.log(worker))}"))
-
-    @property
-    def _stop_deadline_s(self) -> float:
-        return self._app.stop_s + _KILL_MARGIN_S
+        self.failures.end(WorkloadError(f"{says}: {self._last_error(worker)}"))
 
     def start(self) -> None:
         """Prepare the stops at phases of transactions, and start the processes as those of workers."""
-        for worker in range(self._plan.scenario.workload.workers) if self._plan.faults else ():
+        for worker in self.incarnations.workers if self._plan.faults else ():
             self._wire().follow(topology.lane_name(worker))
         if self._app.port:
             self._port = FixedPort(self._app.port, self._cluster.bootstrap(topology.lane_of_worker(0)))
-        super().start()
+        self.incarnations.start()
 
     def send_load(self) -> None:
         """Let the generator send inputs. Only transactions from now on count, and may be stopped.
@@ -173,14 +192,10 @@ class Instances(Workers):
         """
         for stop, when in self._stops_at():
             self._wire().stop(stop, lane=topology.lane_name(when.worker), phase=when.phase, transaction=when.count)
-        super().send_load()
+        self.processes.send_load()
 
-    def go(self, worker: int, stop: str, *, abort: bool = False) -> None:
-        """Deliver the request that waits at a stop, or do so when the instance is resumed if it is paused.
-
-        An instance cannot be asked to abort its transaction, so `abort` must be false.
-        """
-        assert not abort
+    def proceed(self, worker: int, stop: str) -> None:
+        """Deliver the request that waits at a stop, or do so when the instance is resumed if it is paused."""
         with self._lock:
             if worker in self._paused:
                 self._paused[worker].append(stop)
@@ -197,11 +212,8 @@ class Instances(Workers):
         assert wire is not None  # an application's links always lead through the request proxy
         return wire
 
-    def _start_worker(self, worker: int) -> None:
+    def _launch(self, worker: int, incarnation: int) -> None:
         app = self._app.of_stage(self._pipeline.stage_of(worker).name)
-        incarnation = self._next_incarnation(worker)
-        if incarnation is None:
-            return
         bootstrap = self._cluster.bootstrap(topology.lane_of_worker(worker))
         state = self._folder.resolve() / "state" / f"worker-{worker}"
         if app.state == "wiped":
@@ -214,7 +226,7 @@ class Instances(Workers):
             bootstrap=bootstrap,
             database=database,
             state=state,
-            schema_registry=self.schema_registry,
+            schema_registry=self.processes.schema_registry,
         )
         about = {"command": command, "env": dict(env), "folder": str(app.place), "stop_s": app.stop_s}
         config = {**about, "container": self._container(app, worker, incarnation, state), "client_config": {}}
@@ -223,7 +235,8 @@ class Instances(Workers):
         self._tracking.started(worker, incarnation)
         # No number of its own: the numbers of a worker's events are those of what the requests tell.
         extra: dict[str, Any] = {"incarnation": incarnation, "n": None}
-        self._start_process(f"worker-{worker}", self._programs.supervisor, config, extra)
+        ended = partial(self._tracking.ended, worker, incarnation)
+        self.incarnations.spawn(worker, self._programs.supervisor, config, extra, on_end=ended)
 
     def _container(self, app: AppSpec, worker: int, incarnation: int, state: Path) -> dict[str, Any] | None:
         """Return what the supervisor needs to know of the container of an instance; None if there is none."""
@@ -241,7 +254,6 @@ class Instances(Workers):
         }
 
     def pause(self, worker: int) -> None:
-        """Stop every process of an instance with SIGSTOP."""
         with self._lock:
             self._paused.setdefault(worker, [])
         self._signal(worker, signal.SIGSTOP)
@@ -255,18 +267,17 @@ class Instances(Workers):
             self._wire().go(stop)
 
     def kill(self, worker: int) -> None:
-        """Kill every process of an instance with SIGKILL, and start no further incarnation until `release`."""
+        self.incarnations.keep_down(worker)
         with self._lock:
-            self._kept_down.add(worker)
             self._paused.pop(worker, None)
         self._signal(worker, signal.SIGKILL)
-        self._worker(worker).wait(_SPAWN_DEADLINE_S)
+        self.incarnations.process(worker).wait(_SPAWN_DEADLINE_S)
 
     def stop_workers(self) -> None:
         """Stop every instance, and tell what is left of its requests."""
         for stop, _ in self._stops_at():
             self._wire().go(stop)
-        super().stop_workers()
+        self.incarnations.stop(self._app.stop_s + _KILL_MARGIN_S)
         self._tracking.finish(self._wire().settle)
 
     def _signal(self, worker: int, number: signal.Signals) -> None:
@@ -280,30 +291,17 @@ class Instances(Workers):
         with suppress(ProcessLookupError):
             os.killpg(spawned.group, number)
 
-    def _remember(self, name: str, event: Event) -> None:
-        super()._remember(name, event)
+    def _on_event(self, worker: int, event: Event) -> None:
         if isinstance(event, Spawned):
-            self._spawned[int(name.removeprefix("worker-"))] = event
+            self._spawned[worker] = event
 
     def _on_tracked(self, worker: int, raw: dict[str, Any]) -> None:
-        name = f"worker-{worker}"
         event = parse(raw)
-        self._remember(name, event)
-        self._history.append(name, event)
-
-    def _on_exit(self, name: str, extra: dict[str, Any]) -> Callable[[Child, int], None]:
-        ended = super()._on_exit(name, extra)
-
-        def told(child: Child, code: int) -> None:
-            if name.startswith("worker-"):
-                self._tracking.ended(int(name.removeprefix("worker-")), extra["incarnation"])
-            ended(child, code)
-
-        return told
+        self.incarnations.observe(worker, event)
+        self._history.append(f"worker-{worker}", event)
 
     def close(self) -> None:
-        """Kill every process that still runs, and end the tracker's thread. This call is idempotent."""
-        super().close()
+        self.incarnations.close()
         if self._port is not None:
             self._port.close()
         if any(each.image for each in self._app.programs):

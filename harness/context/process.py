@@ -7,7 +7,7 @@ The configuration contains the settings of the clients, and so passwords. It rea
 the run's folder gets a copy without them (`harness/base/redaction.py`), and likewise what the process prints.
 
 A child asks the kernel to kill it when the thread that started it ends (PR_SET_PDEATHSIG), because a process stopped by
-SIGSTOP does not notice that its pipes are closed. So the starting thread must outlive the child, as `Workers` ensures.
+SIGSTOP does not notice that its pipes are closed. So the starting thread must outlive the child (`Processes`).
 """
 
 import contextlib
@@ -31,6 +31,11 @@ EXIT_FATAL = 17
 EXIT_WORKLOAD = 18
 _TEXT_MAX = 200
 EventSink = Callable[[dict[str, Any]], None]
+
+
+def is_crash(code: int) -> bool:
+    """Return whether an exit code is neither that of a normal end, nor of a fatal error of a client, nor of SIGKILL."""
+    return code not in (0, EXIT_FATAL, -signal.SIGKILL)
 
 
 class Child:

@@ -4,7 +4,6 @@ One thread starts all processes and lives as long as they do, because the kernel
 started it ends.
 """
 
-import threading
 import time
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -16,17 +15,17 @@ from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError, WorkloadError
 from onceproof.harness.cluster import pool, topology
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context import databases, load_settings
-from onceproof.harness.context.created import Created
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.load_settings import Replay
-from onceproof.harness.context.process import Child
+from onceproof.harness.context.owned_resources import OwnedResources
+from onceproof.harness.context.process import Child, is_crash
 from onceproof.harness.model import app
 from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import TAIL_S, Plan
-from onceproof.harness.record.events import Event, Finished, KilledAtStop, Started, parse
+from onceproof.harness.record.events import Event, Exited, Finished, KilledAtStop, Started, parse
 from onceproof.harness.record.history import History
 
 _PRELOAD_DEADLINE_S = 120.0  # without a further part of the ledger
@@ -47,7 +46,7 @@ class Programs:
 
 
 class Processes:
-    """The processes of one run; the workers are those of a class that derives from this one.
+    """The processes of one run. `children` has the latest of each name; `starter` is the thread that starts them.
 
     The methods are safe to use from several threads. `failures` has what went wrong with the processes. Before
     they start, `schema_registry` may be set to a URL, and `replay` to the load that is to be sent.
@@ -57,21 +56,17 @@ class Processes:
         self, plan: Plan, cluster: Cluster, names: Names, history: History, folder: Path, *, programs: Programs
     ) -> None:
         """Prepare the processes of a run without starting them. `folder` is the run folder."""
-        self._programs = programs
-        self._plan, self._cluster, self._names, self._history, self._folder = plan, cluster, names, history, folder
-        self._pipeline = names.pipeline
+        self.plan, self._cluster, self._names, self._history, self._folder = plan, cluster, names, history, folder
+        self._programs, self.pipeline = programs, names.pipeline
         self.schema_registry = ""
         self.replay: Replay | None = None
         self.began_ms = 0
-        self._starter = ThreadPoolExecutor(1, thread_name_prefix="process starter")
-        self._lock = threading.RLock()
-        self._children: dict[str, Child] = {}
-        self._replaced: list[Child] = []
-        self._stopping = False
+        self.starter = ThreadPoolExecutor(1, thread_name_prefix="process starter")
+        self.children: dict[str, Child] = {}
         self.failures = Failures()
         history.when_lost(self.failures.end)
 
-    def preload(self, created: Created) -> None:
+    def preload(self, created: OwnedResources) -> None:
         """Create the sources that are files or tables, and fill those that are preloaded.
 
         Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
@@ -82,10 +77,10 @@ class Processes:
                 Path(source["path"]).touch()
             elif source["kind"] == "table":
                 created.table(source["url"], source["input"], "number bigint PRIMARY KEY, key text, value text")
-        if not any(each.preloaded for each in self._pipeline.sources):
+        if not any(each.preloaded for each in self.pipeline.sources):
             return
-        self._starter.submit(self._start_generator, preload=True).result()
-        child, ledger = self._children["preloader"], self._folder / "ledger"
+        self.starter.submit(self._start_generator, preload=True).result()
+        child, ledger = self.children["preloader"], self._folder / "ledger"
         until(
             "the inputs to be preloaded",
             lambda: not child.running,
@@ -98,21 +93,21 @@ class Processes:
 
     def start(self) -> None:
         """Start the observers and the generator, which sends no input before `send_load`."""
-        if self._plan.scenario.workload.observer:
-            self._starter.submit(self._start_observers).result()
-        self._starter.submit(self._start_generator).result()
+        if self.plan.scenario.workload.observer:
+            self.starter.submit(self._start_observers).result()
+        self.starter.submit(self._start_generator).result()
 
     def send_load(self) -> None:
         """Let the generator send inputs, whose timestamps count from `began_ms`."""
         self.began_ms = self.replay.began_ms if self.replay else time.time_ns() // 1_000_000
-        self._children["generator"].send("begin", began_ms=self.began_ms)
+        self.children["generator"].send("begin", began_ms=self.began_ms)
 
     def finish_generator(self, deadline_s: float, *, despite_failures: bool = False) -> None:
         """Ask the generator to send its last inputs, and wait for it to end.
 
         Raises DeadlineError after `deadline_s` seconds, and HarnessError when it ended without completing the ledger.
         """
-        generator = self._children["generator"]
+        generator = self.children["generator"]
         generator.send("stop")
         abort = (lambda: None) if despite_failures else self.failures.check
         until("the generator to finish", lambda: not generator.running, deadline_s=deadline_s, abort=abort)
@@ -122,28 +117,29 @@ class Processes:
 
     def stop_observers(self) -> None:
         """Stop every observer; kill those that have not ended after 75 seconds."""
-        self._stop([name for name in self._children if name.startswith("observer-")], _OBSERVERS_DEADLINE_S)
+        self.stop("observer-", _OBSERVERS_DEADLINE_S)
 
     def close(self) -> None:
         """Kill every process that still runs. This call is idempotent."""
-        self._stopping = True
-        for child in [*self._children.values(), *self._replaced]:
+        for child in list(self.children.values()):
             child.kill()
-        self._starter.shutdown()
+        self.starter.shutdown()
 
-    def _stop(self, names: list[str], deadline_s: float) -> None:
+    def stop(self, prefix: str, deadline_s: float) -> None:
+        """Ask the processes whose names begin so to end; kill those that have not after `deadline_s` seconds."""
+        names = [name for name in list(self.children) if name.startswith(prefix)]
         for name in names:
-            self._children[name].send("stop")
+            self.children[name].send("stop")
         deadline = time.monotonic() + deadline_s
         for name in names:
-            if not self._children[name].wait(max(0.1, deadline - time.monotonic())):
+            if not self.children[name].wait(max(0.1, deadline - time.monotonic())):
                 self._history.append("harness", KilledAtStop(process=name, after_s=deadline_s))
-                self._children[name].kill()
+                self.children[name].kill()
 
     def _sources(self) -> list[dict[str, Any]]:
         """Return the configuration of each source for the generator."""
-        sources = load_settings.of_sources(self._plan.scenario, self._pipeline, self._plan.seed)
-        database, replay = databases.url(self._plan, self._cluster, self._folder), self.replay
+        sources = load_settings.of_sources(self.plan.scenario, self.pipeline, self.plan.seed)
+        database, replay = databases.url(self.plan, self._cluster, self._folder), self.replay
         for source in sources:
             source["path"] = str(app.inputs_in(self._folder.resolve() / "state") / source["name"])
             source["url"] = database if source["url"] == OF_THE_RUN else source["url"]
@@ -153,78 +149,86 @@ class Processes:
     def _start_generator(self, *, preload: bool = False) -> None:
         replay = self.replay
         config = {
-            **self._common(),
             "preload": preload,
             "sources": self._sources(),
-            "records": replay.records if replay else self._plan.scenario.workload.records,
-            "records_max": replay.records if replay else self._plan.records_max,
+            "records": replay.records if replay else self.plan.scenario.workload.records,
+            "records_max": replay.records if replay else self.plan.records_max,
             "tail_s": TAIL_S,
             "ledger": str(self._folder / "ledger"),
             "prefix": self._names.prefix,
             "schema_registry": self.schema_registry,
         }
-        self._start_process("preloader" if preload else "generator", self._programs.generator, config, {})
+        self._spawn_other("preloader" if preload else "generator", self._programs.generator, config)
 
     def _start_observers(self) -> None:
-        other = "librdkafka" if clients.family(self._plan.scenario.workload.client) == "java" else "java"
-        for role in self._pipeline.judged:
+        other = "librdkafka" if clients.family(self.plan.scenario.workload.client) == "java" else "java"
+        for role in self.pipeline.judged:
             topic = self._names.topic(role)
             config = {
-                **self._common(),
                 "topic": topic,
                 "group": self._names.observer_group(role),
                 "family": other,
                 "ledger": str(self._folder / "ledger" / role),
             }
             Path(config["ledger"]).mkdir(parents=True, exist_ok=True)
-            self._start_process(f"observer-{role}", self._programs.observer, config, {})
+            self._spawn_other(f"observer-{role}", self._programs.observer, config)
 
-    def _common(self, lane: int = topology.OBSERVER_LANE) -> dict[str, Any]:
+    def client_settings(self, lane: int = topology.OBSERVER_LANE) -> dict[str, Any]:
+        """Return the configuration of the clients of a lane."""
         return {
             **self._cluster.connection(lane).to_json(),
-            "client_config": dict(self._plan.scenario.client_config),
+            "client_config": dict(self.plan.scenario.client_config),
         }
 
-    def _start_process(
+    def spawn(
         self,
         name: str,
         module: str,
-        config: dict[str, Any],
-        extra: dict[str, Any],
-        environment: Mapping[str, str] | None = None,
+        config: Mapping[str, Any],
+        extra: Mapping[str, Any],
+        environment: Mapping[str, str] | None,
+        on_event: Callable[[Event], None],
+        on_exit: Callable[[Child, int], None],
     ) -> None:
-        def on_event(raw: dict[str, Any]) -> None:
+        """Start a `Child`, in the thread `starter` only. Its events get the fields `extra`, and go to the history."""
+
+        def on_line(raw: dict[str, Any]) -> None:
             try:
                 event = parse({**raw, **extra})
             except ValueError as error:
                 self.failures.crashes.append(f"{name} reported an invalid event: {error}")
                 return
-            self._remember(name, event)
+            on_event(event)
             self._history.append(name, event)
 
         def on_start(pid: int) -> None:
             pool.record_process(self._cluster.folder, pid, name)
             self._history.append(name, Started(pid=pid, **extra))
 
-        child = Child(
+        self.children[name] = Child(
             module,
             config,
             folder=self._folder / "processes",
             name=f"{name}.{extra.get('incarnation', 1)}",
             environment=environment,
             on_start=on_start,
-            on_event=on_event,
-            on_exit=self._on_exit(name, extra),
+            on_event=on_line,
+            on_exit=on_exit,
         )
-        with self._lock:
-            self._children[name] = child
 
-    def _remember(self, name: str, event: Event) -> None:
-        """Take note of an event before it is written to the history."""
+    def record_exit(self, name: str, code: int, extra: Mapping[str, Any]) -> None:
+        """Write the end of a process to the history."""
+        self._history.append(name, Exited(code=code, **extra))
 
-    def _on_exit(self, name: str, _extra: dict[str, Any]) -> Callable[[Child, int], None]:
-        """Return what is called when a process has ended, with its exit code."""
-        raise NotImplementedError
+    def _spawn_other(self, name: str, module: str, config: Mapping[str, Any]) -> None:
+        """Start a process that is no worker."""
+
+        def on_exit(child: Child, code: int) -> None:
+            self.record_exit(name, code, {})
+            if is_crash(code):
+                self.failures.crashes.append(f"{name} ended with exit status {code}: {tail(child.log)}")
+
+        self.spawn(name, module, {**self.client_settings(), **config}, {}, None, lambda _: None, on_exit)
 
 
 def tail(path: Path) -> str:

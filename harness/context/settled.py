@@ -1,8 +1,8 @@
 """Queries that show whether a run has come to rest: consumer lag, last stable offsets and in-sync replicas."""
 
 from onceproof.harness.base.deadlines import until_none
-from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster import protocols, topology
+from onceproof.harness.cluster.described import INTERNAL_TOPICS, Partition
 from onceproof.harness.cluster.remaining import remaining
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.pipeline import Stage
@@ -59,9 +59,14 @@ def transactions(context: FaultContext) -> dict[str, str]:
     }
 
 
+def own_internal_topics(context: FaultContext) -> tuple[str, ...]:
+    """Return Kafka's internal topics; none on a shared cluster, where no fault touches them and they may be hidden."""
+    return () if protocols.shared(context.cluster) else INTERNAL_TOPICS
+
+
 def own_offsets_partitions(context: FaultContext) -> list[Partition]:
     """Return the groups' partitions of `__consumer_offsets`; none if others may have transactions open in them."""
-    groups = context.names.groups if context.cluster.creations is None else ()
+    groups = () if protocols.shared(context.cluster) else context.names.groups
     return list(map(context.cluster.patient_admin.offsets_partition, groups))
 
 
@@ -79,8 +84,7 @@ def lso_behind(context: FaultContext) -> dict[Partition, tuple[int, int]]:
 
 def not_in_sync(context: FaultContext) -> list[str]:
     """Return the partitions of the run's and the internal topics that have no leader or a replica out of sync."""
-    internal = {"__consumer_offsets", "__transaction_state"} & context.cluster.admin.topics()
-    internal = internal if context.cluster.creations is None else set()  # no fault of the run has touched them
+    internal = context.cluster.admin.topics() & set(own_internal_topics(context))
     topics = (*context.names.topics.values(), *sorted(internal))
     return [
         f"{topic}/{partition}"

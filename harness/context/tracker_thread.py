@@ -34,7 +34,7 @@ class TrackerThread:
         `failed` is called with what went wrong when a report cannot be followed.
         """
         self._named, self._failed = named, failed
-        self.tracker = self.narrator = TransactionTracker(
+        self.tracker = TransactionTracker(
             read=read, emit=emit, transactional=transactional, commits=commits, produces=produces
         )
         self._requests: dict[tuple[str, int, int], tuple[Mapping[str, Any], Any]] = {}
@@ -52,8 +52,6 @@ class TrackerThread:
         elif event["event"] in AT_PHASES:
             worker = topology.worker_of_link(event["link"])
             self._put(lambda: self.tracker.stopped(worker, event))
-
-    hears = on_event  # its name in release 09c7219
 
     def started(self, worker: int, incarnation: int) -> None:
         """Note that a process of a worker is about to be started."""

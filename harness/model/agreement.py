@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import registry, targets, templates
+from onceproof.harness.model import capabilities, registry, targets, templates
 from onceproof.harness.model.app import PLAIN, AppSpec
 from onceproof.harness.model.databases import OF_THE_RUN, POSTGRESQL, SQLITE
 from onceproof.harness.model.description import Description
@@ -16,11 +16,13 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.spec import SEEN_PHASES, ClusterSpec, FaultSpec, WorkloadSpec
 
-_OF_WORKERS = {
-    "abort": "since nobody but the application can abort its transaction",
-    "replace": "since the requests of two processes of one instance cannot be told apart",
+# Why a fault that needs a capability is not possible on an existing cluster.
+_NOT_ON_EXISTING = {
+    "nodes": "it acts on a node of the cluster",
+    "node-links": "it acts on a node of the cluster",
+    "node-names": "{peer} is a node of a cluster that onceproof starts",
+    "settings": "it needs settings of the whole cluster, or changes it",
 }
-_OF_THE_CLUSTER = ("expire", "raise-feature", "reassign", "retention")
 # With another value of these, a client would not take part in the run, or would do so under another name.
 _OURS = ("bootstrap.servers", "metadata.broker.list", "client.id", "group.id", "group.instance.id", "transactional.id")
 
@@ -95,10 +97,10 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
 def _check_system(scenario: _Scenario, where: str) -> None:
     """Check that the system exists and has this version."""
     try:
-        system = registry.system(scenario.cluster.system)
+        system = capabilities.system_of(scenario.cluster)
     except BadInput as error:
         raise BadInput(f"{where}: cluster.system: {error}") from None
-    if scenario.cluster.bootstrap and scenario.workload.database == "postgresql":
+    if scenario.workload.database == POSTGRESQL and "database" not in system.capabilities:
         raise BadInput(f"{where}: workload.database: postgresql; allowed with cluster.bootstrap: sqlite, a JDBC URL")
     if not re.fullmatch(system.versions, scenario.cluster.version, re.ASCII):
         problem = f"{scenario.cluster.version:.60}; allowed: versions that match {system.versions}"
@@ -193,39 +195,26 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
 
     The fault may be one of its own or a drawn one.
     """
-    system, kind = registry.system_of(scenario.cluster), registry.fault(spec.name)
-    if scenario.cluster.bootstrap and (why := _of_nodes(spec)):
-        return f"name: {spec.name}: not with cluster.bootstrap: {why}; allowed: faults of workers, links and requests"
-    needed: frozenset[str] = getattr(kind, "needs", frozenset())
-    if missing := sorted(needed - system.capabilities):
-        return f"name: {spec.name} needs {', '.join(missing)}, which the system {system.name} does not have"
-    if scenario.cluster.disk_mb is None and getattr(kind, "small_disk", False):
+    system = capabilities.system_of(scenario.cluster)
+    if absent := capabilities.missing(system, spec):
+        reasons = (says for each, says in _NOT_ON_EXISTING.items() if each in absent)
+        if scenario.cluster.bootstrap and (why := next(reasons, "").format(peer=getattr(spec, "peer", ""))):
+            allowed = "allowed: faults of workers, links and requests"
+            return f"name: {spec.name}: not with cluster.bootstrap: {why}; {allowed}"
+        return f"name: {spec.name} {capabilities.refusal(system, absent)}"
+    if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
     if problem := spec.unfit(scenario.pipeline, app=scenario.app is not None):
         return problem
-    if scenario.app is not None and (problem := _of_app(scenario.pipeline, spec)):
+    if scenario.app is not None and (problem := _wrong_phase(scenario.pipeline, spec)):
         return problem
     return targets.wrong(spec, scenario.workload, scenario.pipeline) or ""
 
 
-def _of_nodes(spec: FaultSpec) -> str:
-    """Return why a fault is not possible on a cluster that onceproof has not started; empty if it is."""
-    needed: frozenset[str] = getattr(registry.fault(spec.name), "needs", frozenset())
-    target, peer = getattr(spec, "target", None) or "worker-", getattr(spec, "peer", None) or ""
-    if "nodes" in needed or ("links" in needed and not target.startswith("worker-")):
-        return "it acts on a node of the cluster"
-    if peer.startswith(("broker-", "controller-", "database")):
-        return f"{peer} is a node of a cluster that onceproof starts"
-    return "it needs settings of the whole cluster, or changes it" if spec.name in _OF_THE_CLUSTER else ""
-
-
-def _of_app(workload: Pipeline, spec: FaultSpec) -> str:
-    if spec.name in _OF_WORKERS:
-        return f"name: {spec.name}: not with [app], {_OF_WORKERS[spec.name]}"
+def _wrong_phase(workload: Pipeline, spec: FaultSpec) -> str:
+    """Return why an application cannot be stopped where a fault begins or ends; empty if it can."""
     if spec.stops and not workload.claim.transactional:
         return "when: not with an application without transactions; allowed: at_s"
-    if spec.name == "delete-records" and workload.claim.position == "none":
-        return "name: delete-records: needs the offsets that a group commits"
     if not workload.topics and any(when.phase == "produced" for when in spec.stops.values()):
         return "when.phase: produced: not without an output topic; allowed: the other phases"
     if any(when.phase == "polled" for when in spec.stops.values()):

@@ -16,9 +16,22 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-Capability = Literal["nodes", "links", "log-access", "transaction-state", "features"]
+Capability = Literal[
+    "nodes",  # they can be killed, stopped and paused by their names (`protocols.Nodes`)
+    "links",  # every connection of a client passes a Toxiproxy proxy
+    "log-access",  # the segments of every replica can be read as files in Kafka's format
+    "transaction-state",  # DescribeTransactions and DescribeProducers are answered (KIP-664)
+    "features",  # finalized features can be read and raised (KIP-584)
+    "node-links",  # the connections between nodes pass Toxiproxy too
+    "node-names",  # the nodes are those of `topology`, so a scenario can name one by its number
+    "settings",  # it has the settings of the scenario, and a fault may change it as a whole
+    "database",  # it can run PostgreSQL (`protocols.Database`)
+    "shared",  # others use it, and what they have is protected from a run (`protocols.Shared`)
+]
+# Of a cluster that onceproof has started, in addition to those of its system.
+OF_STARTED = frozenset[Capability]({"node-links", "node-names", "settings", "database"})
 # Of a cluster that onceproof has not started. Its logs are fetched.
-OF_EXISTING = frozenset[Capability]({"links", "log-access", "transaction-state"})
+OF_EXISTING = frozenset[Capability]({"links", "log-access", "transaction-state", "shared"})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,11 +44,7 @@ class System:
     `image`         returns the tag of a version's image and builds a missing image; raises BadInput for a version that
                     does not exist
     `compose`       returns the folder with `cluster.yaml` and the files that it mounts
-    `capabilities`  nodes: containers can be killed, stopped and paused by their names
-                    links: every connection passes a Toxiproxy proxy
-                    log-access: the segments of every replica can be read as files in Kafka's format
-                    transaction-state: DescribeTransactions and DescribeProducers are answered (KIP-664)
-                    features: finalized features can be read and raised (KIP-584)
+    `capabilities`  which of nodes, links, log-access, transaction-state and features it has
 
     A scenario is refused if one of its faults needs a missing capability. A check that needs one is `not judged`, and
     the verdict is then `unknown` at best.

@@ -15,6 +15,7 @@ from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import PartitionState
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.settled import own_internal_topics
 from onceproof.harness.record.events import (
     ClusterSample,
     Died,
@@ -30,7 +31,6 @@ from onceproof.harness.record.events import (
 )
 
 _EVERY_S = 1.0
-_INTERNAL = ("__transaction_state", "__consumer_offsets")
 
 
 class Monitor:
@@ -91,11 +91,10 @@ class Monitor:
     def _tell_of_replicas(self) -> None:
         """Tell of each partition that has another leader or other in-sync replicas than before."""
         admin, names = self._context.cluster.admin, self._context.names
-        shared = self._context.cluster.creations is not None  # its internal topics may not be described
-        if shared:
-            self._context.created.topics(admin)  # which records the ids of those that an application has made
-        for role in (*names.topics, *(() if shared else _INTERNAL)):
-            topic = role if role in _INTERNAL else names.topic(role)
+        self._context.created.record_ids(admin)  # of those that an application has made
+        internal = own_internal_topics(self._context)
+        for role in (*names.topics, *internal):
+            topic = role if role in internal else names.topic(role)
             for partition, state in admin.partitions(topic).items():
                 before = self._replicas.get((role, partition))
                 self._replicas[role, partition] = state

@@ -108,7 +108,7 @@ class Nemesis:
         finally:
             self._ended[planned.id].set()
             for moment, when in planned.spec.stops.items():
-                context.workers.go(when.worker, planned.id + moment)
+                context.workers.proceed(when.worker, planned.id + moment)
 
     def _wait_until_due(self, planned: PlannedFault[FaultSpec]) -> None:
         """Wait for the worker's phase, the end of another fault, or the time. Raises DeadlineError if none comes."""
@@ -166,7 +166,7 @@ class Nemesis:
         try:
             context.note(FaultInjected(fault=planned.id, name=planned.name))
             if planned.spec.when is not None:
-                context.workers.go(planned.spec.when.worker, planned.id)
+                context.workers.proceed(planned.spec.when.worker, planned.id)
             if isinstance(fault, SelfTimed):
                 fault.hold(context, planned, undo)
             else:

@@ -19,6 +19,7 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
@@ -40,10 +41,8 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
         _or_stalled(context, lambda: done.wait(context, folder, master))
     context.workers.stop_workers()
     alive_until = time.monotonic()
-    workers = range(context.plan.scenario.workload.workers)
-    context.cluster.proxies.close_connections(
-        link for each in workers for link in context.cluster.links_of_worker(each)
-    )
+    workers, brokers = range(context.plan.scenario.workload.workers), context.cluster.brokers
+    context.cluster.proxies.close_connections(link for each in workers for link in topology.worker_links(each, brokers))
     timeout_s = context.workers.transaction_timeout_s + context.cluster.cleanup_s
     if context.plan.scenario.app is not None and _abort_open_transactions(context):
         timeout_s = _ABORTED_S
@@ -57,7 +56,7 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     except DeadlineError:
         behind = lso_behind(context)
     _or_stalled(context, lambda: await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S))
-    context.workers.stop_observers()
+    context.workers.processes.stop_observers()
     stays = [Behind(topic=t, partition=p, lso=lso, hw=hw) for (t, p), (lso, hw) in behind.items()]
     context.note(Quiesced(lso_behind=stays))
 

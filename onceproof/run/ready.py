@@ -11,6 +11,7 @@ from pathlib import Path
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
+from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
@@ -67,19 +68,17 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
     refuses, and AdminError when it does not answer.
     """
     pipeline, admin = context.names.pipeline, context.cluster.patient_admin
-    creations, replicas = context.cluster.creations, replicas or min(_REPLICAS, len(context.cluster.brokers))
-    if context.plan.scenario.app is not None or creations is not None:
-        observers = map(context.names.observer_group, pipeline.topics if creations is not None else ())
-        context.created.begin(admin, [*context.names.groups, *observers], creations)
-    context.cluster.guard(lambda says: context.workers.failures.end(WorkloadError(says)))
-    if creations is not None and (group := next(filter(context.created.group_existed, context.names.groups), None)):
-        raise WorkloadError(f"the group {group} exists, and a run uses only groups that it has created")
+    shared, replicas = protocols.shared(context.cluster), replicas or min(_REPLICAS, len(context.cluster.brokers))
+    if shared:
+        _protect_others(context, shared)
+    elif context.plan.scenario.app is not None:
+        context.created.begin(admin, context.names.groups)
     if there := next(filter(context.created.existed, pipeline.on_cluster), None):
         raise WorkloadError(f"the topic {there} exists, and a run uses only topics that it has created")
     alike: dict[tuple[int, tuple[tuple[str, str], ...]], list[str]] = {}
     for topic, each in pipeline.on_cluster.items():
         config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas)), **each.config}
-        config = config if creations is None else _AS_SENT | config
+        config = _AS_SENT | config if shared else config
         config |= _COMPACTION_HELD_OFF if "compact" in config["cleanup.policy"] else {}
         alike.setdefault((each.partitions, tuple(config.items())), []).append(topic)
     for (count, settings), topics in alike.items():
@@ -87,15 +86,24 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
         try:
             admin.create_topics(topics, partitions=count, replicas=replicas, config=dict(settings))
         except AdminError as error:
-            if str(error).startswith("TopicExists") and creations is not None:
+            if str(error).startswith("TopicExists"):
                 context.created.disown(topics)
             if not str(error).startswith(_REFUSALS):
                 raise
             raise WorkloadError(f"the topic {', '.join(topics)} cannot be created: {error}") from None
     for (count, _), topics in alike.items():
         await_leaders(admin, topics, partitions=count, replicas=replicas)
-    if creations is not None:
-        context.created.topics(admin)  # which records their ids
+    context.created.record_ids(admin)
+
+
+def _protect_others(context: FaultContext, shared: protocols.Shared) -> None:
+    """Keep the run from changing what exists on the cluster. Raises WorkloadError when one of its groups does."""
+    names = context.names
+    groups = [*names.groups, *map(names.observer_group, names.pipeline.topics)]
+    context.created.begin(context.cluster.patient_admin, groups, shared.creations)
+    shared.guard(lambda says: context.workers.failures.end(WorkloadError(says)))
+    if group := next(filter(context.created.group_existed, names.groups), None):
+        raise WorkloadError(f"the group {group} exists, and a run uses only groups that it has created")
 
 
 def await_leaders(admin: Admin, topics: Sequence[str], *, partitions: int, replicas: int) -> None:
@@ -126,7 +134,7 @@ def await_workers(context: FaultContext) -> None:
     stages = [
         each for each in pipeline.stages if app is None or _shown_by_group(context, app.of_stage(each.name), each)
     ]
-    if context.workers.fixed(0) is not None:
+    if pipeline.wiring.assignment != "group":
         return
     try:
         until_none(
@@ -148,7 +156,7 @@ def _unassigned(context: FaultContext, stage: Stage) -> str:
     when they find no input may never be in the group together; it is enough that each has had partitions.
     """
     pipeline, held = context.names.pipeline, context.workers.assignments(stage)
-    wanted, workers = set(pipeline.partitions(*stage.reads)), context.workers.of_stage(stage)
+    wanted, workers = set(pipeline.partitions(*stage.reads)), context.workers.incarnations.of_stage(stage)
     if context.plan.scenario.app is not None and all(_ended_after_assignment(context, each) for each in workers):
         return ""
     if missing := wanted.difference(*held.values()):
@@ -171,7 +179,11 @@ def learn_groups(context: FaultContext, folder: Path) -> None:
         return
     stages = []
     for stage in names.pipeline.stages:
-        used = {group for worker in context.workers.of_stage(stage) for group in tracker.profile.groups.get(worker, ())}
+        used = {
+            group
+            for worker in context.workers.incarnations.of_stage(stage)
+            for group in tracker.profile.groups.get(worker, ())
+        }
         stages.append(replace(stage, group=used.pop()) if len(used) == 1 else stage)
     if tuple(stages) != names.pipeline.stages and len({each.group for each in stages}) == len(stages):
         names.pipeline = replace(names.pipeline, stages=tuple(stages))
@@ -184,7 +196,7 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
     Raises WorkloadError when they do not.
     """
     kind, what = progress.ready(app.ready)
-    for worker in () if kind == "group" else context.workers.of_stage(stage):
+    for worker in () if kind == "group" else context.workers.incarnations.of_stage(stage):
         if kind == "log":
             awaited, missing = f"to print a line that matches {what!r}", partial(_not_printed, context, worker, what)
         else:
@@ -204,7 +216,9 @@ def _start_deadline_s(context: FaultContext) -> float:
 
 
 def _not_printed(context: FaultContext, worker: int, pattern: str) -> str:
-    found = re.search(pattern, context.workers.log(worker).read_text(errors="replace"), re.MULTILINE)
+    found = re.search(
+        pattern, context.workers.incarnations.process(worker).log.read_text(errors="replace"), re.MULTILINE
+    )
     return "" if found else "no such line"
 
 

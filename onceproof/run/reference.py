@@ -32,7 +32,8 @@ def add(context: FaultContext, folder: Path, new_run: Callable[..., Any], master
 
     calm = context.plan.scenario.model_copy(update={"faults": (), "random": None})
     sent = ds.dataset(sorted(map(str, folder.glob("ledger/sent-*.parquet")))).count_rows(ds.field("number") < STRIDE)
-    replay = Replay(records=sent, began_ms=context.workers.began_ms, schema_registry=context.workers.schema_registry)
+    processes = context.workers.processes
+    replay = Replay(records=sent, began_ms=processes.began_ms, schema_registry=processes.schema_registry)
     for name in REFERENCES:
         run = new_run(calm, runs=folder / "reference", replay=replay)
         failed = run.record()

@@ -21,15 +21,16 @@ from typing import Any, TypeVar
 
 from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster import pool
-from onceproof.harness.cluster.cluster import Cluster
-from onceproof.harness.cluster.exits import Exit, Exits
+from onceproof.harness.cluster import pool, protocols, topology
+from onceproof.harness.cluster.exits import Exit, Watch
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.context import databases
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.processes import Programs
+from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.judge import vacuity
 from onceproof.harness.migration import pipeline_file
@@ -87,15 +88,17 @@ class Run:
         pipeline_file.write(self.names.pipeline, self.folder)
         self.history = History(self.folder / "history.jsonl", self._redact)
         kind = Workers if scenario.app is None else Instances
-        self.workers = kind(self.plan, cluster, self.names, self.history, self.folder, programs=PROGRAMS, stops=faults)
-        self.workers.replay = replay
+        self.workers: WorkerSet = kind(
+            self.plan, cluster, self.names, self.history, self.folder, programs=PROGRAMS, stops=faults
+        )
+        self.workers.processes.replay = replay
         self._registry: EmbeddedRegistry | None = None
         self.context = FaultContext(
             plan=self.plan, cluster=cluster, workers=self.workers, names=self.names, history=self.history
         )
         self._nemesis = Nemesis(self.context)
         self._monitor = Monitor(self.context, self.progress)
-        self._exits: Exits | None = None
+        self._exits: Watch | None = None
         self._started_wall = time.time()
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
         self.before_load: Callable[[], None] = lambda: None  # called when the workers are ready
@@ -144,7 +147,7 @@ class Run:
             for step in (self.work, self.heal, self.quiesce):
                 step()
         except WorkloadError as error:
-            if self.plan.scenario.app is None or not self.workers.began_ms:
+            if self.plan.scenario.app is None or not self.workers.processes.began_ms:
                 raise
             self._rest_after(error)
             self.collect()
@@ -152,7 +155,7 @@ class Run:
         if at_rest is not None:
             at_rest(self)
         self.collect()
-        if self.names.pipeline.expectation.reference and self.workers.replay is None:
+        if self.names.pipeline.expectation.reference and self.workers.processes.replay is None:
             self._run_references()
 
     def _rest_after(self, error: WorkloadError) -> None:
@@ -164,7 +167,7 @@ class Run:
         self._nemesis.join(_WORK_MARGIN_S)
         self.heal()
         self.progress.phase("quiesce")
-        self.workers.finish_generator(_WORK_MARGIN_S, despite_failures=True)
+        self.workers.processes.finish_generator(_WORK_MARGIN_S, despite_failures=True)
         ready.learn_groups(self.context, self.folder)
         quiesce.quiesce(self.context, self.folder, self._master, crashed=True)
         self._monitor.stop()
@@ -201,11 +204,11 @@ class Run:
         self._exits = self.cluster.watch_exits(self._on_exit, self._on_blind)
         ready.prepare_faults(self.context)
         if databases.of_cluster(self.plan):
-            self.cluster.put_database()
+            protocols.database(self.cluster).put_database()
         wire.start(self.context)
         ready.make_topics(self.context)
-        self.workers.schema_registry = self._schema_registry()
-        self.workers.preload(self.context.created)
+        self.workers.processes.schema_registry = self._schema_registry()
+        self.workers.processes.preload(self.context.created)
         self.workers.start()
         self._monitor.start()
         ready.await_workers(self.context)
@@ -223,13 +226,13 @@ class Run:
             self._nemesis.wait(self.plan.lasts_s + _WORK_MARGIN_S)
         else:
             self._nemesis.leave_out()
-        self.workers.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
+        self.workers.processes.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
 
     def _schema_registry(self) -> str:
         """Return the URL of the run's Schema Registry, which is started unless the scenario names one; or nothing."""
         app, endpoints = self.plan.scenario.app, self.names.pipeline.endpoints.values()
-        if self.workers.replay is not None:
-            return self.workers.replay.schema_registry
+        if self.workers.processes.replay is not None:
+            return self.workers.processes.replay.schema_registry
         if app is None or app.schema_registry:
             return address(app.schema_registry) if app else ""
         if app.names("{schema_registry}") or any(each.key.registry or each.value.registry for each in endpoints):
@@ -239,7 +242,7 @@ class Run:
     def _on_exit(self, exit: Exit) -> None:
         """Record an exit that nothing planned. Without Toxiproxy or the request proxy, the run cannot go on."""
         self.history.append("harness", NodeExited(node=exit.node, code=exit.code))
-        if exit.node not in self.cluster.nodes:
+        if exit.node not in (*topology.NODES, topology.DATABASE):
             says = f"{exit.node} exited with status {exit.code}, so that no client reaches the cluster any more"
             self.workers.failures.end(HarnessError(says))
 
@@ -344,13 +347,14 @@ class Run:
             self._exits.close()
         self.workers.close()
         shutil.rmtree(self.folder / "state", ignore_errors=True)  # of an application's instances
-        for tidy in (
+        steps: tuple[Callable[[], None], ...] = (
             self.context.created.drop_tables,
             self.cluster.take_wire_out,
-            self.cluster.take_database_out,
+            *([protocols.database(self.cluster).take_database_out] if databases.of_cluster(self.plan) else []),
             self.cluster.heal,
             lambda: self.context.created.delete(self.cluster.admin),
-        ):
+        )
+        for tidy in steps:
             try:
                 tidy()
             except Exception as error:  # the health check before the next run decides whether the cluster is usable

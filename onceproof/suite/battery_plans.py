@@ -1,18 +1,17 @@
 """The plans of a battery, and which of them fit a pipeline: by its description, and by what its clients have sent."""
 
+import tomllib
 from collections.abc import Mapping
 from types import MappingProxyType
 
+from onceproof.harness.model import capabilities, registry
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.spec import SEEN_PHASES
+from onceproof.harness.model.spec import SEEN_PHASES, FaultSpec
 from onceproof.harness.record import memberships
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 
 # A battery pauses no instance for longer than this to let its transaction time out.
 _TRANSACTION_TIMEOUT_MAX_S = 120
-_OF_NODES = ("kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers")
-_PAST_SESSION = ("zombie@produced", "zombie@offsets-sent")
-_PAST_TRANSACTION = ("zombie@before-commit", "zombie@offsets-sent")
 
 
 def _fault(name: str, *keys: str) -> str:
@@ -92,19 +91,32 @@ def suited(loaded: Scenario) -> list[str]:
 
 def impossible(loaded: Scenario) -> dict[str, str]:
     """Return the plans that the cluster of a scenario does not allow, each with the reason."""
-    why = "it acts on a node, and onceproof has not started the cluster"
-    return dict.fromkeys(_OF_NODES if loaded.cluster.bootstrap else (), why)
+    system, reasons = capabilities.system_of(loaded.cluster), {}
+    for plan in PLANS:
+        absent = [each for fault in _faults(plan) for each in capabilities.missing(system, fault)]
+        if loaded.cluster.bootstrap and "nodes" in absent:
+            reasons[plan] = "it acts on a node, and onceproof has not started the cluster"
+        elif absent:
+            reasons[plan] = f"it {capabilities.refusal(system, absent)}"
+    return reasons
+
+
+def _faults(plan: str) -> list[FaultSpec]:
+    """Return the faults that a plan names, whatever the topics of the pipeline are called."""
+    text = PLANS.get(plan, "").replace("{fenced}", "").replace("{input}", "input").replace("{output}", "output")
+    return [registry.fault(each["name"]).params.model_validate(each) for each in tomllib.loads(text).get("faults", ())]
 
 
 def unfit(plan: str, tracker: TransactionTracker) -> str:
     """Return why a plan does not fit an application, by its requests in a run without faults; empty if it fits."""
     profile, protocols = tracker.profile, set(tracker.memberships.protocols.values())
+    past = {each for fault in _faults(plan) for each in getattr(fault, "past", ())}
     if plan.endswith("@offsets-sent") and not profile.sends_offsets:
         return "its transactions have no offsets"
-    if plan in _PAST_SESSION and not profile.has_session:
+    if "session" in past and not profile.has_session:
         return "it is a member of no group"
     if plan == "rebalances" and protocols.isdisjoint({memberships.CONSUMER, memberships.STREAMS}):
         return "no group assigns partitions to it"
-    if plan in _PAST_TRANSACTION and profile.transaction_timeout_s > _TRANSACTION_TIMEOUT_MAX_S:
+    if "transaction" in past and profile.transaction_timeout_s > _TRANSACTION_TIMEOUT_MAX_S:
         return f"its transactions time out only after {profile.transaction_timeout_s:g} s"
     return ""

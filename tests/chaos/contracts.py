@@ -21,8 +21,8 @@ from confluent_kafka import KafkaException
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.pool import lease
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
 from onceproof.workloads.clients import ClientError, Reader, Writer
 from onceproof.workloads.clients.drivers import driver

@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -20,8 +21,8 @@ import pytest
 from onceproof.harness.base.deadlines import overdue, until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import pool, topology
-from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.containers import LABEL
+from onceproof.harness.cluster.protocols import Cluster, nodes
 from onceproof.harness.model.spec import ClusterSpec
 
 pytestmark = pytest.mark.long
@@ -161,9 +162,12 @@ def test_a_topic_is_configured_although_the_controllers_answer_late(chaos_cluste
     admin.create_topics([topic], partitions=1, replicas=3, config={})
     try:
         for number in topology.CONTROLLERS:
-            chaos_cluster.pause(f"controller{number}")
+            nodes(chaos_cluster).pause(f"controller{number}")
+        began = time.monotonic()
         with overdue(7, chaos_cluster.heal):
             admin.set_topic_config(topic, "segment.ms", "500")
+        assert time.monotonic() - began >= 7, "the call has returned while the quorum was frozen"
     finally:
         chaos_cluster.heal()
+    until("the brokers to have the setting", lambda: admin.topic_setting(topic, "segment.ms") == "500", deadline_s=20)
     admin.delete_topics([topic])

@@ -9,8 +9,8 @@ import pytest
 
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.links import Mode
+from onceproof.harness.cluster.protocols import Cluster
 
 pytestmark = pytest.mark.long
 
@@ -33,12 +33,12 @@ def test_a_fault_outlives_one_at_the_same_link(cluster: Cluster, mode: Mode, clo
     cluster.proxies.break_links(first, mode, fault="0-partition")
     cluster.proxies.degrade_links(LINKS, "latency", LATENCY, fault="1-degrade")
     assert cluster.proxies.broken(LINKS) == LINKS
-    cluster.heal_links(LINKS, fault="1-degrade", close=close)
+    cluster.proxies.restore_links(LINKS, fault="1-degrade", close=close)
     assert cluster.proxies.broken(LINKS) == first
     cluster.proxies.degrade_links(others, "latency", LATENCY, fault="2-degrade")
-    cluster.heal_links(first, fault="0-partition", close=mode != "stall")
+    cluster.proxies.restore_links(first, fault="0-partition", close=mode != "stall")
     assert cluster.proxies.broken(LINKS) == others
-    cluster.heal_links(others, fault="2-degrade", close=close)
+    cluster.proxies.restore_links(others, fault="2-degrade", close=close)
     assert cluster.proxies.broken(LINKS) == []
 
 
@@ -54,7 +54,7 @@ def test_a_restart_of_toxiproxy_heals_a_fault_and_leaves_the_others(
 
     with monkeypatch.context() as patch:
         patch.setattr(cluster.proxies, "_renew", hangs)
-        assert not cluster.heal_links(LINKS, fault="1-degrade", close=True)
+        assert not cluster.proxies.restore_links(LINKS, fault="1-degrade", close=True)
     assert cluster.proxies.broken(LINKS) == LINKS[:1]
 
 

@@ -9,7 +9,7 @@ from confluent_kafka import Producer
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.cluster.request_proxy import Action, Wire
 
 pytestmark = [pytest.mark.chaos, pytest.mark.quick]

@@ -22,7 +22,7 @@ from onceproof.cli import commands, main
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.process import Child
 from onceproof.harness.model.scenario import parse
@@ -160,10 +160,8 @@ def cluster(folder: Path) -> Cluster:
         SimpleNamespace(
             folder=folder,
             version="4.3.1",
-            creations=None,
             heal=lambda: None,
             take_wire_out=lambda: None,
-            take_database_out=lambda: None,
             admin=SimpleNamespace(topics=set, delete_topics=lambda topics: None),
         ),
     )

@@ -45,9 +45,11 @@ class Standing(Run):
         self.names = Names(prefix="op-1", pipeline=self.plan.scenario.pipeline)
         everything = cast(Any, Noted(calls))
         self.progress = self.cluster = self.history = self._nemesis = self._monitor = everything
-        names = ("preload", "start", "send_load", "finish_generator")
-        workers = {name: getattr(everything, name) for name in names}
-        self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, replay=None))
+        processes = SimpleNamespace(
+            preload=everything.preload, finish_generator=everything.finish_generator, replay=None
+        )
+        workers = {"start": everything.start, "send_load": everything.send_load}
+        self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, processes=processes))
         self._faults, self.before_load = True, lambda: None
         self.context = SimpleNamespace(plan=self.plan, created=None)  # type: ignore[assignment]
         self.folder, self._command = Path("/nowhere"), ""

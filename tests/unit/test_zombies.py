@@ -40,7 +40,7 @@ class Rebalanced:
         self.history = History(tmp_path / "history.jsonl")
         workers: Any = SimpleNamespace(
             is_member=lambda worker, member: member.client_id == f"worker-{worker}",
-            incarnation=lambda worker: 1,
+            incarnations=SimpleNamespace(number=lambda worker: 1),
             pause=lambda worker: None,
         )
         self.context = FaultContext(

@@ -12,15 +12,14 @@ from typing import Any
 
 from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.cluster.creations import Creations
-from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.described import INTERNAL_TOPICS, Partition
 from onceproof.harness.model.databases import transaction
 from onceproof.harness.record.apis import OFFSET_FETCH
 
 _PRODUCE, _CREATE_TOPICS = 0, 19
-_INTERNAL = ("__consumer_offsets", "__transaction_state")
 
 
-class Created:
+class OwnedResources:
     """The record of one run. It is safe to use from several threads.
 
     `log_starts` has the ends of the internal topics when the run began. What is below them is of earlier runs, which
@@ -45,7 +44,8 @@ class Created:
         self._groups_before = frozenset(admin.groups())
         self._groups = set(groups) - self._groups_before
         self._record({}, self._groups)
-        logs = [(topic, number) for topic in _INTERNAL if topic in self._before for number in admin.partitions(topic)]
+        internal = self._before.intersection(INTERNAL_TOPICS)
+        logs = [(topic, number) for topic in sorted(internal) for number in admin.partitions(topic)]
         self.log_starts = admin.offsets(logs, "latest", "read_uncommitted")
 
     def existed(self, topic: str) -> bool:
@@ -111,6 +111,11 @@ class Created:
         with self._lock:
             self._record(found)
         return set(found)
+
+    def record_ids(self, admin: Admin) -> None:
+        """Write the ids of the run's topics to the disk, if others use the cluster."""
+        if self._creations is not None:
+            self.topics(admin)
 
     def delete(self, admin: Admin) -> None:
         """Delete the topics and groups. Raises AdminError when the topics cannot be deleted."""

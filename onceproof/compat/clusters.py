@@ -1,0 +1,42 @@
+"""Members that every cluster had in release 0.2.0, whatever it offered."""
+
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.cluster import topology
+
+
+class Cluster:
+    """Old members of `ComposeCluster` and `ExistingCluster`."""
+
+    creations = property(lambda _: None)
+
+    @property
+    def apps_network(self: Any) -> str:
+        """The name of the network in which applications reach the brokers at `topology.APP_BOOTSTRAP`."""
+        return f"{self.address.name}_apps"
+
+    def links_of_worker(self: Any, worker: int) -> list[str]:
+        """Return the links of a worker's lane, one to each broker."""
+        return topology.worker_links(worker, self.brokers)
+
+    def heal_links(self: Any, names: Iterable[str], *, fault: str, close: bool) -> bool:
+        """Call `Proxies.restore_links`."""
+        return bool(self.proxies.restore_links(names, fault=fault, close=close))
+
+    def collect_log(self: Any, node: str, folder: Path, *, since_s: float) -> None:
+        """Write one container's log as `collect_logs` does."""
+        self._services.collect_log(node, folder, since_s=since_s)
+
+    def guard(self, on_refusal: Callable[[str], None]) -> None:
+        """Protect what others have on the cluster; on one that onceproof has started they have nothing."""
+
+    def _container(self: Any, node: str) -> Any:
+        return self._services.container(node)
+
+
+class NoNodes:
+    """An old member of `ExistingCluster`."""
+
+    nodes = ()
