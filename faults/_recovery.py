@@ -28,7 +28,6 @@ from onceproof.harness.record.events import (
     Event,
     Exited,
     FaultOutcome,
-    FaultTarget,
     Finished,
     Outcome,
     RequestAnswered,
@@ -83,8 +82,7 @@ class Recovery:
         loaded_s = time.time() - context.workers.processes.began_ms / 1000
         self.left_out = fault.spec.optional and (loaded_s > _LOAD_S or self._load_ended())
         if fault.spec.after is None or getattr(context.plan.faults[fault.spec.after].spec, "recover", True):
-            incarnation = context.workers.incarnations.number(self.worker)
-            context.note(FaultTarget(fault=fault.id, role=fault.spec.target, incarnation=incarnation))
+            context.note_worker(fault.id, self.worker)
 
     def __call__(self) -> None:
         """Undo what is not undone yet, the last thing first."""
@@ -151,9 +149,8 @@ class Recovery:
     def rebalance(self) -> bool:
         """Remove another instance from the target's group, which joins again; return whether there was one."""
         stage = self.context.names.pipeline.stage_of(self.worker)
-        return self.remove_members(
-            [each for each in self.context.workers.incarnations.of_stage(stage) if each != self.worker][:1]
-        )
+        others = [each for each in self.context.workers.incarnations.of_stage(stage) if each != self.worker]
+        return self.remove_members(others[:1])
 
     def finish(self, missing: str | None) -> None:
         """Undo the fault, wait for the recovery, and record the outcome. `missing` is why the fault did not fire."""
@@ -202,7 +199,7 @@ class Recovery:
                 return f"no commit of {', '.join(f'worker-{each}' for each in sorted(silent))}"
             still = partitions - {int(index) for each in commits for index in each.sources}
             if still and time.monotonic() - asked > _LAG_EVERY_S:
-                asked, still = time.monotonic(), still & self._lagging()
+                asked, still = time.monotonic(), still & self._indexes(settled.lags(context))
             return f"no commit for the input partitions {', '.join(map(str, sorted(still)))}" if still else ""
 
         try:
@@ -222,15 +219,12 @@ class Recovery:
         pipeline = self.context.names.pipeline
         if pipeline.claim.position == "none":
             return set()
-        return {self._index(each) for each in pipeline.partitions(*pipeline.input_topics)} - {-1}
+        return self._indexes(pipeline.partitions(*pipeline.input_topics))
 
-    def _lagging(self) -> set[int]:
-        return {self._index(each) for each in settled.lags(self.context)}
-
-    def _index(self, partition: tuple[str, int]) -> int:
+    def _indexes(self, partitions: Iterable[tuple[str, int]]) -> set[int]:
         pipeline = self.context.names.pipeline
         firsts = {topic: first for stage in pipeline.stages for topic, first in pipeline.reads(stage).items()}
-        return firsts[partition[0]] + partition[1] if partition[0] in firsts else -1
+        return {firsts[topic] + number for topic, number in partitions if topic in firsts}
 
     def _restart_all(self, hung: str) -> None:
         """Kill workers that hang and start them again, as an operator would, so that their outputs can be judged."""

@@ -56,11 +56,7 @@ class Abort:
     def inject(self, context: FaultContext, fault: PlannedFault[AbortSpec]) -> Undo:
         """Tell the worker, which waits at the phase, to abort."""
         worker = fault.spec.when.worker
-        context.note(
-            FaultTarget(
-                fault=fault.id, role=f"worker-{worker}", incarnation=context.workers.incarnations.number(worker)
-            )
-        )
+        context.note_worker(fault.id, worker)
         context.workers.incarnations.process(worker).send("go", fault=fault.id, abort=True)
         return lambda: None
 

@@ -51,14 +51,7 @@ class Hijack:
         """Initialise the transactional id from a new producer. Raises as `initialise` does."""
         worker = int(fault.spec.target.removeprefix("worker-"))
         name = context.workers.transactional_id(worker)
-        context.note(
-            FaultTarget(
-                fault=fault.id,
-                role=fault.spec.target,
-                node=name,
-                incarnation=context.workers.incarnations.number(worker),
-            )
-        )
+        context.note_worker(fault.id, worker, node=name)
         initialise(context, name)
         return lambda: None
 

@@ -71,8 +71,7 @@ class KillWorker:
         60 s longer than its own time-outs.
         """
         worker = int(fault.spec.target.removeprefix("worker-"))
-        killed = context.workers.incarnations.number(worker)
-        context.note(FaultTarget(fault=fault.id, role=fault.spec.target, incarnation=killed))
+        killed = context.note_worker(fault.id, worker)
         context.aborted.wait(fault.spec.after_s)
         pipeline = context.names.pipeline
         if context.plan.scenario.app and pipeline.topics and not (pipeline.claim.transactional or fault.spec.after_s):

@@ -48,8 +48,7 @@ class PauseWorker:
     def inject(self, context: FaultContext, fault: PlannedFault[PauseWorkerSpec]) -> Undo:
         """Stop the worker; the returned function resumes it."""
         worker = int(fault.spec.target.removeprefix("worker-"))
-        incarnation = context.workers.incarnations.number(worker)
-        context.note(FaultTarget(fault=fault.id, role=fault.spec.target, incarnation=incarnation))
+        context.note_worker(fault.id, worker)
         context.workers.pause(worker)
         return lambda: context.workers.resume(worker)
 

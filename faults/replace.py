@@ -72,15 +72,8 @@ class Replace:
         """Stop the worker, and start its successor."""
         spec = fault.spec
         worker = spec.when.worker
-        context.note(
-            FaultTarget(
-                fault=fault.id,
-                role=f"worker-{worker}",
-                by=f"worker-{spec.by}",
-                incarnation=context.workers.incarnations.number(worker),
-                successor_after=context.workers.incarnations.number(spec.by),
-            )
-        )
+        successor_after = context.workers.incarnations.number(spec.by)
+        context.note_worker(fault.id, worker, by=f"worker-{spec.by}", successor_after=successor_after)
         context.workers.pause(worker)
         zombie = context.workers.incarnations.replace(worker, spec.by)
         zombie.send("go", fault=fault.id)  # the `go` that the nemesis sends reaches the successor only

@@ -95,9 +95,7 @@ class Zombie:
         Raises DeadlineError when the worker has no partition for ten seconds, where it must be seen to lose one.
         """
         worker = fault.spec.when.worker
-        assigned = self._assigned(context, fault.spec)
-        incarnation = context.workers.incarnations.number(worker)
-        context.note(FaultTarget(fault=fault.id, role=f"worker-{worker}", incarnation=incarnation, partitions=assigned))
+        context.note_worker(fault.id, worker, partitions=self._assigned(context, fault.spec))
         context.workers.pause(worker)
         return lambda: context.workers.resume(worker)
 

@@ -110,8 +110,11 @@ class Admin:
         """Return the value of a setting of the first registered broker."""
         return self._setting("BROKER", str(self.brokers()[0]), name)
 
+    def _resource(self, kind: str, owner: str) -> Any:
+        return self._common.config.ConfigResource(self._common.config.ConfigResource.Type.valueOf(kind), owner)
+
     def _setting(self, kind: str, owner: str, name: str) -> str:
-        resource = self._common.config.ConfigResource(self._common.config.ConfigResource.Type.valueOf(kind), owner)
+        resource = self._resource(kind, owner)
         entry = self._get(self._client.describeConfigs(jpype.java.util.List.of(resource)).all()).get(resource).get(name)
         return "" if entry is None else str(entry.value())
 
@@ -145,21 +148,16 @@ class Admin:
 
     def delete_topics(self, names: Iterable[str]) -> None:
         """Delete topics; one that does not exist raises AdminError."""
-        topics = jpype.java.util.ArrayList()
-        for name in names:
-            topics.add(jpype.JString(name))
-        self._get(self._client.deleteTopics(topics).all())
+        self._get(self._client.deleteTopics(_strings(names)).all())
 
     def set_topic_config(self, topic: str, key: str, value: str) -> None:
         """Set one configuration key of a topic; its other keys keep their values (KIP-339).
 
         The call is idempotent and needs an active controller, so it is retried. Raises DeadlineError after 30 s.
         """
-        resource = self._common.config.ConfigResource(self._common.config.ConfigResource.Type.TOPIC, topic)
         entry = self._admin_package.ConfigEntry(key, value)
         change = self._admin_package.AlterConfigOp(entry, self._admin_package.AlterConfigOp.OpType.SET)
-        changes = jpype.java.util.HashMap()
-        changes.put(resource, jpype.java.util.List.of(change))
+        changes = jpype.java.util.Map.of(self._resource("TOPIC", topic), jpype.java.util.List.of(change))
         until(
             f"{key} of {topic} to be set to {value}",
             lambda: self._get(self._client.incrementalAlterConfigs(changes).all()) is None,

@@ -12,13 +12,13 @@ import docker.errors
 LABEL = "io.onceproof.cluster"
 HOME_LABEL = "io.onceproof.home"
 _AT_ONCE = 8
-_ENGINE_S = 40
+ENGINE_TIMEOUT_S = 40  # longer than a node may take to stop
 
 
 @cache
 def engine() -> Any:
     """Return the client of the Docker engine that this process shares."""
-    return docker.from_env(timeout=_ENGINE_S)
+    return docker.from_env(timeout=ENGINE_TIMEOUT_S)
 
 
 @contextmanager

@@ -140,7 +140,7 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
     """
     removed = leftovers.remove(say, dry_run=dry_run)
     try:
-        client = docker.from_env(timeout=40)
+        client = docker.from_env(timeout=containers.ENGINE_TIMEOUT_S)
     except docker.errors.DockerException as error:
         raise HarnessError(f"the Docker engine does not answer, so no container is removed: {error}") from None
     try:
@@ -181,7 +181,7 @@ def lease_file(name: str) -> Path:
 def in_use() -> list[str]:
     """Return the names of the clusters that running processes use."""
     found = []
-    with closing(docker.from_env(timeout=40)) as client:
+    with closing(docker.from_env(timeout=containers.ENGINE_TIMEOUT_S)) as client:
         for name in sorted(_known()):
             with leftovers.unless_held(lease_file(name)) as free:
                 if not free or _judging(name, client):

@@ -7,10 +7,8 @@ from typing import Any
 import docker
 
 from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.cluster.containers import remove_container
+from onceproof.harness.cluster.containers import ENGINE_TIMEOUT_S, remove_container
 from onceproof.harness.cluster.exits import Exit, Exits, Planned
-
-_ENGINE_TIMEOUT_S = 40  # longer than a node may take to stop
 
 
 class Services:
@@ -19,7 +17,7 @@ class Services:
     def __init__(self, name: str, redaction: Redaction) -> None:
         self._name, self._redaction = name, redaction
         self._earlier_logs: dict[str, bytes] = {}
-        self.engine = docker.from_env(timeout=_ENGINE_TIMEOUT_S)
+        self.engine = docker.from_env(timeout=ENGINE_TIMEOUT_S)
         self.planned = Planned()
 
     def container(self, service: str) -> Any:

@@ -16,7 +16,7 @@ import re
 import threading
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from onceproof.harness.base.deadlines import Seconds, until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
@@ -27,7 +27,7 @@ from onceproof.harness.context.owned_resources import OwnedResources
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import Plan
-from onceproof.harness.record.events import Event, Finished, Stalled
+from onceproof.harness.record.events import Event, FaultTarget, Finished, Stalled
 from onceproof.harness.record.history import History
 
 _RESOLVE_DEADLINE_S = 20
@@ -59,6 +59,12 @@ class FaultContext:
     def note(self, event: E) -> E:
         """Append an event to the history with the source `nemesis`, and return it as written."""
         return self.history.append("nemesis", event)
+
+    def note_worker(self, fault: str, worker: int, **facts: Any) -> int:
+        """Record that a fault hits the current incarnation of a worker (`FaultTarget`), and return its number."""
+        incarnation = self.workers.incarnations.number(worker)
+        self.note(FaultTarget(fault=fault, role=f"worker-{worker}", incarnation=incarnation, **facts))
+        return incarnation
 
     def wait(
         self,

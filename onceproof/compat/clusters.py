@@ -11,6 +11,7 @@ class Cluster:
     """Old members of `ComposeCluster` and `ExistingCluster`."""
 
     creations = property(lambda _: None)
+    version = property(lambda self: self.spec.version)
 
     @property
     def apps_network(self: Any) -> str:

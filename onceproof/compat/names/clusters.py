@@ -17,7 +17,8 @@ NAMES: dict[str, dict[str, str]] = {
     "harness.cluster.cluster": {"Cluster": "ComposeCluster"},
     "harness.cluster.nodes": {"Nodes": "ComposeCluster"},
     "harness.cluster.compose_cluster": {
-        f"ComposeCluster.{name}": f"compat.clusters:Cluster.{name}" for name in (*_OF_CLUSTERS, "creations", "guard")
+        f"ComposeCluster.{name}": f"compat.clusters:Cluster.{name}"
+        for name in (*_OF_CLUSTERS, "creations", "guard", "version")
     },
     "harness.cluster.existing": {
         **{f"ExistingCluster.{name}": f"compat.clusters:Cluster.{name}" for name in (*_OF_CLUSTERS, "_container")},

@@ -1,0 +1,93 @@
+"""A fault asks for what it needs, and is refused or skipped by that alone."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.cluster import protocols
+from onceproof.harness.cluster.compose_cluster import ComposeCluster
+from onceproof.harness.cluster.existing import ExistingCluster
+from onceproof.harness.model import capabilities
+from onceproof.harness.model.scenario import parse
+from onceproof.harness.model.spec import ClusterSpec
+from onceproof.suite import battery_plans
+
+EXISTING = {"bootstrap": "127.0.0.1:1"}
+OF_NODES = ["kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers"]
+WHEN = {"worker": 0, "phase": "produced", "count": 3}
+MINE = """
+from dataclasses import replace
+from onceproof.harness.cluster.kafka import SYSTEM as KAFKA
+from onceproof.harness.model.spec import FaultSpec
+
+SYSTEM = replace(KAFKA, name="mine", capabilities=KAFKA.capabilities - {"nodes"})
+
+class Tune:
+    name, about, params, needs = "tune", "", FaultSpec, frozenset({"settings"})
+    def inject(self, context, fault): ...
+
+FAULT = Tune()
+"""
+
+
+def scenario(cluster, *faults):
+    raw = {"name": "x", "about": "x", "workload": {"name": "copy"}, "cluster": cluster, "faults": list(faults)}
+    return parse(raw, where="test")
+
+
+@pytest.fixture
+def mine(tmp_path):
+    (tmp_path / "mine.py").write_text(MINE)
+    return tmp_path / "mine.py"
+
+
+@pytest.mark.parametrize(
+    ("fault", "why"),
+    [
+        ({"name": "kill", "target": "broker-1", "at_s": 1}, "it acts on a node of the cluster"),
+        ({"name": "partition", "target": "ring", "mode": "cut", "at_s": 1}, "it acts on a node of the cluster"),
+        ({"name": "partition", "target": "worker-0", "peer": "broker-2", "mode": "cut", "at_s": 1}, "broker-2 is a"),
+        ({"name": "expire", "what": "transaction", "when": WHEN}, "it needs settings of the whole cluster"),
+        ({"name": "raise-feature", "feature": "a", "at_s": 1}, "it needs settings of the whole cluster"),
+        ({"name": "reassign", "topic": "input", "at_s": 1}, "it needs settings of the whole cluster"),
+    ],
+)
+def test_a_fault_is_refused_on_an_existing_cluster_only(fault, why):
+    assert len(scenario({}, fault).faults) == 1
+    with pytest.raises(BadInput, match=f"{fault['name']}: not with cluster.bootstrap: {why}"):
+        scenario(EXISTING, fault)
+
+
+def test_the_link_of_a_worker_to_a_role_can_be_cut_on_an_existing_cluster():
+    fault = {"name": "partition", "target": "worker-0", "peer": "leader:output/0", "mode": "cut", "at_s": 1}
+    assert len(scenario(EXISTING, fault).faults) == 1
+
+
+def test_a_fault_of_a_user_asks_as_ours_do(mine):
+    fault = {"name": f"{mine}:FAULT", "at_s": 1}
+    assert len(scenario({"system": f"{mine}:SYSTEM"}, fault).faults) == 1
+    with pytest.raises(BadInput, match="it needs settings of the whole cluster"):
+        scenario(EXISTING, fault)
+
+
+def test_a_battery_skips_the_plans_whose_faults_need_what_is_missing(mine):
+    assert battery_plans.impossible(scenario({})) == {}
+    why = "it acts on a node, and onceproof has not started the cluster"
+    assert battery_plans.impossible(scenario(EXISTING)) == dict.fromkeys(OF_NODES, why)
+    why = "it needs nodes, which the system mine does not have"
+    assert battery_plans.impossible(scenario({"system": f"{mine}:SYSTEM"})) == dict.fromkeys(OF_NODES, why)
+
+
+@pytest.mark.parametrize(("kind", "table"), [(ComposeCluster, {}), (ExistingCluster, EXISTING)])
+def test_a_kind_of_cluster_has_the_protocols_of_its_capabilities(kind, table):
+    offered = capabilities.system_of(ClusterSpec(**table)).capabilities
+    by_name = {"nodes": protocols.Nodes, "database": protocols.Database, "shared": protocols.Shared}
+    assert set(kind.__bases__) == {protocols.Cluster, *(each for name, each in by_name.items() if name in offered)}
+
+
+def test_what_a_cluster_does_not_offer_is_named():
+    cluster = SimpleNamespace(system=capabilities.system_of(ClusterSpec(**EXISTING)))
+    assert protocols.shared(cluster) is cluster
+    with pytest.raises(HarnessError, match="the system of an existing cluster does not have the capability nodes"):
+        protocols.nodes(cluster)
