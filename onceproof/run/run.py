@@ -347,10 +347,11 @@ class Run:
             self._exits.close()
         self.workers.close()
         shutil.rmtree(self.folder / "state", ignore_errors=True)  # of an application's instances
+        has_database = "database" in self.cluster.system.capabilities
         steps: tuple[Callable[[], None], ...] = (
             self.context.created.drop_tables,
             self.cluster.take_wire_out,
-            *([protocols.database(self.cluster).take_database_out] if databases.of_cluster(self.plan) else []),
+            *([protocols.database(self.cluster).take_database_out] if has_database else []),
             self.cluster.heal,
             lambda: self.context.created.delete(self.cluster.admin),
         )

@@ -160,6 +160,7 @@ def cluster(folder: Path) -> Cluster:
         SimpleNamespace(
             folder=folder,
             version="4.3.1",
+            system=SimpleNamespace(capabilities=frozenset()),
             heal=lambda: None,
             take_wire_out=lambda: None,
             admin=SimpleNamespace(topics=set, delete_topics=lambda topics: None),
