@@ -152,13 +152,18 @@ def test_replicas_out_of_sync(leader: int | None, isr: tuple[int, ...], wrong: b
     assert settled.not_in_sync(still.context) == (["__transaction_state/1"] if wrong else [])
 
 
+def bring_to_rest(still: StillContext, folder: Path) -> None:
+    still.context.workers.processes = SimpleNamespace(stop_observers=lambda: still.calls.append("stop observers"))
+    quiesce(still.context, folder, "local[1]")
+
+
 def test_a_run_at_rest_is_recorded_as_such(tmp_path: Path) -> None:
     still = at_rest()
     ended = ("Empty", "CompleteCommit", "CompleteAbort", "Dead")
     for worker, state in enumerate(ended):
         name = still.names.transactional_id(worker)
         still.admin.transactions[name] = transaction(name, state, (still.names.input, 0))
-    quiesce(still.context, tmp_path, "local[1]")
+    bring_to_rest(still, tmp_path)
     assert still.noted == [Quiesced(lso_behind=[])]
     assert still.calls == ["stop workers", "close 6", "stop observers"]
 
@@ -171,7 +176,7 @@ def test_what_does_not_come_to_rest_is_recorded(tmp_path: Path) -> None:
     still.admin.transactions[name] = transaction(name, "Ongoing", (still.names.input, 0))
     still.admin.stable[still.names.topic("output"), 0] = 7
     still.admin.states = held(OFFSETS, isr=(1,))
-    quiesce(still.context, tmp_path, "local[1]")
+    bring_to_rest(still, tmp_path)
     waited = [each.reason.partition("; last seen")[0].partition(" for ")[2] for each in of(still, Stalled)]
     assert waited == ["lag 0", "no open transaction", "full ISR"]
     [quiesced] = of(still, Quiesced)
@@ -183,5 +188,5 @@ def test_a_system_that_does_not_tell_transactions_is_not_asked_for_them(tmp_path
     still.admin.committed = at_rest().admin.committed
     name = still.names.transactional_id(0)
     still.admin.transactions[name] = transaction(name, "Ongoing", (still.names.input, 0))
-    quiesce(still.context, tmp_path, "local[1]")
+    bring_to_rest(still, tmp_path)
     assert still.noted == [Quiesced(lso_behind=[])]
