@@ -92,7 +92,7 @@ def verify(
     """
     from onceproof.report import report
     from onceproof.suite import preflight
-    from onceproof.verifiers.verify import verify as judge
+    from onceproof.verifiers.judge import judge
 
     preflight.machine(spark_master)
     judged = judge(Path(folder), master=spark_master, checks=checks, workload=workload)

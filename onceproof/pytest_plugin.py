@@ -39,8 +39,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from onceproof.harness.cluster.cluster import Cluster
     from onceproof.harness.cluster.pool import Clusters
+    from onceproof.harness.cluster.protocols import Cluster
     from onceproof.harness.model.scenario import Scenario
     from onceproof.harness.record.exploration import Exploration
     from onceproof.harness.record.results import Results

@@ -12,8 +12,8 @@ from onceproof.bench import baselines, made_run
 
 _JUDGE = """
 import pathlib, sys
-from onceproof.verifiers.verify import verify
-print(verify(pathlib.Path(sys.argv[1]), master=sys.argv[2]).headline)
+from onceproof.verifiers.judge import judge
+print(judge(pathlib.Path(sys.argv[1]), master=sys.argv[2]).headline)
 """
 
 

@@ -145,11 +145,11 @@ def judge(
         counts=counts,
         versions=versions,
         mode=checked.mode,
-        level=2 if declared is None else levels.level(declared),
-        classes={} if declared is None else levels.classes(declared, judged),
+        level=2 if declared is None else declared.level,
+        classes={} if declared is None else levels.by_class(declared, judged),
         lints=None
         if declared is None
-        else lints.lints(
+        else lints.of_run(
             folder, declared, faults=bool(planned.faults), events=events, waived=planned.scenario.lints.waive
         ),
         issue=bug.issue if bug else "",
@@ -208,7 +208,7 @@ def _check(
     checked = _Checked(reasons=[*tables.undecodable], mode=tables.snapshot.mode, pipeline=tables.pipeline)
     limit = limit_s(sum(asdict(tables.snapshot.rows).values()))
     try:
-        sql_guard.check(tables.spark, tables.pipeline, tables.folder)
+        sql_guard.require_queries(tables.spark, tables.pipeline, tables.folder)
         with Watch(tables.spark, limit_s=limit) as watch, reading.told(tables.spark, say):
             checked.results = in_threads(lambda check: _guarded(check, tables, watch, kept), checks)
             if kept is not None and kept.resumed:

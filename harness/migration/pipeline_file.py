@@ -14,7 +14,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.migration import workload_file
 from onceproof.harness.model import compiler, plan
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.record import collected, documents
+from onceproof.harness.record import documents, snapshot
 
 SCHEMA_VERSION = 1
 FILE = "pipeline.json"
@@ -50,7 +50,7 @@ def with_run_names(pipeline: Pipeline, folder: Path) -> Pipeline:
     """Return a pipeline with the names that the run of a folder generated; unchanged if the folder has no tables."""
     if not (folder / "tables" / "collect.json").exists():
         return pipeline
-    return pipeline.of_run(collected.read(folder)["partitions"][0]["topic"].removesuffix("-input"))
+    return pipeline.of_run(snapshot.read(folder).partitions[0].topic.removesuffix("-input"))
 
 
 def _problem(pipeline: Pipeline) -> str:

@@ -18,9 +18,9 @@ import pyarrow as pa
 
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import BadInput, in_a_line
-from onceproof.harness.migration import tables_5
-from onceproof.harness.model import declaration, plan, registry
-from onceproof.harness.model.legacy.protocols import built_in
+from onceproof.harness.migration import tables_5, workload_file
+from onceproof.harness.migration.workloads_1034e51 import built_in
+from onceproof.harness.model import plan, registry
 from onceproof.harness.model.workload import Declaration, one_on_each
 from onceproof.harness.record import snapshot
 
@@ -56,7 +56,7 @@ class Evidence:
 
     def _migrate(self, folder: Path, facts: dict[str, Any], workload: str | None) -> None:
         planned = plan.read(folder / "plan.json")
-        declaration.write(self._declaration(planned.scenario.workload.name, workload, facts), self.path)
+        workload_file.write(self._declaration(planned.scenario.workload.name, workload, facts), self.path)
         (self.path / "tables").mkdir()
         for name in _UNCHANGED:
             if (folder / name).exists():
@@ -66,7 +66,7 @@ class Evidence:
 
     def _declaration(self, name: str, workload: str | None, facts: dict[str, Any]) -> Declaration:
         if name in built_in():
-            return built_in()[name].current()
+            return built_in()[name]
         if workload is not None:
             return registry.workload(workload)
         self.workload_known = False

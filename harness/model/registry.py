@@ -12,7 +12,6 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from functools import cache, partial
 from importlib.metadata import EntryPoint, entry_points
 from pathlib import Path
@@ -21,11 +20,11 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, cast
 
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, suggestion
-from onceproof.harness.model.system import OF_EXISTING, System
+from onceproof.harness.model.system import System
 from onceproof.harness.model.workload import Workload
 
 if TYPE_CHECKING:
-    from onceproof.harness.model.spec import ClusterSpec, FaultSpec
+    from onceproof.harness.model.spec import FaultSpec
 
 Kind = Literal["fault", "check", "workload", "system", "load"]
 _GROUPS: Mapping[Kind, str] = {
@@ -103,12 +102,6 @@ def workload(name: str) -> Workload:
 def system(name: str) -> System:
     """Return a system by its registered name or as `FILE.py:NAME`. Raises BadInput when there is none."""
     return of_class("system", name, System)
-
-
-def system_of(spec: "ClusterSpec") -> System:
-    """Return the system of a table `[cluster]`. Raises BadInput when there is none."""
-    named = system(spec.system)
-    return replace(named, name="of an existing cluster", capabilities=OF_EXISTING) if spec.bootstrap else named
 
 
 def of_class(kind: Kind, name: str, wanted: type[Part]) -> Part:

@@ -32,7 +32,7 @@ from onceproof.harness.artifacts import jars
 from onceproof.harness.base.memory import resident_mb
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool, topology
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model.spec import ClusterSpec
 from onceproof.run import ready
 

@@ -26,7 +26,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool, topology
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context.settled import lag
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec

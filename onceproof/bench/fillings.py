@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.model import plan as plans
@@ -52,7 +52,7 @@ class FillRun(Run):
 
         self.history.listen(show)
         for worker in range(workload.workers):
-            self.workers.start_other(worker, processes.FILLER, self._filler(worker))
+            self.workers.incarnations.start_other(worker, processes.FILLER, self._filler(worker))
         deadline_s = _FILL_STARTS_S + workload.records / _SLOWEST_FILL
         for worker in range(workload.workers):
             self.history.wait(

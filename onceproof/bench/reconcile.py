@@ -23,7 +23,7 @@ from onceproof.harness.artifacts import jars
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool, topology
-from onceproof.harness.cluster.cluster import Cluster
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.codecs.encoders import encoder

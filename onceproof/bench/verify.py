@@ -36,8 +36,8 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
 from onceproof.harness.record.results import Mode
-from onceproof.run import source
 from onceproof.run.room import new_folder
+from onceproof.run.source import source_of
 from onceproof.verifiers.collect import collect, offset_snapshot, records
 from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import session as spark
@@ -141,7 +141,7 @@ def read_only(context: FaultContext, *, master: str) -> None:
 
     The time that this takes is a lower bound for `collect`.
     """
-    session, pipeline, run = spark.session(master), context.names.pipeline, source.of(context, Path())
+    session, pipeline, run = spark.session(master), context.names.pipeline, source_of(context, Path())
     partitions = offset_snapshot.take(run.admin, pipeline.partitions(*pipeline.endpoints))
     outputs = records.outputs(session, pipeline, run, partitions, "read_committed", Path()).values()
     frames = [records.inputs(session, run.connection, pipeline, partitions), *outputs]
@@ -161,7 +161,7 @@ def _ours(filled: Filling, runs: Path, master: str, mode: Mode) -> Turn:
     try:
         return _timed(
             collect=lambda: collect.write_tables(
-                pipeline, source.of(filled.context, folder), folder, mode=mode, master=master
+                pipeline, source_of(filled.context, folder), folder, mode=mode, master=master
             ),
             verify=lambda: _judge(folder, master),
         )

@@ -17,13 +17,13 @@ _WRITTEN_DEADLINE_S = 300
 def make() -> None:
     """Make the archive. Raises HarnessError when Spark does not start."""
     from onceproof.bench import made_run
+    from onceproof.verifiers.judge import judge
     from onceproof.verifiers.spark import session
-    from onceproof.verifiers.verify import verify
 
     with archive.recording(), tempfile.TemporaryDirectory() as folder:
         made_run.write(Path(folder), _TRANSACTIONS)
         session.warm_up()
-        verify(Path(folder))
+        judge(Path(folder))
         session.stop(deadline_s=_WRITTEN_DEADLINE_S)
 
 

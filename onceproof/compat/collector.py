@@ -14,7 +14,7 @@ from onceproof.harness.cluster.described import Isolation, Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.transaction_tracker import TransactionTracker
-from onceproof.run import source
+from onceproof.run.source import source_of
 from onceproof.verifiers.collect import collect as collector
 from onceproof.verifiers.collect import (
     copied_logs,
@@ -41,17 +41,17 @@ def collect(
 ) -> None:
     """Call `collect.write_tables`."""
     pipeline = context.names.pipeline
-    collector.write_tables(pipeline, source.of(context, folder), folder, mode=cast(Mode, mode), master=master, say=say)
+    collector.write_tables(pipeline, source_of(context, folder), folder, mode=cast(Mode, mode), master=master, say=say)
 
 
 def collect_hidden(context: FaultContext, folder: Path, *, master: str = "local[*]") -> None:
     """Call `collect.write_hidden`."""
-    collector.write_hidden(context.names.pipeline, source.of(context, folder), folder, master=master)
+    collector.write_hidden(context.names.pipeline, source_of(context, folder), folder, master=master)
 
 
 def collect_schemas(context: FaultContext, folder: Path, master: str) -> Path | None:
     """Call `schemas.store`."""
-    return schemas.store(context.names.pipeline, context.workers.schema_registry, folder, master)
+    return schemas.store(context.names.pipeline, context.workers.processes.schema_registry, folder, master)
 
 
 def pin(admin: Admin, partitions: list[Partition]) -> Entries:
@@ -63,7 +63,7 @@ def fetch(
     spark: SparkSession, context: FaultContext, own: Sequence[dict[str, Any]], internal: Sequence[Mapping[str, Any]]
 ) -> None:
     """Call `copied_logs.copy`, and note in `own` which replicas were fetched."""
-    run = source.of(context, Path())
+    run = source_of(context, Path())
     assert run.logs is not None
     copied = copied_logs.copy(
         spark, run.connection, run.logs, [*map(partition_of, own)], [*map(partition_of, internal)]
@@ -74,7 +74,7 @@ def fetch(
 
 def standing(spark: SparkSession, context: FaultContext, folder: Path, partitions: list[Partition]) -> dict[str, Any]:
     """Return `final_offsets.committed` and `open_transactions` as dictionaries."""
-    pipeline, run = context.names.pipeline, source.of(context, folder)
+    pipeline, run = context.names.pipeline, source_of(context, folder)
     positions = list(map(asdict, final_offsets.committed(spark, pipeline, run)))
     still_open = final_offsets.open_transactions(pipeline, run, partitions)
     return {"positions": positions, "open_transactions": None if still_open is None else list(map(asdict, still_open))}
@@ -82,7 +82,7 @@ def standing(spark: SparkSession, context: FaultContext, folder: Path, partition
 
 def readable(context: FaultContext) -> bool:
     """Return whether the logs of the brokers of this system can be read."""
-    return source.of(context, Path()).logs is not None
+    return source_of(context, Path()).logs is not None
 
 
 def steps(
@@ -90,7 +90,7 @@ def steps(
 ) -> list[logs.Step]:
     """Return the steps of `logs.prepare`, and add `internal` to the facts."""
     entries = [each for each in facts["partitions"] if (each["topic"], each["partition"]) in partitions]
-    run, own = source.of(context, tables.parent), [*map(partition_of, entries)]
+    run, own = source_of(context, tables.parent), [*map(partition_of, entries)]
     found = logs.prepare(spark, context.names.pipeline, run, own, tables.parent, full=facts["mode"] == "full")
     for entry, each in zip(entries, found.partitions, strict=True):
         entry["isr"] = list(each.isr)
@@ -117,19 +117,19 @@ def read_outputs(
     ledger: Path,
 ) -> dict[str, DataFrame]:
     """Call `records.outputs`."""
-    run = replace(source.of(context, ledger.parent), connection=Connection.of(bootstrap))
+    run = replace(source_of(context, ledger.parent), connection=Connection.of(bootstrap))
     return records.outputs(spark, context.names.pipeline, run, [*map(partition_of, pinned)], isolation, ledger)
 
 
 def positions(spark: SparkSession, context: FaultContext, folder: Path) -> dict[int, int]:
     """Return the positions that workers keep in a database: input partition → offset."""
-    run = source.of(context, folder)
+    run = source_of(context, folder)
     return database.positions(spark, run.database, run.positions_table)
 
 
 def stored(context: FaultContext, folder: Path) -> dict[str, tuple[str, str]]:
     """Call `records.database_tables`."""
-    return records.database_tables(context.names.pipeline, source.of(context, folder))
+    return records.database_tables(context.names.pipeline, source_of(context, folder))
 
 
 def read_with_ends(spark: SparkSession, replicas: Iterable[segments.Replica]) -> DataFrame:

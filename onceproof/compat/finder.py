@@ -17,7 +17,7 @@ from onceproof.compat.names import HOOKS, MODULES, NAMES
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
-    from types import ModuleType
+    from types import CodeType, ModuleType
     from typing import Any
 
 _PREFIX = "onceproof."
@@ -50,6 +50,11 @@ class Finder:
         if spec is not None:
             spec.loader = _ExtendingLoader(spec.loader)  # type: ignore[assignment]
         return spec
+
+    def get_code(self, name: str) -> "CodeType":
+        """Let `python -m` run the successor of a module that has moved."""
+        successor = _PREFIX + MODULES[name.removeprefix(_PREFIX)][0]
+        return compile(f"import runpy; runpy.run_module({successor!r}, None, '__main__', True)", name, "exec")
 
     def create_module(self, _spec: ModuleSpec) -> None:
         """Let Python create an empty module."""
@@ -117,6 +122,8 @@ def _look_up_in(successors: "Sequence[ModuleType]", module: "ModuleType") -> Non
     renamed = _old_names(module)
 
     def look_up(name: str) -> object:
+        if name == "__all__":  # for `import *`
+            return [each for each in listed() if not each.startswith("_")]
         target = renamed.get(name, name)
         if ":" in target:
             return _resolve(target)

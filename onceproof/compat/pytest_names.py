@@ -16,8 +16,8 @@ import pytest
 from onceproof.compat import finder
 
 if TYPE_CHECKING:
-    from onceproof.harness.cluster.cluster import Cluster
     from onceproof.harness.cluster.pool import Clusters
+    from onceproof.harness.cluster.protocols import Cluster
 
 _OPTION = "--kafka-version"
 

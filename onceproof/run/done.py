@@ -14,12 +14,13 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.base.deadlines import Seconds, until, until_none
 from onceproof.harness.base.errors import DeadlineError
-from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import lags
 from onceproof.harness.model.numbering import STRIDE
 from onceproof.harness.record.events import Stalled
+from onceproof.harness.record.examination import OffsetRange
+from onceproof.run.source import source_of
 from onceproof.verifiers.collect import database, records
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark.frames import rows
@@ -109,7 +110,8 @@ def _behind(offsets: int) -> str:
 
 def _database_lag(context: FaultContext, folder: Path, master: str) -> int:
     """Return how far the offsets that workers keep in a database are from the ends of the input."""
-    read, names = records.positions(sessions.session(master), context, folder), context.names
+    source, names = source_of(context, folder), context.names
+    read = database.positions(sessions.session(master), source.database, source.positions_table)
     places = [(names.input, partition) for partition in context.cluster.admin.partitions(names.input)]
     ends = context.cluster.admin.offsets(places, "latest", "read_uncommitted")
     return sum(abs(end - read.get(partition, 0)) for (_, partition), end in ends.items())
@@ -132,7 +134,7 @@ class Quiet:
         """Return whether that has been so for long enough; each call looks again."""
         context = self._context
         ends = context.cluster.admin.offsets(_outputs(context), "latest", "read_uncommitted")
-        tables = records.stored(context, self._folder)
+        tables = records.database_tables(context.names.pipeline, source_of(context, self._folder))
         sizes = {table: database.read(self._spark, *place).count() for table, place in tables.items()}
         if (ends, sizes) != self._seen:
             self._seen, self._since = (ends, sizes), time.monotonic()
@@ -172,12 +174,12 @@ class Sentinel:
         """Return whether every one of them has been read by now."""
         context, places = self._context, _outputs(self._context)
         ends = context.cluster.admin.offsets(places, "latest", "read_committed")
-        pinned = [
-            {"topic": topic, "partition": partition, "start": self._read.get((topic, partition), 0), "end": end}
+        unread = [
+            OffsetRange(topic=topic, partition=partition, start=self._read.get((topic, partition), 0), end=end)
             for (topic, partition), end in ends.items()
         ]
-        connection = context.cluster.connection(topology.OBSERVER_LANE)
-        frames = records.read_outputs(self._spark, connection, context, pinned, "read_committed", self._ledger)
+        source = source_of(context, self._ledger.parent)
+        frames = records.outputs(self._spark, context.names.pipeline, source, unread, "read_committed", self._ledger)
         for role, frame in frames.items():
             wanted = self._missing[role]
             found = frame.where(F.col("number").isin(list(wanted))).select("number").distinct()  # speed

@@ -44,5 +44,5 @@ def add(context: FaultContext, folder: Path, new_run: Callable[..., Any], master
             raise WorkloadError(f"the reference run {run.folder} gives no model: {says}")
         shutil.copytree(run.folder / "tables" / "outputs.parquet", folder / "tables" / name)
         manifest.add(folder, folder / "tables" / name)
-    if written := schemas.collect(context, folder, master):
+    if written := schemas.store(context.names.pipeline, processes.schema_registry, folder, master):
         manifest.add(folder.resolve(), written)

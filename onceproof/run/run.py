@@ -36,7 +36,7 @@ from onceproof.harness.judge import vacuity
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import plan as plans
 from onceproof.harness.model.databases import address
-from onceproof.harness.model.names import names
+from onceproof.harness.model.names import names_of_run
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import manifest
 from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Sent
@@ -46,6 +46,7 @@ from onceproof.run import failed, quiesce, ready, reference, wire
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
 from onceproof.run.room import Room, keep, new_folder
+from onceproof.run.source import source_of
 from onceproof.workloads import processes
 
 PROGRAMS = Programs(
@@ -84,7 +85,7 @@ class Run:
         self._room = Room(self.folder)
         self._redact = scenario.redaction.text
         (self.folder / "plan.json").write_text(self.plan.to_json())
-        self.names = names(self.plan.digest, pool.next_run_number(cluster), scenario.pipeline)
+        self.names = names_of_run(self.plan.digest, pool.next_run_number(cluster), scenario.pipeline)
         pipeline_file.write(self.names.pipeline, self.folder)
         self.history = History(self.folder / "history.jsonl", self._redact)
         kind = Workers if scenario.app is None else Instances
@@ -265,7 +266,7 @@ class Run:
         self._monitor.stop()
 
     def collect(self) -> None:
-        """Save the nodes' logs and fill the run's tables. Raises as `verifiers.collect.collect` does."""
+        """Save the nodes' logs and fill the run's tables. Raises as `collect.write_tables` does."""
         self.progress.phase("collect")
         for crash in self.workers.failures.crashes:
             self.history.append("harness", HarnessFailed(reason=crash))
@@ -275,19 +276,20 @@ class Run:
         self.cluster.collect_logs(self.folder / "cluster", since_s=self._started_wall)
         from onceproof.verifiers.collect import collect
 
-        collect.collect(self.context, self.folder, mode=self._mode, master=self._master, say=self.progress.far)
+        pipeline, source = self.names.pipeline, source_of(self.context, self.folder)
+        collect.write_tables(pipeline, source, self.folder, mode=self._mode, master=self._master, say=self.progress.far)
         if self.plan.scenario.collect.read_uncommitted:
-            collect.collect_hidden(self.context, self.folder, master=self._master)
+            collect.write_hidden(pipeline, source, self.folder, master=self._master)
         if self.history.lost is not None:
             raise self.history.lost
 
     def verify(self) -> Results:
         """Judge the run's folder, write its report, and return the results."""
         self.progress.phase("verify")
-        from onceproof.verifiers.verify import verify
+        from onceproof.verifiers.judge import judge
 
         checks = self.plan.scenario.checks
-        results = verify(
+        results = judge(
             self.folder,
             master=self._master,
             look=self._collect_hidden,
@@ -303,9 +305,9 @@ class Run:
         if not self._on_cluster or (self.folder / "tables" / "hidden.parquet").exists():
             return
         try:
-            from onceproof.verifiers.collect.collect import collect_hidden
+            from onceproof.verifiers.collect.collect import write_hidden
 
-            collect_hidden(self.context, self.folder, master=self._master)
+            write_hidden(self.names.pipeline, source_of(self.context, self.folder), self.folder, master=self._master)
         except Exception as error:
             self.progress.say(self._redact(f"the hidden records were not read: {type(error).__name__}: {error}")[:300])
 

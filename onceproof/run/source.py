@@ -3,16 +3,16 @@
 from functools import partial
 from pathlib import Path
 
-from onceproof.harness.cluster import standalone, topology
+from onceproof.harness.cluster import protocols, standalone, topology
 from onceproof.harness.context import databases
 from onceproof.harness.context.context import FaultContext
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
 
 
-def of(context: FaultContext, folder: Path) -> RunSource:
+def source_of(context: FaultContext, folder: Path) -> RunSource:
     """Return the source of the tables of the run with this folder."""
     cluster, scenario, tracker = context.cluster, context.plan.scenario, context.workers.tracker
-    admin, shared, logs = cluster.patient_admin, cluster.creations is not None, None
+    admin, shared, logs = cluster.patient_admin, protocols.shared(cluster) is not None, None
     if "log-access" in cluster.system.capabilities:
         logs = BrokerLogs(
             folder=cluster.folder,
@@ -38,7 +38,7 @@ def of(context: FaultContext, folder: Path) -> RunSource:
         created_topics=partial(context.created.topics, admin),
         database=databases.url(context.plan, cluster, folder),
         positions_table=context.names.table("positions"),
-        schema_registry=context.workers.schema_registry,
+        schema_registry=context.workers.processes.schema_registry,
         tracker=tracker,
         write_requests=write_requests if scenario.collect.requests or tracker else None,
         record_bytes=scenario.workload.record_bytes,

@@ -90,8 +90,8 @@ def _judge_run(run: Run, phases: Mapping[str, float]) -> _Verdict:
 
 def _judge_folder(folder: Path, master: str, checks: Sequence[str]) -> _Verdict:
     from onceproof.report import report
-    from onceproof.verifiers.verify import verify
+    from onceproof.verifiers.judge import judge
 
-    results = verify(folder, master=master, checks=checks)
+    results = judge(folder, master=master, checks=checks)
     report.write(folder)
     return results, audit_of(folder, master), time.time()

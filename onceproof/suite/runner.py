@@ -18,8 +18,8 @@ from typing import Literal, Self
 
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster.cluster import Cluster
 from onceproof.harness.cluster.pool import Clusters
+from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model import plan
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results

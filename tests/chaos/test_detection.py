@@ -21,8 +21,8 @@ from onceproof.harness.record.provenance import HEADER, provenance
 from onceproof.pytest_plugin import Chaos
 from onceproof.run.run import Run
 from onceproof.verifiers.audit import audit, copies
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import session as spark
-from onceproof.verifiers.verify import verify
 
 pytestmark = pytest.mark.long
 
@@ -344,7 +344,7 @@ def test_spark_is_killed_while_topics_are_read_and_while_the_run_is_judged(
     ):
         assert run.all().headline == "unknown: harness-error"
     assert first.is_set() and second.is_set() and left()
-    assert verify(run.folder).headline == "valid"
+    assert judge(run.folder).headline == "valid"
     assert not left()
 
 

@@ -16,7 +16,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.cluster import containers, pool, spark_master, standalone
 from onceproof.harness.record import results
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge as judge_folder
 from tests.kafka_writer import batch
 from tests.mutants.catalogue import MUTANTS, Mutant
 from tests.unit.test_audit import committed, decided, directory, records
@@ -26,10 +26,10 @@ _DEADLINE_S = 900
 _JUDGE = """
 import sys
 from pathlib import Path
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge as judge_folder
 
 for folder in sys.argv[2:]:
-    verify(Path(folder), master=sys.argv[1])
+    judge_folder(Path(folder), master=sys.argv[1])
 """
 
 
@@ -80,7 +80,7 @@ def judge(master: str, *folders: Path, kill: bool = False) -> int:
 
 
 def same_as_here(there: Path, here: Path) -> None:
-    verify(here)
+    judge_folder(here)
     assert (there / "results.json").read_bytes() == (here / "results.json").read_bytes()
 
 
@@ -122,7 +122,7 @@ def test_a_run_is_collected_and_judged_elsewhere(master: str, share: Path) -> No
     assert (judged.headline, judged.mode) == ("valid", "full")
     assert list((folder / "tables" / "batches.parquet").glob("*.parquet")), "executors have read the brokers' logs"
     told = (folder / "results.json").read_bytes()
-    verify(folder)
+    judge_folder(folder)
     assert (folder / "results.json").read_bytes() == told
 
 

@@ -14,9 +14,9 @@ import tests.mutants.run  # noqa: F401  fills the catalogue
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import containers, standalone
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark.storage import Storage
-from onceproof.verifiers.verify import verify
 from tests.chaos.hdfs import hdfs
 from tests.mutants.catalogue import MUTANTS
 
@@ -71,7 +71,7 @@ def test_executors_read_what_they_share(master: str, spark: SparkSession, uri: s
     status, said = judged(str(there), "--spark-master", master)
     assert (status, said.count("\n")) == (3, 1), said
     assert "executors cannot read it" in said and "or --storage URI" in said
-    verify(here)
+    judge(here)
     expected = (here / "results.json").read_bytes()
     status, said = judged(str(there), "--spark-master", master, "--storage", uri)
     assert status == 1, said

@@ -8,7 +8,7 @@ which input an output is.
 
 from dataclasses import replace
 
-from onceproof.harness.model.contract import Contract, expression
+from onceproof.harness.model.contract import Contract, Expression
 from onceproof.harness.model.workload import Claim
 from onceproof.workloads.copy import COPY
 
@@ -20,6 +20,6 @@ UNNAMED = replace(COPY, name="unnamed", contract=Contract())
 ANYWHERE = replace(
     COPY,
     name="anywhere",
-    contract=Contract(ids={"output": expression("key")}),
+    contract=Contract(ids={"output": Expression(sql="cast(key AS string)")}),
     expected="SELECT 'output' AS topic, -1 AS partition, number, digest, input FROM inputs",
 )

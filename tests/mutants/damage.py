@@ -7,7 +7,7 @@ import shutil
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.mutants.catalogue import RUNS
 from tests.rundata import RunData
 
@@ -27,7 +27,7 @@ def survivors(work: Path) -> Iterator[tuple[str, str, str]]:
         folder = work / name
         shutil.copytree(RUNS / "zombie", folder)
         wanted = change(folder)
-        results = verify(folder)
+        results = judge(folder)
         says = [reason.says for reason in results.reasons]
         right = results.verdict == "unknown" and any(wanted in said for said in says)
         yield name, wanted, "" if right else f"{results.headline}: {says}"

@@ -19,7 +19,12 @@ _REMOVED = "ONCEPROOF_REMOVED"
 _LIMIT_S = 1_800
 _ROOT = Path(__file__).parents[2]
 _BY_MUTANTS = ("checks", "evidence")
-_OF_THE_TRACKER = ("unit/test_transaction_tracker", "unit/test_witnesses", "unit/test_memberships")
+_OF_THE_TRACKER = (
+    "unit/test_transaction_tracker",
+    "unit/test_witnesses",
+    "unit/test_memberships",
+    "unit/test_transactions_of_requests",
+)
 # A module, or a package of the verifiers → patterns of its test files. Any other is judged by `unit/test_NAME*`.
 _TESTS: Mapping[str, tuple[str, ...]] = {
     "checks.witnesses": ("unit/test_witnesses",),
@@ -28,12 +33,20 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "evidence.intermediate": ("unit/test_intermediate",),
     "examining": ("unit/test_audit*",),
     "judge": ("unit/test_verifiers", "unit/test_broken_runs", "unit/test_audit_of_old_logs"),
+    "lints": ("unit/test_lints*", "unit/test_transactions_of_requests"),
     "markers": ("unit/test_audit*", "mutants/test_one_matcher"),
     "reconcile": ("chaos/test_existing_clusters",),
     "run_summary": ("unit/test_verifiers", "unit/test_broken_runs"),
     **{
         f"onceproof.harness.record.{name}": _OF_THE_TRACKER
-        for name in ("transaction_tracker", "assignments", "transaction_state", "memberships", "refusals")
+        for name in (
+            "transaction_tracker",
+            "transactions",
+            "assignments",
+            "transaction_state",
+            "memberships",
+            "refusals",
+        )
     },
     **dict.fromkeys(
         ("onceproof.harness.context.settled", "onceproof.run.quiesce", "onceproof.run.done"), ("unit/test_settled",)

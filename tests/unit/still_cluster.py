@@ -13,9 +13,9 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Topic, Transaction
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.created import Created
+from onceproof.harness.context.owned_resources import OwnedResources
 from onceproof.harness.model import plan
-from onceproof.harness.model.names import Names, names
+from onceproof.harness.model.names import Names, names_of_run
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.record.events import Event
 from onceproof.harness.record.history import Events
@@ -92,7 +92,6 @@ class StillContext:
         self,
         workload: str = "copy",
         *,
-        logs: Mapping[str, Path] | None = None,
         capabilities: Iterable[str] = ("log-access", "transaction-state"),
         collect: Mapping[str, Any] | None = None,
         **tables: Any,
@@ -107,7 +106,7 @@ class StillContext:
         if "outputs" in tables:
             del raw["workload"]["name"]
         made = plan.make(parse(raw | tables, where="test"), 1)
-        self.names = names(made.digest, 1, made.scenario.pipeline)
+        self.names = names_of_run(made.digest, 1, made.scenario.pipeline)
         self.admin = StillAdmin(names=self.names)
         self.noted: list[Event] = []
         self.calls: list[str] = []
@@ -115,12 +114,12 @@ class StillContext:
             admin=self.admin,
             patient_admin=self.admin,
             system=SimpleNamespace(capabilities=frozenset(capabilities)),
-            log_dirs=lambda: dict(logs or {}),
+            folder=Path(),
+            log_dirs=dict,
             bootstrap=lambda lane: f"lane-{lane}",
             connection=lambda lane: Connection(bootstrap=f"lane-{lane}"),
             proxies=SimpleNamespace(close_connections=lambda links: self.calls.append(f"close {len(list(links))}")),
             used_up=False,
-            creations=None,
             cleanup_s=0.1,
             brokers=topology.BROKERS,
             links_of_worker=lambda worker: topology.lane_links(topology.lane_of_worker(worker)),
@@ -128,7 +127,7 @@ class StillContext:
         workers = SimpleNamespace(
             tracker=None,
             transaction_timeout_s=made.scenario.workload.transaction_timeout_ms / 1000,
-            schema_registry="",
+            processes=SimpleNamespace(schema_registry=""),
             owns=lambda name: name.startswith(self.names.prefix),
             failures=SimpleNamespace(check=lambda: None),
             stop_workers=lambda: self.calls.append("stop workers"),
@@ -142,7 +141,7 @@ class StillContext:
                 cluster=cluster,
                 workers=workers,
                 note=self._note,
-                created=Created(),
+                created=OwnedResources(),
                 history=SimpleNamespace(events=lambda: Events(self.noted)),
                 patient=lambda seconds: seconds,
             ),

@@ -12,7 +12,7 @@ from onceproof.cli.main import main
 from onceproof.report import trace
 from onceproof.report.folder import Folder
 from onceproof.suite import analysis
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 
@@ -28,7 +28,7 @@ def runs(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for number, mutant in enumerate(("doubled", "lost-in-the-middle"), 2):
         MUTANTS[mutant].make()[0].write(parent / f"copy-{number}-20261101T101010")
     for each in parent.iterdir():
-        verify(each)
+        judge(each)
     return parent
 
 

@@ -15,7 +15,7 @@ from onceproof.harness.record import manifest
 from onceproof.harness.record.tables import REFERENCES
 from onceproof.report import report, trace
 from onceproof.report.folder import Folder
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.unit.described_run import APP, DescribedRun
 from tests.unit.good_run import PREFIX
 
@@ -34,7 +34,7 @@ def written(run, folder):
 
 
 def judged(run, tmp_path):
-    return verify(written(run, tmp_path / "run"))
+    return judge(written(run, tmp_path / "run"))
 
 
 def counts(results):
@@ -216,7 +216,7 @@ def stamped(at, wrong=None, **model):
 @pytest.mark.parametrize("compare", ["each", "final-per-key", "steps"])
 @pytest.mark.parametrize("wrong", [None, 79])
 def test_a_reference_is_what_two_runs_agree_on(tmp_path, compare, wrong):
-    results = verify(with_references(tmp_path, stamped(1000, wrong, compare=compare), stamped(0), stamped(1)))
+    results = judge(with_references(tmp_path, stamped(1000, wrong, compare=compare), stamped(0), stamped(1)))
     cls = "corrupted" if compare == "each" else "wrong-aggregate"
     assert (counts(results), results.reasons) == ({cls: 1} if wrong else {}, [])
     assert results.headline.endswith("(by a reference run)") and "value.at differed" in results.limits[0].says
@@ -225,7 +225,7 @@ def test_a_reference_is_what_two_runs_agree_on(tmp_path, compare, wrong):
 @long
 def test_references_with_different_outputs_give_no_verdict(tmp_path):
     lose(other := stamped(1))
-    results = verify(with_references(tmp_path, stamped(1), stamped(1), other))
+    results = judge(with_references(tmp_path, stamped(1), stamped(1), other))
     assert results.headline == "unknown: indeterminate (by a reference run)"
     assert "1 inputs have another number of outputs on output" in results.reasons[0].says
 
@@ -259,7 +259,7 @@ def test_findings_name_the_topic_of_their_input(tmp_path):
     run.contents[9]["value"] = b'{"number":9}'
     lose(run)
     folder = with_two_sources(run, tmp_path / "run")
-    results = verify(folder)
+    results = judge(folder)
     lost, corrupted = (each.samples[0] for each in results.findings)
     assert (counts(results), results.reasons) == ({"lost": 1, "corrupted": 1}, [])
     assert (lost["topic"], lost["partition"], lost["offset"]) == ("second.v2", 0, 3)
@@ -273,7 +273,7 @@ def test_findings_name_the_topic_of_their_input(tmp_path):
 def test_offsets_of_a_second_source_are_judged(tmp_path):
     run = DescribedRun()
     run.positions[1] = run.commits[-1]["position"] = 39
-    [finding] = verify(with_two_sources(run, tmp_path / "run")).findings
+    [finding] = judge(with_two_sources(run, tmp_path / "run")).findings
     assert (finding.cls, finding.count) == ("offset-divergence", 1)
     assert finding.samples[0]["input"] == {"topic": "second.v2", "partition": 0, "offset": 39}
 
@@ -284,7 +284,7 @@ def test_a_stored_pipeline_is_only_a_query_on_the_inputs(tmp_path):
     pipeline_file.write(replace(pipeline, expectation=replace(pipeline.expectation, model="DROP TABLE x")), folder)
     manifest.seal(folder)
     with pytest.raises(BadInput, match=r"pipeline\.json: model: not a query on the inputs"):
-        verify(folder)
+        judge(folder)
 
 
 @long
@@ -293,7 +293,7 @@ def test_a_stated_count_holds_against_a_reference(tmp_path, each, classes):
     runs = [DescribedRun(outputs={"output": BY_NUMBER | each}, model={"reference": "fault-free"}) for _ in range(3)]
     for run in runs:
         lose(run)
-    assert counts(verify(with_references(tmp_path, *runs))) == classes
+    assert counts(judge(with_references(tmp_path, *runs))) == classes
 
 
 @long
@@ -301,5 +301,5 @@ def test_a_reference_in_which_every_field_varies_proves_no_content(tmp_path):
     runs = [DescribedRun(level=0, model={"reference": "fault-free", "compare": "final-per-key"}) for _ in range(3)]
     for at, run in enumerate(runs):
         with_values(run, lambda number, at=at: json.dumps({"count": number + at, "unit": "orders"}).encode())
-    results = verify(with_references(tmp_path, *runs))
+    results = judge(with_references(tmp_path, *runs))
     assert {results.classes[cls] for cls in ("lost", "duplicate", "wrong-aggregate")} == {"by presence"}

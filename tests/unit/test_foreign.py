@@ -15,7 +15,7 @@ from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, Signalled
 from onceproof.harness.model import registry
 from onceproof.suite import preflight
-from onceproof.verifiers import verify
+from onceproof.verifiers import judge
 from tests.unit.test_hostile import GOOD, fault, refuse, table
 
 _DEADLINE_S = 60
@@ -127,7 +127,7 @@ def test_a_check_cannot_end_a_command(tmp_path: Path, code: str) -> None:
     name = written(tmp_path, code)
     says = f"{_USED}SystemExit: 0" if code == _CLASS_EXITS else "expected a Check; got <onceproof_user_mine_"
     with pytest.raises(BadInput) as refused:
-        verify.all_checks([name])
+        judge.all_checks([name])
     assert str(refused.value).startswith(f"check '{name}': ")
     assert says in str(refused.value)
 

@@ -4,13 +4,13 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from onceproof.verifiers.verify import verify
 from pyspark.sql import SparkSession
 
 from onceproof.harness.record import manifest
 from onceproof.harness.record.results import Results
 from onceproof.harness.record.tables import OUTPUTS
 from onceproof.verifiers.collect import collect, records
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark.frames import rows
 from tests.unit.good_run import GoodRun
 from tests.unit.test_collect import StillRun
@@ -40,13 +40,13 @@ def test_a_lost_record_is_shown_where_it_is_hidden(spark: SparkSession, good_run
         good_run.write_hidden(folder)
         manifest.add(folder, folder / "tables" / "hidden.parquet")
 
-    results = verify(folder, look=look)
+    results = judge(folder, look=look)
     assert len(looks) == 1
     first = samples(results, "lost")[0]
     assert [(each["topic"], each["partition"], each["number"], each["fate"]) for each in first["hidden"]] == [
         ("output", 0, first["number"], "aborted")
     ]
-    again = verify(folder)  # and needs no cluster any more
+    again = judge(folder)  # and needs no cluster any more
     assert samples(again, "lost")[0]["hidden"] == first["hidden"] and not again.reasons
 
 
@@ -54,7 +54,7 @@ def test_nobody_looks_when_all_is_well(spark: SparkSession, good_run: GoodRun, t
     def look() -> None:
         pytest.fail("nothing was found, and yet the topics were read again")
 
-    assert verify(good_run.write(tmp_path / "run"), look=look).verdict == "valid"
+    assert judge(good_run.write(tmp_path / "run"), look=look).verdict == "valid"
 
 
 @pytest.mark.parametrize("taken", [0, 1])
@@ -66,7 +66,7 @@ def test_a_scenario_may_ask_that_hidden_records_agree_with_the_log(
     hide_second_transaction(good_run)
     assert good_run.hidden
     del good_run.hidden[:taken]
-    says = [reason.says for reason in verify(good_run.write(tmp_path / "run")).reasons]
+    says = [reason.says for reason in judge(good_run.write(tmp_path / "run")).reasons]
     wanted = "output/0: 20 aborted in the log, a read_uncommitted reader saw 19 that are not visible"
     assert any(wanted in each for each in says) == bool(taken)
 

@@ -89,7 +89,7 @@ def test_states_of_transactional_ids(spark, tmp_path: Path, codec: str, version:
     written = batch(0, [(key, value), (key, None)], codec)
     (tmp_path / "00000000000000000000.log").write_bytes(written)
     first, tombstone = states_in(spark, tmp_path)
-    assert first.pop("timestamp_ms") > 0 and first.pop("timeout_ms") > 0
+    assert (first.pop("timestamp_ms"), first.pop("timeout_ms")) == (-1, 0)
     assert first == {
         "broker": "broker1",
         "log": 3,

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from pyspark.sql import SparkSession
 
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.rundata import STRANGER
 from tests.unit.good_run import GoodRun
 
@@ -64,6 +64,6 @@ def test_what_is_legal_is_no_anomaly(
 ) -> None:
     run = GoodRun()
     change(run, **keys)
-    results = verify(run.write(tmp_path / "run"))
+    results = judge(run.write(tmp_path / "run"))
     assert {each.cls for each in results.findings} == classes
     assert results.verdict == ("invalid" if classes else "valid"), results.reasons

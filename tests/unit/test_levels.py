@@ -11,7 +11,7 @@ from onceproof.harness.model.numbering import BAIT
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.record.results import CheckResult, Results
 from onceproof.verifiers import levels
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.unit.described_run import APP, MODEL, STEPS, TOTALS, DescribedRun
 from tests.unit.good_run import OFFSETS, PREFIX
 
@@ -36,7 +36,7 @@ def found(results: Results) -> dict[str, int]:
 def test_a_good_run_is_valid_at_its_level(
     spark: SparkSession, tmp_path: Path, tables: dict[str, object], level: int, word: str
 ) -> None:
-    results = verify(DescribedRun(**tables).write(tmp_path / "run"))  # type: ignore[arg-type]
+    results = judge(DescribedRun(**tables).write(tmp_path / "run"))  # type: ignore[arg-type]
     assert (results.findings, results.reasons) == ([], [])
     assert (results.level, results.headline) == (level, word)
 
@@ -156,7 +156,7 @@ def test_what_is_found_at_a_level(
 ) -> None:
     run = DescribedRun(**tables)  # type: ignore[arg-type]
     change(run)
-    assert found(verify(run.write(tmp_path / "run"))) == classes
+    assert found(judge(run.write(tmp_path / "run"))) == classes
 
 
 @pytest.mark.parametrize(("partition", "classes"), [("any", {}), ("input", {"corrupted": 1})])
@@ -166,7 +166,7 @@ def test_a_contract_says_where_outputs_must_be(
 ) -> None:
     run = DescribedRun(level=1, outputs={"output": {"input": "json: $.number", "partition": partition}})
     elsewhere(run)
-    assert found(verify(run.write(tmp_path / "run"))) == classes
+    assert found(judge(run.write(tmp_path / "run"))) == classes
 
 
 @pytest.mark.parametrize(("each", "classes"), [("1", {"lost": 1}), ("0..1", {}), ("2", {"lost": 80}), ("0..2", {})])
@@ -176,7 +176,7 @@ def test_a_contract_says_how_many_outputs_an_input_has(
 ) -> None:
     run = DescribedRun(level=1, outputs={"output": {"input": "json: $.number", "each": each}})
     lose(run)
-    assert found(verify(run.write(tmp_path / "run"))) == classes
+    assert found(judge(run.write(tmp_path / "run"))) == classes
 
 
 @pytest.mark.parametrize(
@@ -200,7 +200,7 @@ def test_outputs_that_may_be_absent_excuse_nothing_else(
 ) -> None:
     run = DescribedRun(level=1, outputs={"output": {"input": "json: $.number", "each": each}})
     change(run)
-    assert found(verify(run.write(tmp_path / "run"))) == classes
+    assert found(judge(run.write(tmp_path / "run"))) == classes
 
 
 def leave(run: DescribedRun) -> None:
@@ -227,7 +227,7 @@ def test_a_model_by_key_is_compared_with_what_was_processed(
 ) -> None:
     run = DescribedRun(level=0, model=TOTALS)
     change(run)
-    results = verify(run.write(tmp_path / "run"))
+    results = judge(run.write(tmp_path / "run"))
     assert any(each.kind == kind and says in each.says for each in results.reasons), results.reasons
 
 
@@ -253,7 +253,7 @@ def test_each_row_of_a_table_counts(spark: SparkSession, tmp_path: Path, totals:
     run.partitions = [each for each in run.partitions if each["topic"].endswith("input")]
     run.batches = [each for each in run.batches if each["topic"].endswith("input")]
     run.observed = run.states = []
-    assert found(verify(run.write(tmp_path / "run"))) == ({"wrong-aggregate": wrong} if wrong else {})
+    assert found(judge(run.write(tmp_path / "run"))) == ({"wrong-aggregate": wrong} if wrong else {})
 
 
 def test_rows_of_a_table_are_in_no_log() -> None:
@@ -295,13 +295,13 @@ def test_what_the_offsets_of_an_application_can_show(position: str, seldom: set[
 
 @pytest.mark.long
 def test_the_results_say_of_each_class_how_far_it_was_judged(spark: SparkSession, tmp_path: Path) -> None:
-    told = [verify(DescribedRun(level).write(tmp_path / str(level))).classes for level in (0, 1, 2)]
+    told = [judge(DescribedRun(level).write(tmp_path / str(level))).classes for level in (0, 1, 2)]
     assert all(len(each) == 17 for each in told)
     assert [each["lost"] for each in told] == ["by presence", "proved", "proved"]
     assert [each["phantom"] for each in told] == ["not judged", "proved", "proved"]
     assert [each["corrupted"] for each in told] == ["not judged", "by presence", "proved"]
     assert [each["input-lost"] for each in told] == ["proved"] * 3
     assert [each["wrong-aggregate"] for each in told] == ["not judged"] * 3, "with `each`, a wrong output is corrupted"
-    by_model = verify(DescribedRun(0, model=TOTALS).write(tmp_path / "totals")).classes
+    by_model = judge(DescribedRun(0, model=TOTALS).write(tmp_path / "totals")).classes
     assert by_model["duplicate"] == "by the model" and by_model["wrong-aggregate"] == "proved"
     assert MODEL["sql"] != TOTALS["sql"]

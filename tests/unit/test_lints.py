@@ -10,7 +10,7 @@ import pytest
 
 from onceproof.harness.context.journal import Journal, TopicNames
 from onceproof.harness.model import registry
-from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.compiler import of_workload
 from onceproof.harness.record.tables import BATCHES, REQUESTS
 from onceproof.verifiers import lints
 from tests.unit.good_run import GoodRun
@@ -40,7 +40,7 @@ def sent(generation: int = 3, member: str = "m", name: str = "app") -> Request:
 
 def linted(tmp_path: Path, *requests: Request, workload: str = "copy", written: str = "") -> list[str]:
     """The lints of these requests of a worker, one each second; `written` is a topic with transactions."""
-    journal, pipeline = Journal(), pipeline_of(registry.workload(workload)).of_run("op-1")
+    journal, pipeline = Journal(), of_workload(registry.workload(workload), partitions=1).of_run("op-1")
     for number, (api, body) in enumerate(requests):
         about = {"link": "lane1->broker1", "connection": 1, "correlation": number}
         asked = {"at": float(number), "api": api, "version": 9, "client": "worker-0", "body": body}
@@ -52,10 +52,10 @@ def linted(tmp_path: Path, *requests: Request, workload: str = "copy", written: 
     assert journal.write(table, {}) == len(requests)
     assert pq.read_table(table) == first, "it can be written again"
     if not written:  # a system whose segments cannot be read
-        return [each.name for each in lints.lints(tmp_path, pipeline) or ()]
+        return [each.name for each in lints.of_run(tmp_path, pipeline) or ()]
     batch = dict.fromkeys(BATCHES.columns) | {"topic": written, "transactional": bool(written)}
     pq.write_table(pa.Table.from_pylist([batch], BATCHES.arrow), tmp_path / "tables" / "batches.parquet")
-    found = lints.lints(tmp_path, pipeline)
+    found = lints.of_run(tmp_path, pipeline)
     assert found is not None
     return [each.name for each in found]
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from onceproof.harness.model import registry
-from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.compiler import of_workload
 from onceproof.harness.model.workload import Claim
 from onceproof.verifiers import lints
 from tests.unit.wire import GROUP, INPUT, Wire
@@ -24,9 +24,9 @@ def found(wire, tmp_path):
 
     def names(guarantee="exactly-once", **claim):
         wire.write(tmp_path)
-        copy = pipeline_of(registry.workload("copy")).of_run("op-1")
+        copy = of_workload(registry.workload("copy"), partitions=1).of_run("op-1")
         pipeline = replace(copy, guarantee=guarantee, claim=Claim(**claim))
-        return [each.name for each in lints.lints(tmp_path, pipeline, events=wire.history)]
+        return [each.name for each in lints.of_run(tmp_path, pipeline, events=wire.history)]
 
     return names
 

@@ -12,8 +12,8 @@ import pytest
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import HarnessError
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import executors, master, reading, settings
-from onceproof.verifiers.verify import verify
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.of_transactions import half_committed_within_a_topic
 from tests.unit.good_run import GoodRun
@@ -30,7 +30,7 @@ def results(folder: Path) -> dict[str, Any]:
 def test_a_cluster_of_processes_says_the_same(spark: SparkSession, tmp_path: Path) -> None:
     run, expected = MUTANTS[half_committed_within_a_topic.__name__.replace("_", "-")].make()
     here, there = run.write(tmp_path / "here"), run.write(tmp_path / "there")
-    verify(here)
+    judge(here)
     command = [
         sys.executable,
         "-m",
@@ -90,7 +90,7 @@ def test_files_that_executors_cannot_write_are_an_error(spark: SparkSession, tmp
 @pytest.mark.long
 def test_executors_can_be_asked_after_a_verdict(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
     """A verdict takes the functions that call Java from its session, in which the next run is collected."""
-    assert verify(good_run.write(tmp_path / "run")).verdict == "valid"
+    assert judge(good_run.write(tmp_path / "run")).verdict == "valid"
     executors.check_reads(spark, tmp_path)
     with pytest.raises(HarnessError, match="missing: executors cannot read it"):
         executors.check_reads(spark, tmp_path / "missing")

@@ -9,8 +9,8 @@ import pytest
 
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster import admin
-from onceproof.harness.context.created import Created
 from onceproof.harness.context.fixed_port import FixedPort
+from onceproof.harness.context.owned_resources import OwnedResources
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import plan, templates
 from onceproof.harness.model.databases import transaction
@@ -107,7 +107,7 @@ def test_a_password_of_the_registry_is_not_taken_or_shown():
 
 
 def test_a_table_is_dropped_only_if_the_run_has_created_it(tmp_path):
-    url, created, other = f"jdbc:sqlite:{tmp_path}/db", Created(), Created()
+    url, created, other = f"jdbc:sqlite:{tmp_path}/db", OwnedResources(), OwnedResources()
     created.table(url, "orders", "number bigint")
     with pytest.raises(HarnessError, match="already exists"):
         other.table(url, "orders", "number bigint")
@@ -210,7 +210,7 @@ def test_only_topics_that_the_run_has_created_are_its_own():
     cluster = SimpleNamespace(
         topics=lambda: set(topics.values()), topic_names=topics.copy, groups=set, offsets=lambda *_: {}
     )
-    created = Created()
+    created = OwnedResources()
     created.begin(cluster, [])
     topics |= {"3": "asked-for", "4": "made-by-a-write", "5": "op-1-of-somebody-else"}
     created.on_request(19, {"topics": [{"name": "asked-for"}, {"name": "op-1-theirs"}]})

@@ -20,7 +20,7 @@ from onceproof.harness.record.results import Finding
 from onceproof.report import embedded, report, trace
 from onceproof.report.explained import ANOMALIES
 from onceproof.report.folder import Folder
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import PREFIX, GoodRun
@@ -72,7 +72,7 @@ def opened(browser: Chrome, folder: Path) -> Folder:
 def run_of(tmp_path: Path, name: str) -> Path:
     folder = tmp_path / name
     shutil.copytree(RUNS / name, folder)
-    verify(folder)
+    judge(folder)
     return folder
 
 
@@ -167,7 +167,7 @@ def test_the_page_tells_the_stories_that_the_tables_tell(browser: Chrome, tmp_pa
 def test_a_finding_leads_to_the_story_of_its_input(browser: Chrome, tmp_path: Path, mutant: str, cls: str) -> None:
     made, _ = MUTANTS[mutant].make()
     folder = made.write(tmp_path / mutant)
-    results = verify(folder)
+    results = judge(folder)
     number = next(each for each in results.findings if each.cls == cls).samples[0]["number"]
     opened(browser, folder)
     button = browser.find_element(By.CSS_SELECTOR, f"[data-follow='{number}']")
@@ -190,7 +190,7 @@ def test_a_run_that_proves_nothing_has_a_page_too(browser: Chrome, tmp_path: Pat
         lines = (folder / "history.jsonl").read_text().splitlines(keepends=True)
         left = [line for line in lines if not any(f'"{kind}"' in line for kind in ("begin", "invoke", "outcome"))]
         (folder / "history.jsonl").write_text("".join(left))
-    verify(folder)
+    judge(folder)
     if about == "no tables":
         shutil.rmtree(folder / "tables")
     browser.get(f"file://{report.write(folder)}")
@@ -223,7 +223,7 @@ def test_a_run_that_is_too_large_says_what_is_left_out(
 @pytest.mark.long
 def test_each_class_is_explained_on_the_page(browser: Chrome, tmp_path: Path) -> None:
     folder = GoodRun().write(tmp_path / "run")
-    judged = verify(folder)
+    judged = judge(folder)
     sample = {"topic": f"{PREFIX}-output", "partition": 1, "offset": 4, "number": 9}
     findings = [Finding(cls=cls, count=1, says="a finding", samples=[sample]) for cls in ANOMALIES]
     replace(judged, findings=findings, verdict="invalid").write(folder / "results.json")

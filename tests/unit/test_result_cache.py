@@ -8,7 +8,6 @@ import time
 from pathlib import Path
 
 import pytest
-from onceproof.verifiers.verify import verify
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base import paths
@@ -16,20 +15,21 @@ from onceproof.harness.record.results import CheckResult, Finding, Limit
 from onceproof.verifiers import result_cache
 from onceproof.verifiers.checks import completeness
 from onceproof.verifiers.evidence.check import Check, Judged
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.result_cache import ResultCache
 from tests.unit.good_run import GoodRun
 
 _DIES = """
 import os, signal, sys
 from pathlib import Path
-from onceproof.verifiers import verify
+from onceproof.verifiers import judge
 from onceproof.verifiers.evidence.check import Check
 
-*first, last = verify.all_checks()
-verify._CHECKS_AT_ONCE = 1
+*first, last = judge.all_checks()
+judge._CHECKS_AT_ONCE = 1
 die = Check(name=last.name, claim=last.claim, run=lambda tables: os.kill(os.getpid(), signal.SIGKILL))
-verify.all_checks = lambda _: [*first, die]
-verify.verify(Path(sys.argv[1]))
+judge.all_checks = lambda _: [*first, die]
+judge.judge(Path(sys.argv[1]))
 """
 _LOST = Finding(cls="lost", count=1, says="s", samples=[{"offset": 1}])
 _LIMIT = Limit(classes=["duplicate"], says="a range")
@@ -50,14 +50,14 @@ def test_a_killed_verdict_is_resumed(
 ) -> None:
     good_run.output(7)["digest"] += 1
     folder = good_run.write(tmp_path / "run")
-    whole = verify(good_run.write(tmp_path / "another"))
+    whole = judge(good_run.write(tmp_path / "another"))
     assert whole.verdict == "invalid" and not list(paths.verdicts_dir().iterdir())
     ended = subprocess.run([sys.executable, "-c", _DIES, str(folder)], capture_output=True, timeout=240, check=False)
     assert ended.returncode == -signal.SIGKILL and not (folder / "results.json").exists()
     [left] = paths.verdicts_dir().iterdir()
     assert len(list(left.glob("*.json"))) == len(whole.checks) - 1
     with caplog.at_level("INFO", logger="onceproof"):
-        resumed = verify(folder)
+        resumed = judge(folder)
     assert f"took the results of {len(whole.checks) - 1} checks" in caplog.text
     assert resumed.headline == whole.headline and not left.exists()
     assert (folder / "results.json").read_text() == (tmp_path / "another" / "results.json").read_text()

@@ -15,7 +15,7 @@ from onceproof.cli.main import main
 from onceproof.report import trace
 from onceproof.report.folder import Folder
 from onceproof.report.server import Server
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 
@@ -33,7 +33,7 @@ def runs(tmp_path_factory: pytest.TempPathFactory) -> Path:
     shutil.copytree(RUNS / "zombie", parent / GOOD)
     MUTANTS["doubled"].make()[0].write(parent / DOUBLED)
     for name in (GOOD, DOUBLED):
-        verify(parent / name)
+        judge(parent / name)
     shutil.copytree(RUNS / "zombie", parent / UNJUDGED)
     (parent / UNJUDGED / "results.json").unlink(missing_ok=True)
     (parent / "latest").symlink_to(GOOD)

@@ -13,7 +13,7 @@ from onceproof.harness.record.events import Quiesced, Stalled
 from onceproof.run import done
 from onceproof.run import quiesce as module
 from onceproof.run.quiesce import quiesce
-from onceproof.verifiers.collect import records
+from onceproof.verifiers.collect import database
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark import session as spark
 from tests.unit.still_cluster import OFFSETS, StillContext, held, of, transaction
@@ -115,7 +115,7 @@ def test_positions_in_a_database_show_what_was_processed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, positions: dict[int, int]
 ) -> None:
     monkeypatch.setattr(sessions, "session", lambda _: None)
-    monkeypatch.setattr(records, "positions", lambda _, __, folder: positions if folder == tmp_path else {})
+    monkeypatch.setattr(database, "positions", lambda _, url, __: positions if str(tmp_path) in url else {})
     reached: list[bool] = []
     monkeypatch.setattr(done, "until_none", lambda _, remaining, **__: reached.append(not remaining()))
     done.wait(StillContext("database").context, tmp_path, "local[1]")

@@ -17,7 +17,7 @@ from onceproof.harness.record.results import Finding, Reason, Results, decide
 from onceproof.suite import certificate, cone, rates, replay, smaller
 from onceproof.suite.replay import Trials
 from onceproof.suite.shrink import Bounds, Shrunk, shrink
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import GoodRun
@@ -209,12 +209,12 @@ def test_a_replay_takes_secrets_from_the_scenario(tmp_path: Path) -> None:
 def test_the_class_to_repeat(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     made, _ = MUTANTS["doubled"].make()
     folder = made.write(tmp_path / "run")
-    verify(folder)
+    judge(folder)
     assert replay.class_of(folder, None) == "duplicate" == replay.class_of(folder, "duplicate")
     assert main(["shrink", str(folder), "--class", "lost"]) == 2
     assert "--class: lost: allowed: duplicate" in capsys.readouterr().err
     fine = GoodRun().write(tmp_path / "fine")
-    verify(fine)
+    judge(fine)
     assert main(["replay", str(fine)]) == 2
     assert "the run has no finding to repeat" in capsys.readouterr().err
 
@@ -231,7 +231,7 @@ def test_the_class_to_repeat(tmp_path: Path, capsys: pytest.CaptureFixture[str])
 def test_the_cone_of_a_finding(tmp_path: Path, mutant: str, cls: str, cones: list[set[int]]) -> None:
     made, _ = MUTANTS[mutant].make()
     folder = made.write(tmp_path / "run")
-    assert cls in {finding.cls for finding in verify(folder).findings}
+    assert cls in {finding.cls for finding in judge(folder).findings}
     assert cone.of(folder, cls) == cones
 
 

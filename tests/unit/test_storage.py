@@ -10,9 +10,9 @@ from pyspark.sql import SparkSession
 from onceproof.cli import main
 from onceproof.cli.commands import BAD_INPUT
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import storage
 from onceproof.verifiers.spark.storage import Storage
-from onceproof.verifiers.verify import verify
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.of_transactions import half_committed_within_a_topic
 
@@ -32,12 +32,12 @@ def files(folder: Path) -> dict[str, bytes]:
 def test_spark_reads_the_copy(spark: SparkSession, run: Path, tmp_path: Path) -> None:
     there = Storage("local[2]", f"file://{tmp_path}/there/{run.name}")
     there.put(run)
-    judged = verify(run, at=there)
-    assert (judged.verdict, judged) == ("invalid", verify(run))
+    judged = judge(run, at=there)
+    assert (judged.verdict, judged) == ("invalid", judge(run))
     before = (run / "results.json").read_bytes()
     shutil.rmtree(tmp_path / "there" / run.name / "tables" / "outputs.parquet")
     with pytest.raises(HarnessError, match="its files were changed while the run was judged"):
-        verify(run, at=there)
+        judge(run, at=there)
     assert (run / "results.json").read_bytes() == before
 
 
@@ -57,7 +57,7 @@ def test_a_copy_in_part_is_damage(spark: SparkSession, run: Path, tmp_path: Path
     there.put(run)
     shutil.rmtree(tmp_path / "there" / "run" / "ledger")
     there.fetch(tmp_path / "back")
-    judged = verify(tmp_path / "back", at=there)
+    judged = judge(tmp_path / "back", at=there)
     assert judged.verdict == "unknown"
     assert "is missing" in judged.reasons[0].says
     (tmp_path / "there" / "run" / "manifest.json").unlink()
@@ -121,6 +121,6 @@ def test_a_folder_is_judged_by_its_uri(spark: SparkSession, run: Path, tmp_path:
     there = tmp_path / "there" / "run"
     Storage("local[2]", f"file://{there}").put(run)
     assert main.main(["verify", f"file://{there}/"]) == 1
-    assert verify(run).verdict == "invalid"
+    assert judge(run).verdict == "invalid"
     assert (there / "results.json").read_bytes() == (run / "results.json").read_bytes()
     assert (there / "report.html").stat().st_size > 10_000

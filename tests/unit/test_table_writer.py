@@ -8,8 +8,8 @@ from onceproof.harness.record import manifest
 from onceproof.harness.record.tables import INPUTS, OUTPUTS
 from onceproof.verifiers.collect import parquet, summaries
 from onceproof.verifiers.evidence import tables
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark.frames import rows
-from onceproof.verifiers.verify import verify
 
 COLUMNS = (
     "id",
@@ -93,11 +93,11 @@ def test_the_verdict_is_the_same_with_and_without_summaries(spark, tmp_path, mon
     monkeypatch.setattr(tables, "_OF_A_BATCH", 0)
     collected(spark, tmp_path, lambda outputs: outputs.selectExpr("* EXCEPT (digest)", f"{digest} AS digest"))
     assert summaries.taken(tmp_path) is not None
-    first = verify(tmp_path)
+    first = judge(tmp_path)
     assert summaries.taken(tmp_path) is None
     assert {each.cls for each in first.findings} == classes
     assert first.verdict == ("invalid" if classes else "valid")
-    assert first.checks == verify(tmp_path).checks
+    assert first.checks == judge(tmp_path).checks
 
 
 def test_summaries_of_other_tables_are_not_taken(spark, tmp_path):

@@ -18,8 +18,8 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark.time_limit import VARIABLE, limit_s
-from onceproof.verifiers.verify import verify
 from tests.unit.good_run import GoodRun
 
 _STARTED_S = 240  # on a busy machine
@@ -55,7 +55,7 @@ def test_a_model_that_does_not_end_is_cancelled(
 ) -> None:
     folder = endless(good_run, tmp_path / "run")
     monkeypatch.setenv(VARIABLE, "10")
-    results = verify(folder)
+    results = judge(folder)
     assert results.verdict == "unknown"
     told = {check.name: check.not_judged for check in results.checks}
     assert "not done within 10 s" in told["exactly-once"] or "could not be computed in time" in told["exactly-once"]

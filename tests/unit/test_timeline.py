@@ -7,8 +7,8 @@ import pytest
 from onceproof.harness.record import history
 from onceproof.harness.record.events import FaultInjected, Outcome
 from onceproof.report import curves, explained, timeline
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.levels import FOUND_BY
-from onceproof.verifiers.verify import verify
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import PREFIX, GoodRun
@@ -63,7 +63,7 @@ def test_every_class_is_explained() -> None:
 def test_a_finding_names_the_fault_that_overlaps_it(tmp_path: Path) -> None:
     run, _ = MUTANTS["doubled"].make()
     folder = run.write(tmp_path / "run")
-    results, events = verify(folder), history.read(folder / "history.jsonl")
+    results, events = judge(folder), history.read(folder / "history.jsonl")
     told = timeline.transactions(events)
     length = events[-1].at - events[0].at
     fault = timeline.FaultSpan(id="0-kill", begin=0.0, end=length, note="broker1")

@@ -11,7 +11,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import payload
 from onceproof.report import trace
 from onceproof.report.folder import Folder
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import PREFIX, GoodRun
@@ -55,7 +55,7 @@ def test_an_input_that_is_fine(tmp_path: Path) -> None:
 def found(folder: Path, mutant: str, cls: str) -> list[tuple[str, str]]:
     """The story of the first input that has a finding of this class in a mutant."""
     run, _ = MUTANTS[mutant].make()
-    results = verify(run.write(folder))
+    results = judge(run.write(folder))
     [finding] = [each for each in results.findings if each.cls == cls]
     steps = told(folder, finding.samples[0]["number"])
     assert any(witness == "verdict" and says.startswith(f"{cls}: ") for witness, says in steps)

@@ -6,7 +6,6 @@ from pathlib import Path
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
-from onceproof.verifiers.verify import verify
 
 from onceproof.harness.artifacts import decoders, pins, versions
 from onceproof.harness.base.errors import UndecodableRecord
@@ -14,6 +13,7 @@ from onceproof.harness.record import manifest, undecodable
 from onceproof.harness.record.tables import REQUESTS
 from onceproof.run import failed
 from onceproof.verifiers.collect import internal
+from onceproof.verifiers.judge import judge
 from tests.kafka_writer import batch, committed_offset, group_partition, transaction_state, transactional_id
 from tests.unit.described_run import DescribedRun
 from tests.unit.test_kafka_readers import states_in
@@ -55,7 +55,7 @@ def test_a_commit_that_was_not_decoded_is_no_aborted_read(spark, tmp_path, broke
     row = {"at": 1.0, "worker": 0, "api": END, "version": 9, "request": json.dumps(UNREADABLE)}
     pq.write_table(pa.Table.from_pylist([row] * 2, REQUESTS.arrow), folder / "tables" / "requests.parquet")
     manifest.seal(folder)
-    results = verify(folder)
+    results = judge(folder)
     assert results.headline.startswith(headline) and results.classes["aborted-read"] == "not judged"
     assert results.reasons[0].says == "2 requests of EndTxn v9 could not be decoded: too new"
 

@@ -13,17 +13,17 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan
 from onceproof.harness.record import manifest
 from onceproof.harness.record.history import Events
-from onceproof.verifiers import verify as verify_module
+from onceproof.verifiers import judge as judge_module
 from onceproof.verifiers.evidence.check import Check, Judged
 from onceproof.verifiers.evidence.tables import Tables
-from onceproof.verifiers.verify import verify
+from onceproof.verifiers.judge import judge
 from tests.unit.good_run import PREFIX, GoodRun
 
 OUT, IN = f"{PREFIX}-output", f"{PREFIX}-input"
 
 
 def test_a_good_run_is_valid(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
-    results = verify(good_run.write(tmp_path / "run"))
+    results = judge(good_run.write(tmp_path / "run"))
     assert (results.verdict, results.findings, results.reasons) == ("valid", [], [])
     assert results.counts["inputs"] == results.counts["outputs"] == 80
 
@@ -125,7 +125,7 @@ def test_what_is_not_known_is_not_valid(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, mutate: Callable[[GoodRun], None], kind: str, says: str
 ) -> None:
     mutate(good_run)
-    results = verify(good_run.write(tmp_path / "run"))
+    results = judge(good_run.write(tmp_path / "run"))
     assert any(reason.kind == kind and says in reason.says for reason in results.reasons), results.reasons
     assert results.verdict == "unknown"
     assert not results.findings
@@ -138,8 +138,8 @@ def test_a_check_that_raises_is_never_valid(
         raise RuntimeError("oops")
 
     check = Check(name="broken", claim="it says oops", run=broken)
-    monkeypatch.setattr(verify_module, "all_checks", lambda _: [check])
-    results = verify(good_run.write(tmp_path / "run"))
+    monkeypatch.setattr(judge_module, "all_checks", lambda _: [check])
+    results = judge(good_run.write(tmp_path / "run"))
     assert (results.verdict, results.reasons[0].kind) == ("unknown", "harness-error")
     assert "oops" in results.reasons[0].says
     assert (results.checks[0].name, results.checks[0].claim) == ("broken", "it says oops")
@@ -156,7 +156,7 @@ def test_a_file_that_spark_would_read_is_damage(good_run: GoodRun, tmp_path: Pat
 def test_a_missing_table_is_never_valid(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
     folder = good_run.write(tmp_path / "run")
     (folder / "tables" / "batches.parquet").unlink()
-    results = verify(folder)
+    results = judge(folder)
     assert (results.headline, len(results.reasons)) == ("unknown: harness-error", 1)
     assert results.reasons[0].says == "damaged: tables/batches.parquet is missing"
 
@@ -164,7 +164,7 @@ def test_a_missing_table_is_never_valid(spark: SparkSession, good_run: GoodRun, 
 def test_a_path_that_spark_takes_for_a_pattern_is_refused(good_run: GoodRun, tmp_path: Path) -> None:
     folder = good_run.write(tmp_path / "run[1]")
     with pytest.raises(BadInput, match=r"run\[1\]: Spark takes a path with one of \*\?\[\]\{\}"):
-        verify(folder)
+        judge(folder)
 
 
 def test_a_ledger_whose_footers_do_not_tell_is_read(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
@@ -182,7 +182,7 @@ def test_a_ledger_of_another_form_is_never_valid(spark: SparkSession, good_run: 
     [part] = folder.glob("ledger/sent-*.parquet")
     pq.write_table(pq.read_table(part).drop_columns(["offset"]), part)
     manifest.seal(folder)
-    results = verify(folder)
+    results = judge(folder)
     assert results.headline == "unknown: harness-error"
     assert "counts" in {check.name for check in results.checks}
 
@@ -190,10 +190,10 @@ def test_a_ledger_of_another_form_is_never_valid(spark: SparkSession, good_run: 
 _KILLS_SPARK = """
 import sys
 from pathlib import Path
-from onceproof.verifiers import verify
+from onceproof.verifiers import judge
 from onceproof.verifiers.evidence.check import Check, Judged
 
-first, *others = verify.all_checks()
+first, *others = judge.all_checks()
 
 def kill(tables):
     context = tables.spark.sparkContext
@@ -204,11 +204,11 @@ def kill(tables):
         context._jsc.stop()
     return Judged(compared={})
 
-whole = verify.all_checks
-verify.all_checks = lambda _: [first, Check(name="killer", claim="", run=kill), *others]
-print(verify.verify(Path(sys.argv[1])).headline)
-verify.all_checks = whole
-print(verify.verify(Path(sys.argv[1])).headline)
+whole = judge.all_checks
+judge.all_checks = lambda _: [first, Check(name="killer", claim="", run=kill), *others]
+print(judge.judge(Path(sys.argv[1])).headline)
+judge.all_checks = whole
+print(judge.judge(Path(sys.argv[1])).headline)
 """
 
 
@@ -233,7 +233,7 @@ def test_a_run_with_another_client_than_asked_for_says_nothing(
 ) -> None:
     good_run.note("run", command="", versions={"client": "librdkafka==2.6.1"}, names={})
     good_run.note("ready", source="worker-0", incarnation=1, client=library)
-    results = verify(good_run.write(tmp_path / "run"))
+    results = judge(good_run.write(tmp_path / "run"))
     assert results.versions["workers' client"] == library
     assert [reason.kind for reason in results.reasons] == ["harness-error"] * reasons
 
@@ -246,5 +246,5 @@ def test_inputs_and_surplus_outputs_are_counted_apart(spark: SparkSession, good_
     good_run.observed = [
         row | {"topic": seen["topic"], "at": 5.0} for row, seen in zip(good_run.outputs, good_run.observed, strict=True)
     ]
-    found = {each.cls: (each.count, each.inputs, each.surplus) for each in verify(good_run.write(tmp_path)).findings}
+    found = {each.cls: (each.count, each.inputs, each.surplus) for each in judge(good_run.write(tmp_path)).findings}
     assert (found["duplicate"], found["lost"]) == ((5, 2, 3), (3, 3, None))

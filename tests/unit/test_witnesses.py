@@ -10,7 +10,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.model import registry
-from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.compiler import of_workload
 from onceproof.harness.record.events import parse
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.tables import REQUESTS
@@ -71,7 +71,7 @@ class Told:
             SimpleNamespace(
                 folder=self.folder,
                 events=Events([parse(each) for each in self.events]),
-                pipeline=pipeline_of(registry.workload(self.workload), partitions=6).of_run("op-1"),
+                pipeline=of_workload(registry.workload(self.workload), partitions=6).of_run("op-1"),
                 facts={"rows": {"requests": len(rows)}},
             ),
         )

@@ -11,7 +11,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.model import registry
-from onceproof.harness.model.legacy.declarations import pipeline_of
+from onceproof.harness.model.compiler import of_workload
 from onceproof.harness.record.results import Finding
 from onceproof.harness.record.tables import BATCHES, REQUESTS
 from onceproof.verifiers.checks import written
@@ -118,7 +118,7 @@ def judged(
     pinned = [{"topic": PLACE[0], "partition": PLACE[1], "start": start, "leader": "broker1"}]
     settings = {"compression.type": compression} if compression else {}
     planned = SimpleNamespace(scenario=SimpleNamespace(cluster=SimpleNamespace(settings=settings)))
-    pipeline = pipeline_of(registry.workload("copy"), partitions=6).of_run("op-1")
+    pipeline = of_workload(registry.workload("copy"), partitions=6).of_run("op-1")
     tables = SimpleNamespace(
         folder=folder, pinned=pinned, pipeline=pipeline, role=pipeline.name_of, samples_max=5, plan=planned
     )

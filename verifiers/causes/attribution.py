@@ -97,11 +97,11 @@ class Attribution:
 
     @cached_property
     def _run(self) -> Run | None:
-        facts, sizes = self._facts, self._facts.facts["rows"]
+        facts, sizes = self._facts, self._facts.snapshot.rows
         recorded = (facts.folder / "tables" / f"{name}.parquet" for name in ("requests", "batches", "commits"))
         if facts.undecodable or not all(each.exists() for each in recorded):
             return None
-        if max(facts.sizes("inputs", "outputs").values()) > RECORDS_MAX or sizes.get("requests", 0) > REQUESTS_MAX:
+        if max(facts.sizes("inputs", "outputs").values()) > RECORDS_MAX or sizes.requests > REQUESTS_MAX:
             _log.warning("causes are not sought in more than %d records or %d requests", RECORDS_MAX, REQUESTS_MAX)
             return None
         return Run(facts)

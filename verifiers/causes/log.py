@@ -88,7 +88,7 @@ class RequestEffects:
         """Find the batches in the leaders' logs: at the acknowledged offset, or without one by their CRC."""
         acknowledged = {(each.topic, each.partition, each.offset): n for n, each in enumerate(self._batches)}
         by_crc = {(each.topic, each.partition, each.crc): n for n, each in enumerate(self._batches)}
-        leaders = {(each["topic"], each["partition"], each["leader"]) for each in self._facts.pinned}
+        leaders = {(*each.place, each.leader) for each in self._facts.snapshot.partitions}
         appended = set()
         columns = ["topic", "partition", "broker", "first", "last", "crc", "control", "fate"]
         for row in (row for part in _parts(self._table("batches"), columns) for row in part.to_pylist()):

@@ -22,10 +22,8 @@ from pathlib import Path
 
 import pyarrow.parquet as pq
 
-from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.lints import LintName
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.model.workload import Declaration
 from onceproof.harness.record import requests
 from onceproof.harness.record.events import FaultBegins, FaultHealed
 from onceproof.harness.record.history import Events
@@ -104,9 +102,9 @@ _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]
 _HARMLESS = {"at-least-once": ("not-idempotent", "unstable-offsets"), "at-most-once": ("acks",)}
 
 
-def lints(
+def of_run(
     folder: Path,
-    workload: Pipeline | Declaration,
+    pipeline: Pipeline,
     *,
     faults: bool = False,
     events: Events | None = None,
@@ -123,7 +121,7 @@ def lints(
         return None
     design = Design(
         requests=[each for each in recorded if each.decoded],
-        pipeline=pipeline_file.in_folder(workload, folder),
+        pipeline=pipeline,
         logged=_logged(folder),
         faults=[] if events is None else list(_faults(events)),
     )

@@ -47,12 +47,14 @@ NAMES: dict[str, dict[str, str]] = {
         "workload": "compat.model.descriptions:workload",
     },
     "harness.model.pipeline": {"Pipeline.__getattr__": "compat.model.declarations:PipelineMembers.__getattr__"},
+    "harness.model.registry": {"system_of": "harness.model.capabilities:system_of"},
     "harness.model.workload": {
         f"Declaration.{name}": f"compat.model.declarations:DeclarationMembers.{name}" for name in _OF_DECLARATION
     },
     "harness.record.results": {"CheckResult.counts": "compat.model.results:CheckResultMembers.counts"},
     "verifiers.evidence.sql_guard": {"check": "compat.model.verdicts:check"},
     "verifiers.levels": {"classes": "compat.model.verdicts:classes", "level": "compat.model.verdicts:level"},
+    "verifiers.lints": {"lints": "compat.model.verdicts:lints"},
     "workloads.load": {
         "_OfFile.records_max": "compat.model.loads:FileLoadMembers.records_max",
         "_OfFunction.records_max": "compat.model.loads:EndlessLoadMembers.records_max",
