@@ -14,12 +14,10 @@ from dataclasses import asdict, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from rich.markup import escape
-from rich.table import Table
-
 from onceproof.cli import clusters, commands, machine, terminal, values
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
+from onceproof.report.table import Table
 
 if TYPE_CHECKING:
     from onceproof.verifiers.audit.audit import Audit
@@ -112,20 +110,17 @@ def _print(done: Audit, report: str, *, quiet: bool) -> None:
     commands.say(", ".join(f"{count:,} {unit}" for unit, count in done.compared.items()))
     clusters.print_outcome(done.findings, done.reasons, done.limits, done.window)
     if done.ids:
-        terminal.console(soft_wrap=True).print(_table(done.ids[:_IDS_SHOWN]))
+        terminal.console(soft_wrap=True).print(_table(done.ids[:_IDS_SHOWN]).text())
     if len(done.ids) > _IDS_SHOWN:
         commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more, which the report has")
     commands.say(f"report: {report}")
 
 
 def _table(ids: list[dict[str, Any]]) -> Table:
-    table = Table(box=None, pad_edge=False)
-    for name in ("transactional id", "producer ids", "epoch", "commits", "aborts", "state", "version"):
-        table.add_column(name, overflow="fold")
-    for each in ids:
-        producers = ", ".join(map(str, each["producer_ids"]))
-        told = (each[key] for key in ("epoch", "commits", "aborts", "state", "transaction_version"))
-        table.add_row(
-            escape(commands.line(each["transactional_id"])), producers, *("" if it is None else str(it) for it in told)
-        )
-    return table
+    def cells(each: dict[str, Any]) -> list[str]:
+        numbers = (each[key] for key in ("epoch", "commits", "aborts", "state", "transaction_version"))
+        named = commands.line(each["transactional_id"]), ", ".join(map(str, each["producer_ids"]))
+        return [*named, *("" if it is None else str(it) for it in numbers)]
+
+    heads = "transactional id", "producer ids", "epoch", "commits", "aborts", "state", "version"
+    return Table(heads, map(cells, ids))

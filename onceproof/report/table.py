@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from html import escape
 
 from rich import markup
+from rich.table import Column
 from rich.table import Table as TerminalTable
 
 from onceproof.harness.base.text import shown
@@ -60,7 +61,7 @@ class Table:
         def plain(cells: Sequence[Cell]) -> list[str]:
             return [markup.escape(shown(each if isinstance(each, str) else each.text)) for each in cells]
 
-        table = TerminalTable(*plain(self._heads), box=None)
+        table = TerminalTable(*(Column(each, overflow="fold") for each in plain(self._heads)), box=None)
         for row in self._rows:
             table.add_row(*plain(row.cells))
         return table

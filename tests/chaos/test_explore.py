@@ -1,7 +1,11 @@
 """`answer-with`, `interrupt` and `explore` on a real cluster."""
 
+import tarfile
+from pathlib import Path
+
 import pytest
 
+from onceproof.cli import main
 from onceproof.harness.base import paths
 from onceproof.harness.model import scenario
 from onceproof.harness.record import exploration, history, requests
@@ -54,3 +58,15 @@ def test_explore_finds_the_answer_after_which_inputs_are_skipped(chaos, monkeypa
     assert {name: each.status for name, each in cells.items()} == {bad: "unsafe", **dict.fromkeys(good, "safe")}
     (fault,) = scenario.load(chaos.folder / cells[bad].scenario).faults
     assert fault.answer == "MESSAGE_TOO_LARGE"
+
+
+@pytest.mark.long
+def test_an_exploration_of_0_2_0_goes_on(chaos_clusters, tmp_path, monkeypatch):
+    with tarfile.open(Path(__file__).parents[1] / "releases" / "f8fcbb4-stored.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    monkeypatch.chdir(tmp_path)
+    chaos_clusters.keep_only(())
+    cells = "EndTxn:NOT_COORDINATOR:applied", "EndTxn:NOT_COORDINATOR:refused"
+    assert main.main(["explore", "app.toml", "--resume", "--runs", "exploration", "--only", cells[1]]) == 0
+    decided = {each.id: each.status for each in exploration.read(Path("exploration")).cells if each.status != "untried"}
+    assert decided == dict.fromkeys(cells, "safe")

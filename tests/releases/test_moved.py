@@ -2,6 +2,8 @@
 
 import importlib
 import pkgutil
+import subprocess
+import sys
 from importlib.metadata import EntryPoint
 
 import pytest
@@ -48,6 +50,19 @@ print(onceproof.verifiers.atomicity.torn.__module__, kept.__name__, session.__mo
 """
     new = ("evidence.visibility", "result_cache", "spark.session", "evidence.zombie_writes")
     assert fresh.printed(program).split() == [f"onceproof.verifiers.{each}" for each in new]
+
+
+def test_a_star_import_and_python_m_know_old_names(tmp_path):
+    assert fresh.printed("from onceproof.verifiers.result_cache import *; print(Kept is ResultCache)") == "True\n"
+    subprocess.run([sys.executable, "-m", "onceproof.cli.manual", tmp_path], check=True, timeout=120)
+    assert (tmp_path / "reference" / "commands.md").exists()
+
+
+def test_old_names_are_there_when_pytest_is_started_by_a_program(tmp_path):
+    """pytest puts its own finder ahead of the one that `import onceproof` has installed."""
+    (tmp_path / "test_it.py").write_text("def test_it():\n    from onceproof.harness.model.contract import BAIT")
+    program = "import sys, onceproof, pytest; print(int(pytest.main(['-qq', '-p', 'no:cacheprovider', sys.argv[1]])))"
+    assert fresh.printed(program, str(tmp_path)).split()[-1] == "0"
 
 
 def test_an_old_entry_point_gives_the_check():

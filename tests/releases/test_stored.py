@@ -2,6 +2,7 @@
 
 import json
 import re
+from pathlib import Path
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -14,6 +15,8 @@ from onceproof.harness.record import history, manifest, payload
 from onceproof.harness.record.results import NOT_RECORDED, stored_version
 from onceproof.report import trace
 from onceproof.report.folder import Folder
+from onceproof.suite.explore import start
+from onceproof.suite.runner import Runner
 from tests.releases import RELEASES
 
 RUNS = ("aborts", "bank", "chain", "deletes", "totals", "twice", "zombie")
@@ -133,6 +136,15 @@ def test_an_audit_and_a_reconciliation_of_0_2_0_are_shown(unpack, capsys, name, 
     page = (folder / "report.html").read_text()
     assert headline in page and shown in page
     assert main.main(["verify", str(folder)]) == 2 and "without tables" in capsys.readouterr().err
+
+
+def test_an_exploration_of_0_2_0_is_resumed(unpack, monkeypatch):
+    monkeypatch.chdir(unpack(STORED))
+    monkeypatch.setattr(Runner, "check", lambda *_: None)  # tests/chaos/test_explore.py goes on with it on a cluster
+    runner, loaded = Runner(folder=Path("exploration")), onceproof.load_scenario("app.toml")
+    state = start.checked_state(runner, Path("app.toml"), loaded, seed=None, resume=True)
+    decided = {each.id: each.status for each in state.cells if each.status != "untried"}
+    assert (decided, len(state.cells)) == ({"EndTxn:NOT_COORDINATOR:applied": "safe"}, 178)
 
 
 @pytest.mark.long

@@ -23,7 +23,8 @@ def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding
 
     The first batch of an epoch must have the number 0 if the log shows an earlier epoch; `own` says that the logs are
     those of a run, where it always must. A group coordinator does not number its batches. A zombie's batch of an older
-    epoch need not have the next sequence number of that epoch, and has one class only, which `lanes` has.
+    epoch need not have the next sequence number of that epoch, and has one class only, which `lanes` has:
+    the rows of `matching.match`.
     """
     earlier = over_earlier(PRODUCER, "first")
     known = "coalesce(least(highest, written) < producer_epoch, false)"
@@ -61,9 +62,9 @@ def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding
     ]
 
 
-def _but_zombies(wrong: DataFrame, lanes: DataFrame) -> DataFrame:
+def _but_zombies(wrong: DataFrame, matched: DataFrame) -> DataFrame:
     """Return the batches in `wrong` that are not in transactions with batches of an older epoch."""
-    late = lanes.where("kind = 'zombie'").selectExpr(
+    late = matched.where("kind = 'zombie'").selectExpr(
         *PRODUCER, "offset", "bigint(get_json_object(sample, '$.last')) AS last"
     )
     same = [F.col(f"wrong.{name}") == F.col(f"late.{name}") for name in PRODUCER]

@@ -125,7 +125,5 @@ def _ids(spark: SparkSession, run: RunSource, sources: list[Source], ledger: Pat
     twice = rows(ids.groupBy("id").agg(F.count("*").alias("n")).where("n > 1").limit(1))
     if twice:
         key = f"inputs.{sources[0].name}" if run.named_inputs else "load"
-        raise WorkloadError(
-            f"{key}.id: {twice[0]['n']} inputs have the id {twice[0]['id']!r:.80}; allowed: one id each"
-        )
+        raise WorkloadError(f"{key}.id: {twice[0]['n']} inputs have the id {twice[0]['id']!r:.80}; ids must be unique")
     return ids
