@@ -84,6 +84,7 @@ def add_option(parser: pytest.Parser, arguments: Sequence[str]) -> None:
         parser.getgroup("onceproof").addoption(_OPTION, dest="chaos_kafka", help=argparse.SUPPRESS)
 
 
+@pytest.hookimpl(trylast=True)
 def pytest_configure(config: pytest.Config) -> None:
     """Answer `config.getoption` for the old option, and register the markers `quick` and `long`."""
     if not hasattr(config.option, _OPTION):  # `getoption` takes an option that is not declared for an attribute

@@ -224,6 +224,7 @@ def test_a_run_that_lost_events_is_not_judged(tmp_path: Path, monkeypatch: pytes
 
     run = made(Run, tmp_path)
     run.cluster.collect_logs = lambda *_, **__: None  # type: ignore[method-assign]
+    monkeypatch.setattr("onceproof.run.run.source_of", lambda *_: None)
     monkeypatch.setattr(collect, "write_tables", lambda *_, **__: fill(run.history))
     size = (run.folder / "history.jsonl").stat().st_size + _FEW_BYTES
     with files_of_at_most(size), pytest.raises(HarnessError, match=_TOO_LARGE):

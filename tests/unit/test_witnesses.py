@@ -13,6 +13,7 @@ from onceproof.harness.model import registry
 from onceproof.harness.model.compiler import of_workload
 from onceproof.harness.record.events import parse
 from onceproof.harness.record.history import Events
+from onceproof.harness.record.snapshot import RowCounts
 from onceproof.harness.record.tables import REQUESTS
 from onceproof.verifiers.checks import witnesses
 from onceproof.verifiers.evidence.tables import Tables
@@ -72,7 +73,7 @@ class Told:
                 folder=self.folder,
                 events=Events([parse(each) for each in self.events]),
                 pipeline=of_workload(registry.workload(self.workload), partitions=6).of_run("op-1"),
-                facts={"rows": {"requests": len(rows)}},
+                snapshot=SimpleNamespace(rows=RowCounts(outputs=0, requests=len(rows))),
             ),
         )
 

@@ -115,12 +115,14 @@ def judged(
     monkeypatch.setattr(
         incomplete_partitions, "incomplete", lambda _: {} if whole else {("output", PLACE[1]): "a hole"}
     )
-    pinned = [{"topic": PLACE[0], "partition": PLACE[1], "start": start, "leader": "broker1"}]
+    snapshot = SimpleNamespace(
+        partitions=[SimpleNamespace(topic=PLACE[0], partition=PLACE[1], start=start, leader="broker1")]
+    )
     settings = {"compression.type": compression} if compression else {}
     planned = SimpleNamespace(scenario=SimpleNamespace(cluster=SimpleNamespace(settings=settings)))
     pipeline = of_workload(registry.workload("copy"), partitions=6).of_run("op-1")
     tables = SimpleNamespace(
-        folder=folder, pinned=pinned, pipeline=pipeline, role=pipeline.name_of, samples_max=5, plan=planned
+        folder=folder, snapshot=snapshot, pipeline=pipeline, role=pipeline.name_of, samples_max=5, plan=planned
     )
     monkeypatch.setattr(written, "explained", lambda _, __, samples: samples)
     return written.CHECK.run(cast("Tables", tables)).findings
