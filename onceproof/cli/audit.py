@@ -88,7 +88,7 @@ def command(options: argparse.Namespace) -> int:
     except OSError as error:  # the verdict does not depend on it
         report = f"not written: {error}"
     if not machine.alone(options):
-        _print(done, report, quiet=options.quiet)
+        print_audit(done, f"report: {report}", quiet=options.quiet)
     return 0 if done.verdict == "valid" else 1
 
 
@@ -102,7 +102,8 @@ def _check(options: argparse.Namespace) -> None:
         raise BadInput("audit: --topics: allowed with log directories and with --bootstrap")
 
 
-def _print(done: Audit, report: str, *, quiet: bool) -> None:
+def print_audit(done: Audit, last_line: str, *, quiet: bool = False) -> None:
+    """Print the verdict of an audit, and unless `quiet` its findings, its window and its transactional ids."""
     classes = ", ".join(sorted({each.cls for each in done.findings}))
     commands.say(f"audit: {done.verdict}{': ' + classes if classes else ''}")
     if quiet:
@@ -113,7 +114,7 @@ def _print(done: Audit, report: str, *, quiet: bool) -> None:
         terminal.console(soft_wrap=True).print(_table(done.ids[:_IDS_SHOWN]).text())
     if len(done.ids) > _IDS_SHOWN:
         commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more, which the report has")
-    commands.say(f"report: {report}")
+    commands.say(last_line)
 
 
 def _table(ids: list[dict[str, Any]]) -> Table:

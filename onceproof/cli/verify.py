@@ -8,7 +8,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import commands, machine, values
+from onceproof.cli import audit, commands, machine, values
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
@@ -94,8 +94,10 @@ def _judge_stored(options: argparse.Namespace, storage: Storage) -> int:
 
 def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -> int:
     """Judge a folder on this machine, write its report, and print the verdict; return the exit status."""
+    from onceproof.harness.record import manifest
     from onceproof.report import report
     from onceproof.report.documents import JudgedRun
+    from onceproof.suite import auditing
     from onceproof.verifiers.judge import judge
 
     told = problem = ""
@@ -118,7 +120,9 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
             problem = commands.line(f"the report was not written: {type(error).__name__}: {error}")
     if told and storage is not None and not isinstance(options.run, Path):
         told = f"{storage.uri}/{Path(told).name}"
-    if not machine.alone(options):
+    if not machine.alone(options) and manifest.of_audit(folder):
+        audit.print_audit(auditing.outcome(folder, results), problem or f"report: {told}")
+    elif not machine.alone(options):
         commands.print_results(results)
         commands.say(problem or f"report: {told}")
     machine.write_json(options, asdict(JudgedRun(folder=str(options.run), report=told, results=results)))

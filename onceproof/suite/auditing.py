@@ -12,6 +12,7 @@ from pyspark.sql import SparkSession
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, HarnessError, in_a_line
 from onceproof.harness.record import examination
+from onceproof.harness.record.results import Results
 from onceproof.report import report
 from onceproof.run.room import new_folder
 from onceproof.verifiers import examining, judge
@@ -56,15 +57,7 @@ class AuditFolder:
                 raise
             _log.warning("the audit's folder gets no tables, so it cannot be judged again: %s", in_a_line(error))
             return None
-        found = examination.read(folder)
-        return Audit(
-            findings=list(results.findings),
-            reasons=list(results.reasons),
-            compared=results.counts,
-            ids=list(found.ids),
-            limits=results.limits,
-            window=found.window,
-        )
+        return outcome(folder, results)
 
     def report(self, done: Audit) -> Path:
         """Write the report, with the results unless the folder was judged, and return its path. Raises OSError."""
@@ -72,6 +65,19 @@ class AuditFolder:
             self._path = new_folder(self._runs, "audit")
             judge.write_audit(done, self._path, **self._about)
         return report.write(self._path)
+
+
+def outcome(folder: Path, results: Results) -> Audit:
+    """Return the audit whose folder has been judged with these results."""
+    found = examination.read(folder)
+    return Audit(
+        findings=list(results.findings),
+        reasons=list(results.reasons),
+        compared=results.counts,
+        ids=list(found.ids),
+        limits=results.limits,
+        window=found.window,
+    )
 
 
 def execute(

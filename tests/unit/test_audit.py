@@ -17,6 +17,7 @@ from onceproof.verifiers.spark.session import session
 from tests.kafka_writer import batch, marker, plain_batch, transaction_state, transactional_id
 from tests.mutants import of_coordinators, of_sequences, of_zombies
 from tests.mutants.catalogue import MUTANTS, RUNS
+from tests.rundata import RunData
 
 pytestmark = pytest.mark.usefixtures("spark")
 _SEQUENCES = ("sequence_with_a_gap", "sequence_that_repeats", "sequence_that_overlaps")
@@ -54,6 +55,15 @@ def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tm
         for each in done.findings
     }
     assert found == expected
+
+
+def test_a_run_whose_log_begins_with_a_marker(tmp_path):
+    """Retention has removed the batches before it, so the next one need not have the sequence number 0."""
+    run = RunData.read(RUNS / "aborts")
+    first = min(each["first"] for each in run.log("stock", 0) if each["control"] == "commit")
+    gone = [each for each in run.log("stock", 0) if each["first"] < first]
+    run.batches = [each for each in run.batches if each not in gone]
+    assert audit.audit(copies.of_run(bare(run.write(tmp_path / "run"), tmp_path / "bare"), session)).findings == []
 
 
 # Log directories

@@ -104,6 +104,8 @@ def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
     shutil.rmtree(path)
     assert main.main(["report", str(page.parent)]) == 0 and main.main(["verify", str(page.parent)]) == 1
     assert {name: (page.parent / name).read_text() for name in first} == first, "it is judged again without the logs"
+    assert f"to abort it: {command}" in capsys.readouterr().out
+    assert main.main(["audit", "--run", str(page.parent)]) == 2 and "is an audit's folder" in capsys.readouterr().err
     next(page.parent.glob("tables/states.parquet/*.parquet")).unlink()
     assert onceproof.verify(page.parent).headline == "unknown: harness-error"
 
@@ -164,6 +166,40 @@ def test_a_clock_that_is_a_little_ahead_and_what_the_cleaner_or_a_coordinator_hi
     assert [each.says.rpartition("time-outs: ")[2] for each in done.reasons] == [
         "stuck in stuck/0 (Ongoing since 2026-09-21T14:13:20Z)"
     ]
+
+
+def skewed(topic, skews_ms, *, without_marker=None, late=None):
+    """Return a commit every 100 ms, each with the skew of its leader's clock."""
+    made = History(topic)
+    for number, skew in enumerate(skews_ms):
+        made.clocks[0] = (0, skew)
+        made.transaction(topic, sum(topic.encode()), 0, late=number == late)
+        if number == without_marker:
+            made.partitions[0].pop()
+    return made
+
+
+def test_a_clock_that_is_off_by_the_time_between_two_commits(tmp_path):
+    steps = {"forth": [0] * 20 + [100] * 3 + [0] * 20, "back": [0] * 20 + [-100] * 3 + [0] * 20}
+    healthy = [
+        (skewed(name, skews), 4) for name, skews in {**steps, "ahead": [100] * 40, "behind": [-100] * 40}.items()
+    ]
+    wrong = [(skewed("missing", [250] * 30, without_marker=12), 0), (skewed("late", [0] * 999, late=20), 4)]
+    done = judged(written(tmp_path / "b1", [*healthy, (skewed("uncut", [100] * 40), 0), *wrong]))
+    assert places(done) == [("hung-transaction", "missing", 59), ("torn-transaction", "late", 41)]
+    assert [sample.get("or_earlier") for each in done.findings for sample in each.samples] == [True, None]
+    assert done.limits[0].says.endswith("in ahead/0, back/0, behind/0, …")
+
+
+def test_a_topic_that_was_made_again_under_a_producer_that_begins_at_0(tmp_path):
+    cut = []
+    for topic, skew, pause_ms in (("at-once", 0, 0), ("skewed", 250, 6_000)):
+        made = skewed(topic, [skew] * 5)
+        made.partitions[0], made.sequences, made.now = [], {}, made.now + pause_ms
+        for _ in range(5):
+            made.transaction(topic, sum(topic.encode()), 0)
+        cut.append((made, 0))
+    assert judged(written(tmp_path / "b1", cut)).findings == []
 
 
 def test_a_directory_without_partitions_is_refused(tmp_path, capsys):

@@ -15,7 +15,7 @@ from typing import Any, Protocol
 from pyspark.sql import DataFrame, SparkSession
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.record import snapshot
+from onceproof.harness.record import manifest, snapshot
 from onceproof.harness.record.results import Limit, Reason
 from onceproof.harness.record.snapshot import COORDINATORS
 from onceproof.harness.record.tables import BATCHES, DAMAGE, STATES
@@ -94,6 +94,8 @@ def with_reasons_of_topics(copies: LogCopies) -> LogCopies:
 
 def of_run(folder: Path, start: Start) -> LogCopies:
     """Read the tables of a run's folder. Raises BadInput when they are missing or damaged."""
+    if manifest.of_audit(folder):
+        raise BadInput(f"--run: {folder} is an audit's folder, which `onceproof verify` judges again; allowed: a run's")
     batches, known = (folder / "tables" / f"{name}.parquet" for name in ("batches", "states"))
     for path in (batches, known):
         if not path.exists():

@@ -22,13 +22,13 @@ def findings(batches: DataFrame, lanes: DataFrame, *, own: bool) -> list[Finding
     """Return the findings in the whole parts of logs, whose batches have the `start` of that part.
 
     The first batch of an epoch must have the number 0 if the log shows an earlier epoch; `own` says that the logs are
-    those of a run, where it always must. A group coordinator does not number its batches. A zombie's batch of an older
-    epoch need not have the next sequence number of that epoch, and has one class only, which `lanes` has:
-    the rows of `matching.match`.
+    those of a run, where it always must unless the log is cut. A group coordinator does not number its batches. A
+    zombie's batch of an older epoch need not have the next sequence number of that epoch, and has one class only,
+    which `lanes` has: the rows of `matching.match`.
     """
     earlier = over_earlier(PRODUCER, "first")
     known = "coalesce(least(highest, written) < producer_epoch, false)"
-    known = f"highest IS NOT NULL OR {sequence_numbers.FROM_THE_FIRST}" if own else known
+    known = f"{known} OR start = 0 AND highest IS NOT NULL OR {sequence_numbers.FROM_THE_FIRST}" if own else known
     of_producers = (
         batches.where(f"producer_id >= 0 AND topic != '{OFFSETS}'")
         .selectExpr(

@@ -38,6 +38,7 @@ from onceproof.verifiers.evidence.findings import Sample, explained, finding, pl
 from onceproof.verifiers.evidence.tables import PLACE, Tables
 from onceproof.verifiers.markers import findings as markers
 from onceproof.verifiers.markers import matching
+from onceproof.verifiers.spark.frames import among
 
 CLAIM = "each marker in a partition is that of its coordinator's decision, and each decision has its markers"
 
@@ -45,7 +46,8 @@ CLAIM = "each marker in a partition is that of its coordinator's decision, and e
 def _judge(tables: Tables) -> Judged:
     matched = transaction_logs.matched(tables)
     tally = matching.tally(matched)
-    found = markers.judge(transaction_logs.logs(tables), _own(tables, matched), tally, samples_max=tables.samples_max)
+    own = _own(tables, matched) if tally.anomalies else matched  # speed
+    found = markers.judge(transaction_logs.logs(tables), own, tally, samples_max=tables.samples_max)
     findings = [replace(each, samples=explained(tables, each.cls, each.samples)) for each in found.findings]
     return Judged(
         compared={**tables.sizes("batches"), "spans": tally.spans, "decisions": tally.decisions},
@@ -62,11 +64,11 @@ def _own(tables: Tables, matched: DataFrame) -> DataFrame:
     a partition, unless batches wait for it.
     """
 
-    def among(places: Iterable[tuple[str, int]]) -> Column:
-        return F.expr("concat(topic, '/', partition)").isin([f"{topic}/{partition}" for topic, partition in places])
+    def within(places: Iterable[tuple[str, int]]) -> Column:
+        return among("concat(topic, '/', partition)", (f"{topic}/{partition}" for topic, partition in places))
 
-    reported = among((each.topic, each.partition) for each in tables.snapshot.open_transactions or ())
-    unread = among((tables.topic(role), partition) for role, partition in incomplete_partitions.incomplete(tables))
+    reported = within((each.topic, each.partition) for each in tables.snapshot.open_transactions or ())
+    unread = within((tables.topic(role), partition) for role, partition in incomplete_partitions.incomplete(tables))
     nothing_waits = F.get_json_object("sample", "$.timestamp_ms").isNull()
     return matched.where(~(F.col("kind").isin("hung", "open") & (reported | (unread & nothing_waits))))
 

@@ -38,7 +38,7 @@ from onceproof.harness.record.tables import (
 from onceproof.verifiers.collect.summaries import Shape, observed
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
-from onceproof.verifiers.spark.frames import rows, small, unless_empty
+from onceproof.verifiers.spark.frames import among, rows, small, unless_empty
 from onceproof.verifiers.spark.session import SMALL, adapt, in_one_process
 
 _OUTPUTS_OF_A_RANGE = 100  # at least, as a rule: those of a transaction in a partition
@@ -84,11 +84,11 @@ class Tables(Facts):
         self._at = str(self.folder) if at is None else at
         self._summaries, sizes = summaries, self.snapshot.rows
         of_transactions = max(sizes.batches, sizes.commits)
-        self._many_records, self._many_transactions = sizes.outputs > SMALL, of_transactions * _OF_A_BATCH > SMALL
+        self._many_records, self.many_transactions = sizes.outputs > SMALL, of_transactions * _OF_A_BATCH > SMALL
         adapt(
             spark,
             rows=max(sizes.outputs // _OUTPUTS_OF_A_RANGE, of_transactions),
-            few=not (self._many_records or self._many_transactions),
+            few=not (self._many_records or self.many_transactions),
         )
 
     @property
@@ -172,13 +172,13 @@ class Tables(Facts):
     @property
     def states(self) -> DataFrame:
         """Return the states of the run's transactional ids."""
-        return self._read("tables/states.parquet", STATES.spark)
+        found = self._read("tables/states.parquet", STATES.spark)
+        return found if self.many_transactions else found.coalesce(1)  # speed: a window then needs no exchange
 
     def leader_batches(self, partitions: Iterable[PartitionSnapshot]) -> DataFrame:
         """Return `batches` of the leaders of these partitions."""
-        places = [(*each.place, each.leader) for each in partitions]
-        leaders = small(self.spark, places, "topic string, partition int, broker string")
-        return self.batches.join(F.broadcast(leaders), ["topic", "partition", "broker"])
+        leaders = [f"{each.name}/{each.leader}" for each in partitions]
+        return self.batches.where(among("concat_ws('/', topic, partition, broker)", leaders))
 
     @property
     @cached
@@ -303,7 +303,7 @@ class Tables(Facts):
     def reduced(self, frame: DataFrame) -> DataFrame:
         """Keep an aggregate of many records in memory, as a small frame if it turns out to be one."""
         kept = self.gathered(frame)
-        if self._many_transactions or not self._is_large(frame) or not in_one_process(self.spark):  # speed
+        if self.many_transactions or not self._is_large(frame) or not in_one_process(self.spark):  # speed
             return kept
         return kept if kept.count() > SMALL else kept.coalesce(1).localCheckpoint(eager=False)  # speed
 
@@ -335,7 +335,7 @@ class Tables(Facts):
         """Return whether a frame is made of many rows."""
         jvm: Any = self.spark._jvm
         return bool(
-            self._many_transactions or (self._many_records and jvm.onceproof.tables.Plans.reads(frame._jdf, _MANY))
+            self.many_transactions or (self._many_records and jvm.onceproof.tables.Plans.reads(frame._jdf, _MANY))
         )
 
     def parquet(self, name: str, schema: str) -> DataFrame:

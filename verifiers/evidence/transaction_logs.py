@@ -32,7 +32,7 @@ def logs(tables: Tables) -> TransactionLogs:
 @cached
 def matched(tables: Tables) -> DataFrame:
     """Return the rows of `matching.match`."""
-    return matching.match(logs(tables), owners=True, keep=tables.gathered)
+    return matching.match(logs(tables), owners=True, few=not tables.many_transactions, keep=tables.gathered)
 
 
 def owners(tables: Tables) -> DataFrame:

@@ -69,7 +69,9 @@ def judge(logs: TransactionLogs, matched: DataFrame, tally: Tally, *, samples_ma
         if each
     ]
     reasons = [unknown(each) for each in _reasons(logs, tally, fates)]
-    return MarkerOutcome(findings=findings, reasons=reasons, limits=list(_limits(logs, tally, len(fates["recent"]))))
+    return MarkerOutcome(
+        findings=findings, reasons=reasons, limits=list(_limits(logs, matched, tally, len(fates["recent"])))
+    )
 
 
 def unknown(says: str) -> Reason:
@@ -138,15 +140,18 @@ def _transactions(count: int) -> str:
     return "1 transaction" if count == 1 else f"{count:,} transactions"
 
 
-def _limits(logs: TransactionLogs, tally: Tally, recent: int) -> Iterator[Limit]:
+def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int) -> Iterator[Limit]:
     if (before := tally.before - tally.without_states * logs.missing) and not logs.of_run:
         why = f"compaction has removed their states from {COORDINATORS}, or they were not read"
         yield Limit(says=f"{before:,} transactions ended before the window: {why}")
     if after := tally.after + recent:
         yield Limit(says=f"{after:,} transactions end after the window: they were in flight when the logs were read")
     if undecided := tally.undecided + tally.by_clock * (not tally.clocks_agree):
+        doubtful = matched.where(f"tally.undecided > 0 OR by_clock AND {not tally.clocks_agree}").select(*PARTITION)
+        places = [f"{topic}/{number}" for topic, number in rows(doubtful.distinct().orderBy(*PARTITION).limit(4))]
         yield Limit(
             classes=("torn-transaction", "hung-transaction"),
             says=f"it is undecided whether a marker is surplus or missing among {_transactions(undecided)}: without "
-            "transaction version 2 they are alike, a log is cut, and no timestamps match markers and states",
+            "transaction version 2 they are alike, a log may lack its beginning or its end, and no timestamps match "
+            f"markers and states, in {first_of(places)}",
         )

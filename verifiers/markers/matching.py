@@ -67,20 +67,28 @@ class Tally:
 
 
 def match(
-    logs: TransactionLogs, *, owners: bool = False, keep: Callable[[DataFrame], DataFrame] = DataFrame.persist
+    logs: TransactionLogs,
+    *,
+    owners: bool = False,
+    few: bool = False,
+    keep: Callable[[DataFrame], DataFrame] = DataFrame.persist,
 ) -> DataFrame:
-    """Return the rows of `Rules.java`, as `keep` keeps them; those of the kind `owner` only with `owners`."""
+    """Return the rows of `Rules.java`, as `keep` keeps them; those of the kind `owner` only with `owners`.
+
+    Logs with `few` transactions are matched by one task.
+    """
     spark = logs.batches.sparkSession
     shares = max(1, min(_SHARES_MAX, int(spark.conf.get("spark.sql.shuffle.partitions") or 1) // _TASKS_OF_A_SHARE))
     own = "producer_epoch AS epoch", "coalesce(timestamp_ms, 0L) AS at"
     states = logs.states.where("producer_id IS NOT NULL").selectExpr(
         *("producer_id", f"explode(sequence(0, {shares - 1})) AS share", "cast(NULL AS string) AS topic"),
-        *("log AS partition", "offset", *own, f"{_STATE} AS state", "NULL AS marker"),
+        *("log AS partition", "offset", *own, f"{_STATE} AS state", "NULL AS marker", "0 AS sequence"),
     )
     batches = logs.batches.where("transactional OR control IS NOT NULL").selectExpr(
-        "producer_id", f"partition % {shares}", *PARTITION, "first", *own, "NULL", _MARKER
+        "producer_id", f"partition % {shares}", *PARTITION, "first", *own, "NULL", _MARKER, "sequence"
     )
-    ordered = states.unionAll(batches).repartition("producer_id", "share")
+    both = states.unionAll(batches)
+    ordered = both.coalesce(1) if few else both.repartition("producer_id", "share")  # speed
     ordered = ordered.sortWithinPartitions("producer_id", "share", *PARTITION, "offset")
     extent = json.dumps({**_extent(logs), "shares": shares, "owners": owners})
     jvm: Any = spark._jvm

@@ -13,7 +13,8 @@ from typing import Any
 import pyarrow as pa
 from pyspark.errors.exceptions.captured import unwrap_spark_exception
 from pyspark.serializers import BatchedSerializer, CPickleSerializer
-from pyspark.sql import DataFrame, Row, SparkSession
+from pyspark.sql import Column, DataFrame, Row, SparkSession
+from pyspark.sql import functions as F
 from pyspark.sql.pandas.serializers import ArrowCollectSerializer
 from pyspark.util import local_connect_and_auth
 
@@ -62,6 +63,12 @@ def unless_empty(kept: DataFrame) -> DataFrame | None:
         return kept
     kept.unpersist()
     return None
+
+
+def among(value: str, texts: Iterable[str]) -> Column:
+    """Return whether the Spark SQL `value` is one of these texts. `isin` would call the JVM for each of them."""
+    literals = ", ".join(f"string(X'{each.encode().hex()}')" for each in texts)
+    return F.expr(f"{value} IN ({literals})" if literals else "false")
 
 
 def small(spark: SparkSession, rows: Iterable[Sequence[Any]], columns: str) -> DataFrame:

@@ -18,6 +18,7 @@ import org.apache.spark.sql.types.StructType;
  */
 public final class Matcher implements Iterator<Row> {
     private static final int PRODUCER = 0, SHARE = 1, TOPIC = 2, PARTITION = 3, OFFSET = 4, EPOCH = 5, AT = 6, STATE = 7, MARKER = 8;
+    private static final int SEQUENCE = 9;
 
     private final Iterator<Row> rows;
     private final Extent extent;
@@ -87,7 +88,7 @@ public final class Matcher implements Iterator<Row> {
         for (; ofProducer() && ahead.getInt(PARTITION) == partition && ahead.getString(TOPIC).equals(topic); advance()) {
             Row marker = ahead.getStruct(MARKER);
             if (marker == null) {
-                log.addBatch(ahead.getLong(OFFSET), ahead.getShort(EPOCH), ahead.getLong(AT));
+                log.addBatch(ahead.getLong(OFFSET), ahead.getShort(EPOCH), ahead.getLong(AT), ahead.getInt(SEQUENCE));
             } else {
                 log.addMarker(ahead.getLong(OFFSET), ahead.getShort(EPOCH), ahead.getLong(AT), marker.getBoolean(0), marker.getInt(1),
                     marker.getInt(2));

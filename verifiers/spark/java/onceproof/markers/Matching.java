@@ -2,6 +2,7 @@ package onceproof.markers;
 
 import java.util.List;
 
+import onceproof.markers.ProducerLog.Decision;
 import onceproof.markers.ProducerLog.Span;
 import onceproof.markers.Search.Mode;
 
@@ -48,14 +49,16 @@ record Matching(Path path, boolean byClock, boolean timed, boolean pending, int 
 
     /**
      * Whether errors that only the times show can be believed. With transaction version 2 the epochs would show them. The
-     * markers around each must have been written by one leader for one coordinator, so with the same clocks. And at either
+     * markers around each must have been written by one leader for one coordinator, so with the same clocks. A clock that
+     * is off by the time between two transactions, throughout or for some of them, must not explain them as well. And at either
      * end, where a decision may be left out, a marker must not be one that is only a little early or late.
      */
     private static boolean convincing(ProducerLog log, Path path) {
         List<Span> spans = log.spans;
         for (Path.Fault fault = path.faults(); fault != null; fault = fault.earlier()) {
             boolean atEnd = fault.span() == path.before() || fault.span() == spans.size() - path.after() - 1;
-            if (fault.kind() == Path.Kind.STRANGE && atEnd && (path.offTime() > 1 || nearlyInTime(log, spans.get(fault.span())))) {
+            if (fault.kind() == Path.Kind.STRANGE && (inTime(log, spans.get(fault.span()), atEnd ? NEARLY_MS : Search.SKEW_MS)
+                || atEnd && path.offTime() > 1)) {
                 return false;
             }
             Span first = spans.get(Math.max(0, fault.span() - 1)), last = spans.get(Math.min(spans.size() - 1, fault.span() + 1));
@@ -63,11 +66,33 @@ record Matching(Path path, boolean byClock, boolean timed, boolean pending, int 
                 return false;
             }
         }
-        return path.faults() == null || log.decisions.stream().anyMatch(each -> each.version() < 2);
+        return path.faults() == null || log.alike() && !explainedBySkew(log);
     }
 
-    private static boolean nearlyInTime(ProducerLog log, Span span) {
+    private static boolean inTime(ProducerLog log, Span span, long marginMs) {
         return log.decisions.stream()
-            .anyMatch(each -> span.ends(each) && span.at() + NEARLY_MS >= each.at() && span.at() - NEARLY_MS <= each.doneAt());
+            .anyMatch(each -> span.ends(each) && span.at() + marginMs >= each.at() && span.at() - marginMs <= each.doneAt());
+    }
+
+    /** Whether one difference of the clocks puts all markers in time, if the last one is that of the last decision. */
+    private static boolean explainedBySkew(ProducerLog log) {
+        List<Decision> decisions = log.decisions.stream().filter(Decision::done).toList();
+        long least = Long.MIN_VALUE, most = Long.MAX_VALUE;
+        for (int index = log.spans.size() - 1, next = decisions.size() - 1; index >= 0 && next >= 0; index--) {
+            Span span = log.spans.get(index);
+            long from = Math.max(least, span.at() - decisions.get(next).doneAt() - Search.SKEW_MS);
+            long to = Math.min(most, span.at() - decisions.get(next).at() + Search.SKEW_MS);
+            boolean fits = from <= to && span.ends(decisions.get(next));
+            boolean sentAgain = span.batches() == 0 && index > 0 && span.repeats(log.spans.get(index - 1));
+            if (!sentAgain && !fits) {
+                return false;
+            }
+            if (!sentAgain || fits && next < decisions.size() - 1) {
+                least = from;
+                most = to;
+                next--;
+            }
+        }
+        return true;
     }
 }

@@ -11,6 +11,7 @@ import java.util.List;
  */
 final class ProducerLog {
     private static final long FAR_MS = 3_600_000; // more than the clocks of two brokers differ
+    private static final long NEAR_MS = 5_000; // more than they differ as a rule
 
     final Extent extent;
     final Extent.Partition partition;
@@ -23,6 +24,8 @@ final class ProducerLog {
     final boolean ongoing;
     /** The number of transactions that ended so long before the first known state that they are not in `spans`. */
     long forgotten;
+    /** The epoch of its first batch, if that is the first one of its epoch; otherwise above all epochs. */
+    private int firstEpoch = Integer.MAX_VALUE;
 
     ProducerLog(Extent extent, Extent.Partition partition, Producer producer, List<Decision> decisions, boolean ongoing) {
         this.extent = extent;
@@ -32,7 +35,10 @@ final class ProducerLog {
         this.ongoing = ongoing;
     }
 
-    void addBatch(long offset, short epoch, long at) {
+    void addBatch(long offset, short epoch, long at, int sequence) {
+        if (open == null && spans.isEmpty() && forgotten == 0 && sequence == 0) {
+            firstEpoch = epoch;
+        }
         Span before = open != null ? open : new Span(offset, 0, epoch, epoch, -1, false, (short) -1, -1, -1, at);
         open = new Span(before.first, before.batches + 1, (short) Math.min(epoch, before.lowest),
             (short) Math.max(epoch, before.highest), -1, false, (short) -1, -1, -1, before.at);
@@ -56,11 +62,31 @@ final class ProducerLog {
     }
 
     /**
-     * Whether the markers of the first decisions may be missing. A topic that was deleted and made again begins at offset 0,
-     * and the decisions about the old one remain; only the times can show that.
+     * The number of decisions at the beginning whose markers may be missing. A topic that was deleted and made again begins at
+     * offset 0, and the decisions about the old one remain; only the times can show that. If they do not fit, a commit
+     * shortly before the first marker is about this topic, provided that its batches are here from sequence number 0 on.
      */
-    boolean cut() {
-        return partition.cut() || !extent.ofRun() && timed();
+    int mayBeCut(boolean byTime) {
+        if (partition.cut()) {
+            return decisions.size();
+        }
+        if (extent.ofRun() || !timed()) {
+            return 0;
+        }
+        int count = 0;
+        while (count < decisions.size() && (byTime || !ofThisTopic(decisions.get(count)))) {
+            count++;
+        }
+        return count;
+    }
+
+    private boolean ofThisTopic(Decision decision) {
+        return decision.commit && decision.dataEpoch() >= firstEpoch && decision.doneAt > partition.firstMarkerAt() - NEAR_MS;
+    }
+
+    /** Whether the order alone leaves open which marker is whose: before transaction version 2, many are alike. */
+    boolean alike() {
+        return decisions.stream().anyMatch(each -> each.version < 2);
     }
 
     /**

@@ -100,7 +100,8 @@ final class Rules {
                 // A late marker repeats an earlier one. `kafka-transactions.sh abort` writes a new one.
                 boolean manual = !log.extent.ofRun() && fault.kind() == Path.Kind.STRANGE && !span.commit()
                     && !(fault.span() > 0 && span.repeats(spans.get(fault.span() - 1)));
-                add(manual ? "aborted" : "torn", manual ? span.first() : span.marker(), byClock, sample(span), null, null);
+                ObjectNode sample = fault.kind() == Path.Kind.STRANGE ? placed(sample(span)) : sample(span);
+                add(manual ? "aborted" : "torn", manual ? span.first() : span.marker(), byClock, sample, null, null);
             }
             case EPOCH -> {
                 Decision decision = log.decisions.get(fault.decision());
@@ -118,9 +119,14 @@ final class Rules {
         for (Decision decision : log.decisions.subList(fault.decision(), fault.decision() + fault.count())) {
             ObjectNode sample = at != null ? sample(at) : named();
             if (decision.done()) {
-                add("hung", offset, matching.byClock(), with(sample, decision), null, null);
+                add("hung", offset, matching.byClock(), placed(with(sample, decision)), null, null);
             }
         }
+    }
+
+    /** Without the times, a surplus or a missing one among alike markers is named at the last offset at which it may be. */
+    private ObjectNode placed(ObjectNode sample) {
+        return !matching.timed() && log.alike() ? sample.put("or_earlier", true) : sample;
     }
 
     /** A broker refuses a marker of an older coordinator than the producer's last one; for other producers see `markers`. */
@@ -163,9 +169,8 @@ final class Rules {
 
     private void tally(int from, int to, boolean open) {
         boolean aligned = matching.path() != null;
-        boolean loose = log.cut() || producer.partial() || log.partition.endsEarly() || !log.extent.stopped();
-        boolean alike = log.decisions.stream().anyMatch(each -> each.version() < 2);
-        long undecided = loose && alike && !matching.timed() ? transactions(from, to) : 0;
+        boolean loose = log.mayBeCut(false) > 0 || producer.partial() || log.partition.endsEarly() || !log.extent.stopped();
+        long undecided = loose && log.alike() && !matching.timed() ? transactions(from, to) : 0;
         long later = aligned ? transactions(to, spans.size()) : 0;
         boolean known = from < to && spans.get(from).at() > 0;
         add("log", 0, false, null, null, RowFactory.create((long) to - from, log.forgotten + transactions(0, from),

@@ -37,7 +37,7 @@ final class Search {
     private final Extent.Partition partition;
     private final Producer producer;
     private final Mode mode;
-    private final boolean cut;
+    private final int cut; // the number of decisions at the beginning whose markers may be missing
     private final int due; // the number of decisions up to the last one whose marker must be there
     private final Path[] best; // after the present span, by `next`
     private final List<Integer> reached = new ArrayList<>();
@@ -49,7 +49,7 @@ final class Search {
         partition = log.partition;
         producer = log.producer;
         this.mode = mode;
-        cut = log.cut();
+        cut = log.mayBeCut(mode == Mode.TIMED);
         best = new Path[decisions.size() + 1];
         int count = decisions.size();
         while (count > 0 && !isDue(decisions.get(count - 1))) {
@@ -84,10 +84,10 @@ final class Search {
 
     /** The paths before the first span: any number of decisions may have had their markers in what is cut off. */
     private List<Path> starts() {
-        int most = cut ? decisions.size() : 0, least = 0;
+        int most = cut, least = 0;
         if (mode == Mode.TIMED) {
             most = 0;
-            while (cut && most < decisions.size() && decisions.get(most).at() - SKEW_MS <= partition.firstMarkerAt()) {
+            while (most < cut && decisions.get(most).at() - SKEW_MS <= partition.firstMarkerAt()) {
                 most++;
             }
             while (least + 1 < most && decisions.get(least + 1).doneAt() < partition.firstMarkerAt() - SKEW_MS) {
