@@ -99,7 +99,7 @@ class Plan:
         """
         scenario = self.scenario.model_dump(mode="json", exclude={"faults"})
         scenario["client"] = {"config": redaction.shown(self.scenario.client_config)}
-        scenario["cluster"]["settings"] = redaction.shown(self.scenario.cluster.settings)
+        scenario["cluster"] = self.scenario.cluster.described()
         document = {
             "schema_version": SCHEMA_VERSION,
             "seed": self.seed,

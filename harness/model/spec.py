@@ -11,6 +11,7 @@ from onceproof.harness.model.databases import SQLITE
 from onceproof.harness.model.pipeline import Pipeline
 
 Phase = Literal["polled", "begun", "produced", "offsets-sent", "before-commit", "after-commit"]
+Runtime = Literal["auto", "docker", "local"]
 # The phases that the requests of an application tell.
 SEEN_PHASES = tuple(phase for phase in get_args(Phase) if phase != "polled")
 # The phases at which the coordinator knows the worker's transaction as open.
@@ -42,7 +43,9 @@ class ClusterSpec(Strict):
     - `settings`: broker and controller configuration by Kafka's property names; it overrides the harness's settings.
       What is written or printed has the names, and the values only of settings that are known to contain no secret.
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
-      they share the machine's. It is in memory, and needs root and Linux.
+      they share the machine's. It is in memory, and needs root and the runtime `docker`.
+    - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
+      `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is no part of the plan.
     """
 
     bootstrap: Annotated[str, Field(max_length=2_000)] = ""
@@ -53,6 +56,7 @@ class ClusterSpec(Strict):
     features: dict[Annotated[str, Field(pattern=FEATURE)], Annotated[int, Field(ge=0, le=LEVEL_MAX)]] = {}
     settings: dict[str, str | int | float | bool] = Field(default={}, repr=False)  # the values may be secrets
     disk_mb: Annotated[int, Field(ge=100, le=100_000)] | None = None
+    runtime: Runtime = "auto"
 
     @model_validator(mode="after")
     def _own_or_existing(self) -> "ClusterSpec":
@@ -63,8 +67,8 @@ class ClusterSpec(Strict):
         return self
 
     def described(self) -> dict[str, Any]:
-        """Return the table as it may be written to a file: without the values of settings that may be secrets."""
-        return {**self.model_dump(mode="json"), "settings": redaction.shown(self.settings)}
+        """Return the table as a run stores it: without the runtime, and the values of settings that may be secrets."""
+        return {**self.model_dump(mode="json", exclude={"runtime"}), "settings": redaction.shown(self.settings)}
 
     @property
     def release(self) -> str:
@@ -107,7 +111,7 @@ class WorkloadSpec(Strict):
     - `static_member`: whether workers are static members of their group (`group.instance.id`, KIP-345).
     - `auto_offset_reset`: the consumers' `auto.offset.reset`.
     - `database`: where a workload with tables, or an application that names `{database}`, keeps them: `sqlite` (a
-      file in the run folder), `postgresql` (a container of the cluster, which faults can hit), or the JDBC URL of
+      file in the run folder), `postgresql` (a node of the cluster, which faults can hit), or the JDBC URL of
       another PostgreSQL. The URL may name environment variables as `{env:NAME}`; the tables of the run remain there.
     - `observer`: whether a live observer reads the outputs during the run; without one, the check `readers` is not
       judged.
