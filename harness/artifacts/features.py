@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import jars, java
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import HarnessError
 
@@ -57,7 +57,7 @@ def _storage_tool(
         asked = ["format", "--cluster-id", _CLUSTER_ID, "--config", str(properties)]
         asked += [part for name, level in features for part in ("--feature", f"{name}={level}")]
         command = [
-            "java",
+            str(java.program()),
             "-Xmx128m",
             "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1",

@@ -22,10 +22,10 @@ from xml.sax.saxutils import quoteattr
 
 from filelock import FileLock
 
-from onceproof.harness.artifacts import jar_cache, local_builds, pins, versions
+from onceproof.harness.artifacts import jar_cache, java, java_network, local_builds, pins, versions
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.harness.base.paths import jars_dir, made
+from onceproof.harness.base.paths import home, jars_dir, made
 
 _SETTINGS = """<ivysettings><settings defaultResolver="central"/>
 <resolvers><ibiblio name="central" m2compatible="true" usepoms="true"/></resolvers></ivysettings>
@@ -36,6 +36,8 @@ _ABSENT = re.compile(r":: ([\w.]+#[\w.-]+;[\w.+]+): not found")
 _NO_ANSWER = re.compile(
     r"Host \S+ not found\.|Server access error .*|SERVER ERROR: .*|Your proxy requires authentication"
 )
+_UNTRUSTED = re.compile(r"PKIX path|trustAnchors")
+_CENTRAL = "repo1.maven.org"
 _REASON_MAX, _SAID_MAX = 200, 800
 _ECJ = "3.37.0"
 _COMPILE = ("-source", "17", "-target", "17", "-proc:none", "-nowarn")
@@ -236,22 +238,17 @@ def _resolve(
     )
     (work / "settings.xml").write_text(_SETTINGS)
     (work / "ivy.xml").write_text(module)
-    done = _java(
-        f"{name}: Ivy",
-        deadline_s,
-        _ivy(),
-        "-settings",
-        work / "settings.xml",
-        "-ivy",
-        work / "ivy.xml",
-        "-cache",
-        jars_dir() / ".ivy",
-        "-types",
-        "jar",
-        "bundle",
-        "-retrieve",
-        work / "libs" / "[artifact]-[revision].[ext]",
-    )
+    arguments: list[str | Path] = ["-settings", work / "settings.xml", "-ivy", work / "ivy.xml"]
+    arguments += ["-cache", jars_dir() / ".ivy", "-types", "jar", "bundle"]
+    arguments += ["-retrieve", work / "libs" / "[artifact]-[revision].[ext]"]
+    options = [f"-Divy.default.ivy.user.dir={work}", *java_network.proxy_options(_CENTRAL)]
+    # A Java of the machine may have been given certificates that the system lacks, so its own are tried first.
+    done = None
+    if not java.program().is_relative_to(home().resolve()):
+        done = _java(f"{name}: Ivy", deadline_s, _ivy(), *arguments, options=options)
+    if done is None or (done.returncode != 0 and _UNTRUSTED.search(done.stdout + done.stderr)):
+        options += java_network.trust_options(work)
+        done = _java(f"{name}: Ivy", deadline_s, _ivy(), *arguments, options=options)
     if done.returncode != 0:
         raise _failure(name, done.stdout + done.stderr)
 
@@ -268,12 +265,14 @@ def _failure(name: str, said: str) -> BadInput | HarnessError:
     return HarnessError(f"{name}: Ivy could not download the jars: {' '.join(said.split())[-_SAID_MAX:]}")
 
 
-def _java(what: str, deadline_s: float, jar: Path, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+def _java(
+    what: str, deadline_s: float, jar: Path, *arguments: str | Path, options: Sequence[str] = ()
+) -> subprocess.CompletedProcess[str]:
     """Run a jar and return its result, whatever its exit status is.
 
     Raises HarnessError, which names the program as `what`, when it cannot be started or does not end in time.
     """
-    command = ["java", "-jar", *map(str, (jar, *arguments))]
+    command = [str(java.program()), "-XX:-UsePerfData", *options, "-jar", *map(str, (jar, *arguments))]
     try:
         return subprocess.run(command, capture_output=True, text=True, timeout=deadline_s, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:

@@ -1,83 +1,132 @@
-"""Find the Java runtimes that a run uses, and refuse those that Spark or Kafka cannot use.
+"""Chooses one Java runtime for this process and its children: Spark, JPype, Ivy, brokers and applications.
 
-There are three, which need not be the same: `java` on PATH downloads and compiles jars, Spark takes `java` from
-JAVA_HOME if that is set, and JPype loads the library of a runtime that it finds by itself.
+It is the first usable one of JAVA_HOME, `java` on PATH, and conda-forge's Java 17 in the cache, which is downloaded if
+it is missing. The choice is made known by JAVA_HOME and PATH.
 """
 
+import logging
 import os
 import re
 import shutil
 import subprocess
-from collections.abc import Iterator
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from onceproof.harness.base.errors import BadInput
+from onceproof.harness.artifacts import conda_forge
+from onceproof.harness.base.errors import HarnessError, Unavailable
 
 # Spark 4.0 is compiled for Java 17. Hadoop, a part of it, calls Subject.getSubject, which fails from Java 23 on.
 OLDEST, NEWEST = 17, 22
-_ALLOWED = f"allowed: Java {OLDEST} to {NEWEST}, which Spark and Kafka can use; `onceproof setup` installs Java 17"
+_ALLOWED = f"allowed: Java {OLDEST} to {NEWEST} in JAVA_HOME or on PATH"
 _ANSWER_DEADLINE_S = 30
 
 
+@dataclass(frozen=True, kw_only=True)
+class Runtime:
+    """A usable Java runtime: its major version, and its folder as it reports it."""
+
+    version: int
+    home: Path
+
+    @property
+    def program(self) -> Path:
+        """The program `java` itself, and not a shim of a version manager."""
+        return self.home / "bin" / "java"
+
+
+def use() -> Runtime:
+    """Choose the runtime, and set JAVA_HOME and PATH to it. Only the first call takes time.
+
+    One line says which it is, unless the machine's default is used. Raises Unavailable when the machine has no usable
+    runtime and none can be downloaded.
+    """
+    runtime, passed_over = _of_machine()
+    runtime = runtime or _downloaded(passed_over)
+    os.environ["JAVA_HOME"] = str(runtime.home)
+    on_path = shutil.which("java")
+    if on_path is None or Path(on_path).resolve() != runtime.program.resolve():
+        os.environ["PATH"] = os.pathsep.join([str(runtime.program.parent), os.environ.get("PATH", os.defpath)])
+    if passed_over:
+        logging.getLogger(__name__).info("using Java %d in %s: %s", runtime.version, runtime.home, passed_over)
+    return runtime
+
+
 def check() -> None:
-    """Raise BadInput when a Java runtime that a run uses is missing, does not start, or has another version."""
-    if said := problem():
-        raise BadInput(f"java: {said}; {_ALLOWED}")
+    """Choose the runtime, as `use` does."""
+    use()
+
+
+def program() -> Path:
+    """Return the program `java` of the runtime that `use` chooses. It needs no variable of the environment."""
+    return use().program
+
+
+def found() -> Runtime | None:
+    """Return the runtime that `use` would choose; None if it would download one. Changes nothing."""
+    runtime, _ = _of_machine()
+    if runtime is None and (cached := conda_forge.cached(conda_forge.JAVA)).exists():
+        runtime, _ = _ask(str(cached))
+    return runtime
 
 
 def problem() -> str:
-    """Return what is wrong with the first Java runtime that a run cannot use; empty if it can use all of them."""
-    try:
-        for user, program in _programs():
-            if wrong := problem_with(program):
-                return f"{wrong} ({user})"
-    except _NoJava as error:
-        return str(error)
-    return ""
+    """Return why neither the machine nor the cache has a usable runtime; empty if one of them has."""
+    return "" if found() else _of_machine()[1]
 
 
 def version_on_path() -> str:
     """Return the major version of `java` on PATH; empty if there is none that tells it."""
     on_path = shutil.which("java")
-    return str(_version(on_path)[0] or "") if on_path else ""
+    return str(_properties(on_path)[0] or "") if on_path else ""
 
 
 def problem_with(program: str) -> str:
     """Return why a `java` program cannot be used; empty if it can."""
-    version, problem = _version(program)
-    if problem:
-        return problem
-    return "" if OLDEST <= version <= NEWEST else f"{program} is Java {version}"
+    return _ask(program)[1]
 
 
-class _NoJava(Exception):
-    """There is no Java runtime where one is looked for."""
+def _of_machine() -> tuple[Runtime | None, str]:
+    """Return the machine's first usable runtime, and what is wrong with those before it."""
+    problems: list[str] = []
+    home = os.environ.get("JAVA_HOME")
+    for source, candidate in (("JAVA_HOME", home and f"{home}/bin/java"), ("on PATH", shutil.which("java"))):
+        if candidate:
+            runtime, wrong = _ask(candidate)
+            if runtime:
+                return runtime, "; ".join(problems)
+            problems.append(f"{wrong} ({source})")
+    return None, "; ".join(problems) or "there is no program `java` on PATH"
 
 
-def _programs() -> Iterator[tuple[str, str]]:
-    """Yield each user of Java with the program that it runs. Raises _NoJava when there is none."""
-    on_path = shutil.which("java")
-    if on_path is None:
-        raise _NoJava("there is no program `java` on PATH")
-    yield "on PATH", on_path
-    if home := os.environ.get("JAVA_HOME"):
-        yield "JAVA_HOME, for Spark", str(Path(home) / "bin" / "java")
-    import jpype  # here, since it takes a while
-
+def _downloaded(passed_over: str) -> Runtime:
     try:
-        library = jpype.getDefaultJVMPath()
-    except (jpype.JVMNotFoundException, jpype.JVMNotSupportedException, OSError, ValueError) as error:
-        raise _NoJava(f"JPype finds no Java runtime: {error}") from None
-    yield "found by JPype, for Kafka's client", str(Path(library).parents[2] / "bin" / "java")
+        runtime, wrong = _ask(str(conda_forge.program(conda_forge.JAVA)))
+    except HarnessError as error:
+        runtime, wrong = None, str(error)
+    if runtime is None:
+        raise Unavailable(f"java: {passed_over}; {wrong}; {_ALLOWED}")
+    return runtime
+
+
+def _ask(program: str) -> tuple[Runtime | None, str]:
+    """Return the runtime of a `java` program, or else why it cannot be used."""
+    version, home, wrong = _properties(program)
+    if wrong:
+        return None, wrong
+    if not OLDEST <= version <= NEWEST:
+        return None, f"{program} is Java {version}"
+    if not (home and any(Path(home).glob("lib/*/libjvm.*"))):
+        return None, f"{program} has no library libjvm, which Kafka's client is loaded with"
+    return Runtime(version=version, home=Path(home)), ""
 
 
 @cache
-def _version(program: str) -> tuple[int, str]:
-    """Return the major version that a `java` program reports, and what is wrong if it reports none."""
+def _properties(program: str) -> tuple[int, str, str]:
+    """Return the major version and the folder that a `java` program reports, and what is wrong if it reports none."""
     try:
         done = subprocess.run(
-            [program, "-version"],
+            [program, "-XX:-UsePerfData", "-XshowSettings:properties", "-version"],
             capture_output=True,
             text=True,
             errors="replace",
@@ -86,11 +135,13 @@ def _version(program: str) -> tuple[int, str]:
             stdin=subprocess.DEVNULL,
         )
     except subprocess.TimeoutExpired:
-        return 0, f"{program} -version did not end within {_ANSWER_DEADLINE_S} s"
+        return 0, "", f"{program} -version did not end within {_ANSWER_DEADLINE_S} s"
     except OSError as error:
-        return 0, f"{program} cannot be started: {error.strerror}"
-    found = re.search(r'version "(?:1\.)?([0-9]{1,4})', done.stdout + done.stderr)
-    if done.returncode != 0 or found is None:
-        said = (done.stdout + done.stderr).strip().splitlines()[:1]
-        return 0, f"{program} -version ended with status {done.returncode}: {' '.join(said)[:100]}"
-    return int(found[1]), ""
+        return 0, "", f"{program} cannot be started: {error.strerror}"
+    said = done.stdout + done.stderr
+    version = re.search(r'version "(?:1\.)?([0-9]{1,4})', said)
+    if done.returncode != 0 or version is None:
+        first = " ".join(said.strip().splitlines()[:1])[:100]
+        return 0, "", f"{program} -version ended with status {done.returncode}: {first}"
+    home = re.search(r"^ +java\.home = (.+)$", said, re.MULTILINE)
+    return int(version[1]), home[1] if home else "", ""

@@ -3,7 +3,8 @@
     "releases": ["kafka-4.3.1", …]                    the sets of jars all of whose files are pinned
     "jars": {"kafka-clients-4.3.1.jar": "<sha256>"}   by file name, which contains the version
     "wheels": {"2.6.1": ["sha256:…", …]}              confluent-kafka, one hash for each platform
-    "images", "modules"                               for ci/images.sh: digests of base images, sums of Go modules
+    "images", "modules"                               digests of base images, sums of Go modules
+    "conda": {"java": {"linux-64": [{"path": …}]}}    the packages of conda-forge for each tool and platform
 
 A file with another hash is refused. A release that is not known is used, after a line that says that it is not pinned.
 `make hashes` writes the file again.

@@ -1,4 +1,4 @@
-"""Write harness/artifacts/hashes.json: the hashes of the releases below, and of the base images and Go modules.
+"""Write harness/artifacts/hashes.json: the hashes of the releases below, of images, Go modules and conda packages.
 
     python -m onceproof.tools.pins harness/artifacts/hashes.json
 
@@ -16,15 +16,16 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.artifacts import jars, pins, spark_modules
-from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.artifacts import conda_forge, jars, java, pins, spark_modules, toxiproxy
+from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.paths import jars_dir
 
 KAFKA = ("3.5.2", "3.7.0", "3.9.2", "4.0.2", "4.1.2", "4.2.1", "4.3.1", "4.4.0")
 SPARK = ("4.0.0", "4.3.0")
 # The newest version of each of these minor lines of confluent-kafka.
 CLIENT_LINES = range(3, 17)
-MODULES = ("github.com/Shopify/toxiproxy/v2@v2.12.0",)
+MODULES = (toxiproxy.MODULE,)
+PLATFORMS = ("linux-64", "linux-aarch64")
 _DEADLINE_S = 300
 
 
@@ -32,6 +33,7 @@ def main(arguments: Sequence[str]) -> int:
     """Write the file."""
     target = Path(*arguments)
     old: dict[str, Any] = json.loads(target.read_text(encoding="utf-8"))
+    java.use()
     with tempfile.TemporaryDirectory() as home:
         os.environ["ONCEPROOF_HOME"] = home
         pins.kept.cache_clear()
@@ -50,6 +52,7 @@ def main(arguments: Sequence[str]) -> int:
             "wheels": dict(_wheels()),
             "images": {name: _image(name, digest) for name, digest in old["images"].items()},
             "modules": {module: _module(module) for module in MODULES},
+            "conda": {tool.name: dict(_conda(tool, Path(home))) for tool in conda_forge.TOOLS},
         }
     target.write_text(json.dumps(content, indent=1) + "\n", encoding="utf-8")
     return 0
@@ -77,6 +80,16 @@ def _image(name: str, old: str) -> str:
     except HarnessError as error:
         print(f"the digest of {name} stays as it is: {str(error).splitlines()[0]}", file=sys.stderr)  # noqa: T201
         return old
+
+
+def _conda(tool: conda_forge.Tool, scratch: Path) -> Iterator[tuple[str, list[conda_forge.Package]]]:
+    for platform in PLATFORMS:
+        try:
+            yield platform, conda_forge.solve(tool, platform, scratch / "conda")
+        except Unavailable as error:
+            if platform == PLATFORMS[0]:
+                raise
+            print(f"not pinned: {error}", file=sys.stderr)  # noqa: T201
 
 
 def _module(module: str) -> str:
