@@ -6,10 +6,11 @@ permissions:
   contents: read
 jobs:
   matrix:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
       - uses: actions/cache/restore@0057852bfaa89a56745cba8c7296529d2fc39830  # v4.3.0
         with: {path: runs/nightly/last.json, key: "nightly-${{ github.run_id }}-${{ github.run_attempt }}", restore-keys: nightly-}
       - run: ci/nightly
@@ -21,59 +22,67 @@ jobs:
         if: always()
         with: {name: nightly, path: runs/nightly}
   tests:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
+        with: {node: "22"}
       - run: make test-all
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: failure()
         with: {name: tests, path: runs}
   frameworks:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 200
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
       - run: make frameworks
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: frameworks, path: "runs/frameworks\ndocs/frameworks.md"}
   clients:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
+        with: {node: "22"}
       # The job fails if a library has a finding that docs/clients.md does not explain.
       - run: make clients NEWEST=1
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: clients, path: "runs/clients\ndocs/clients.md"}
   mutants:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
         with: {fetch-depth: 0}
+      - uses: ./.github/actions/toolchain
       - run: make mutants
       - run: make conditions BASE="$(git rev-list -1 --before='25 hours ago' HEAD)"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: mutants, path: build/*.md}
   soak:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 200
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
       - run: make setup
       - run: .venv/bin/onceproof soak --hours 2 --seed "${{ github.run_number }}000" --quiet
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: soak, path: runs/soak}
   large:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
       - run: make setup
       # The job fails if the verdict is not valid, or if time or memory grow more than their targets allow.
       - run: >-
@@ -82,3 +91,17 @@ jobs:
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: large, path: runs/bench}
+  container:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
+      - run: docker build --file compose/unprivileged/Dockerfile --tag onceproof .
+      - run: mkdir runs
+      - run: >-
+          docker run --rm --cap-drop ALL --security-opt no-new-privileges --network none
+          --user "$(id -u):$(id -g)" --volume "$PWD/runs:/work/runs" onceproof run copy-under-fire
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
+        if: failure()
+        with: {name: container, path: runs}

@@ -1,0 +1,27 @@
+"""No job of a workflow depends on what its runner has by default, or on what a tag names today."""
+
+import re
+from pathlib import Path
+
+import pytest
+import yaml
+
+_GITHUB = Path(__file__).parents[2] / ".github"
+_TOOLCHAIN = "./.github/actions/toolchain"
+
+pytestmark = pytest.mark.skipif(not _GITHUB.exists(), reason="the source distribution has no workflows")
+
+
+def test_every_job_has_a_pinned_runner_and_the_toolchain_before_its_first_command() -> None:
+    workflows = [yaml.safe_load(path.read_text()) for path in (_GITHUB / "workflows").iterdir()]
+    jobs = [job for workflow in workflows for job in workflow["jobs"].items()]
+    assert jobs
+    for name, job in jobs:
+        assert re.fullmatch(r"ubuntu-\d\d\.\d\d", job["runs-on"]), name
+        first = next(step for step in job["steps"] if "run" in step or step["uses"] == _TOOLCHAIN)
+        assert "run" not in first, name
+
+
+def test_actions_of_others_are_named_by_commit() -> None:
+    used = {each for path in _GITHUB.rglob("*.yml") for each in re.findall(r"uses: (.+)", path.read_text())}
+    assert {each for each in used if not re.fullmatch(r"[\w./-]+@[0-9a-f]{40}  # v\d+\.\d+\.\d+", each)} == {_TOOLCHAIN}
