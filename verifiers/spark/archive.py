@@ -8,12 +8,11 @@ not fit its class path, but crashes with one that is cut off. Without an archive
 
 import hashlib
 import os
-import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import jars, java
 from onceproof.harness.base import paths
 
 _KEPT_MAX = 3  # each takes some 170 MB
@@ -22,6 +21,8 @@ _recording: list[Path] = []
 
 def found() -> Path | None:
     """Return the archive; None if there is none of the size that its name says."""
+    if java.found() is None:  # a question must not download one
+        return None
     return next((each for each in paths.jars_dir().glob(f"{_stem()}-*.jsa") if each.name == _name(each)), None)
 
 
@@ -30,9 +31,9 @@ def _name(file: Path) -> str:
 
 
 def _stem() -> str:
-    home = os.environ.get("JAVA_HOME")
-    java = Path(home, "bin", "java") if home else Path(shutil.which("java") or "java")
-    parts = [f"{each.resolve()} {each.stat().st_mtime_ns}" for each in (java, jars.pyspark()) if each.exists()]
+    parts = [
+        f"{each.resolve()} {each.stat().st_mtime_ns}" for each in (java.program(), jars.pyspark()) if each.exists()
+    ]
     key = hashlib.sha256(os.fsencode(" ".join(parts))).hexdigest()
     return f"spark-classes-{key[:8]}"
 

@@ -10,6 +10,7 @@ import os
 import shutil
 import subprocess
 import sys
+from collections.abc import MutableMapping
 from pathlib import Path
 from typing import Any
 
@@ -63,11 +64,11 @@ def _huge_pages() -> list[str]:
     return ["-XX:+UseTransparentHugePages"] if offered.exists() and "[never]" not in offered.read_text() else []
 
 
-def encode_as_python_does() -> None:
-    """Let the processes that this one starts encode the names of files as Python does.
+def encode_as_python_does(variables: MutableMapping[str, str] = os.environ) -> None:
+    """Let a process that is started with these variables encode the names of files as Python does.
 
     With `LC_ALL=C`, Python uses UTF-8 and Java uses ASCII, so Java would not find a file with another letter in its
     path. Java takes the encoding from its environment; its options come too late for its own arguments.
     """
     if sys.getfilesystemencoding() == "utf-8" and locale.getencoding().lower().replace("-", "") != "utf8":
-        os.environ["LC_ALL"] = "C.UTF-8"
+        variables["LC_ALL"] = "C.UTF-8"

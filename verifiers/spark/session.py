@@ -7,10 +7,8 @@ spark = session("spark://host:7077")               a Spark cluster, with the sam
 import atexit
 import gc
 import logging
-import os
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -20,11 +18,11 @@ from typing import Any
 
 from py4j.java_gateway import GatewayConnection
 from pyspark import SparkConf, SparkContext
-from pyspark.java_gateway import launch_gateway
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.errors import HarnessError, in_a_line
-from onceproof.verifiers.spark import executors, size
+from onceproof.verifiers.spark import environment, executors, size, user_session
+from onceproof.verifiers.spark import gateway as gateways
 from onceproof.verifiers.spark import jvm as spark_jvm
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark import settings as spark_settings
@@ -33,7 +31,6 @@ SMALL = 500_000  # outputs; a run with this many or fewer is judged faster by fe
 _STOP_DEADLINE_S = 20
 _START_DEADLINE_S = 90.0  # Spark itself gives up a standalone master that does not answer after a minute
 _ROWS_OF_A_TASK = 100_000  # of a hash table, which take some 10 MB
-_lock = threading.Lock()
 _started: list[SparkSession] = []  # at most one; Spark's own active session is one for each thread
 _gateways: list[Any] = []  # at most one: that of the session, or of one that is being started
 _warm: list[bool] = []
@@ -55,44 +52,52 @@ def session(master: str = "local[*]", *, records: int = 0) -> SparkSession:
     `records` is how many are going to be read or judged. A JVM that was started for few of them (`jvm.FEW`) is
     replaced by one that compiles for many; no frame of the session may be in use then.
 
-    Raises BadInput for a master that is none or refuses connections, and HarnessError when the JVM does not come up, or
-    the master does not answer within 90 s.
+    Raises BadInput for a master that is none, and while a session of the user's is alive (`user_session`). Raises
+    HarnessError when the JVM does not come up, or the master refuses connections or does not answer within 90 s.
     """
-    with _lock:
+    with user_session.LOCK:
         few = records <= spark_jvm.FEW
         if _started and (not lives(_started[0]) or (not few and _few[0])):  # speed
             _end()  # its JVM or its context has ended, or compiles for few records, so a new session is started
         if _started:
             return _started[0]
         masters.check(master)
-        os.environ.setdefault("PYSPARK_PYTHON", sys.executable)  # else Spark takes the first python3 on PATH
-        os.environ.setdefault("PYSPARK_PIN_THREAD", "false")  # else each thread leaves a connection open when it ends
-        spark_jvm.encode_as_python_does()
-        atexit.register(_end_at_exit)
-        settings = spark_settings.settings(master, few=few)
-        conf = SparkConf().setMaster(size.resolved(master)).setAppName("onceproof").setAll(list(settings.items()))
-        # We launch the JVM ourselves, so that its start-up messages do not mix with the progress on stderr.
-        with spark_settings.address_in_environment(settings):
-            gateway: Any = launch_gateway(conf=conf, popen_kwargs=spark_jvm.process())  # type: ignore[no-untyped-call]
-        _gateways.append(gateway)
-        _few[:] = [few]
-        with _in_time(gateway, f"Spark did not start with the master {master}"), _our_signals():
-            _remember(gateway.jvm)
-            context = SparkContext(conf=conf, gateway=gateway)
-            if not masters.one_process(master):
-                executors.wait(context, master)
-            _started.append(SparkSession(context))
-            if not masters.one_process(master):
-                executors.check_version(_started[0], master)
-                adapt(_started[0], rows=0, few=few)
+        user_session.take_turn(stop)
+        try:
+            _start(master, few=few)
+        except BaseException:
+            kill()
+            _end()
+            raise
         return _started[0]
+
+
+def _start(master: str, *, few: bool) -> None:
+    atexit.register(_end_at_exit)
+    settings = spark_settings.settings(master, few=few)
+    conf = SparkConf().setMaster(size.resolved(master)).setAppName("onceproof").setAll(list(settings.items()))
+    variables = environment.of_jvm(elsewhere=masters.elsewhere(master))
+    gateway = gateways.launch(conf, variables)
+    _gateways.append(gateway)
+    _few[:] = [few]
+    with _in_time(gateway, f"Spark did not start with the master {master}"), _our_signals():
+        gateways.clear_sql_defaults(gateway, conf)
+        _remember(gateway.jvm)
+        context = SparkContext(conf=conf, gateway=gateway)
+        context.pythonExec = variables["PYSPARK_PYTHON"]
+        if not masters.one_process(master):
+            executors.wait(context, master)
+        _started.append(SparkSession(context))
+        if not masters.one_process(master):
+            executors.check_version(_started[0], master)
+            adapt(_started[0], rows=0, few=few)
 
 
 @contextmanager
 def _in_time(gateway: Any, says: str) -> Iterator[None]:
-    """End Spark's process when the block takes longer than 90 s, or raises an error.
+    """End Spark's process when the block takes longer than 90 s.
 
-    Raises HarnessError with `says` and the reason.
+    Raises HarnessError with `says` and the reason then, and for any error of the block.
     """
     timer = threading.Timer(_START_DEADLINE_S, gateway.proc.kill)
     timer.daemon = True
@@ -103,8 +108,6 @@ def _in_time(gateway: Any, says: str) -> Iterator[None]:
     except Exception as error:
         late = time.monotonic() - began >= _START_DEADLINE_S
         why = f"it did not answer within {_START_DEADLINE_S:g} s" if late else in_a_line(error)
-        gateway.proc.kill()
-        _end()
         if isinstance(error, HarnessError):  # it says already what is wrong
             raise
         raise HarnessError(f"{says}: {why}") from error
@@ -234,7 +237,7 @@ def _end_at_exit() -> None:
 
 def stop(*, deadline_s: float = _STOP_DEADLINE_S) -> None:
     """Stop the session and its JVM, if there is one; kill a JVM that has not ended after `deadline_s`."""
-    with _lock:
+    with user_session.LOCK:
         _end(deadline_s)
 
 
@@ -257,6 +260,4 @@ def _end(deadline_s: float = _STOP_DEADLINE_S) -> None:
     spark_jvm.remove_folder()
     atexit.unregister(_end_at_exit)
     _warm.clear()
-    # PySpark's own references, which it also keeps for a session whose JVM has died.
-    SparkContext._active_spark_context = SparkContext._gateway = SparkContext._jvm = None
-    SparkSession._instantiatedSession = None
+    user_session.end_turn()

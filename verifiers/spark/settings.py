@@ -9,7 +9,7 @@ driver's address is `SPARK_LOCAL_IP`, or else the address of this machine from w
 """
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, MutableMapping
 from contextlib import contextmanager
 
 import pyspark
@@ -28,7 +28,9 @@ def settings(master: str, *, few: bool = True) -> dict[str, str]:
 
     Raises HarnessError when jars are missing and cannot be made.
     """
-    return {**_everywhere(few), "spark.driver.memory": f"{size.heap_mb(master)}m", **_addresses(master)}
+    # A path without a scheme is one of this machine, whatever core-site.xml says. YARN needs its own default.
+    files = {} if master == "yarn" else {"spark.hadoop.fs.defaultFS": "file:///"}
+    return {**_everywhere(few), "spark.driver.memory": f"{size.heap_mb(master)}m", **_addresses(master), **files}
 
 
 def own_address(master: str) -> str:
@@ -38,20 +40,22 @@ def own_address(master: str) -> str:
 
 
 @contextmanager
-def address_in_environment(settings: Mapping[str, str]) -> Iterator[None]:
-    """Set `SPARK_LOCAL_IP`, unless the user has, for a JVM that is started in the block.
+def address_in_environment(
+    settings: Mapping[str, str], variables: MutableMapping[str, str] = os.environ
+) -> Iterator[None]:
+    """Set `SPARK_LOCAL_IP` in the variables, unless they have it, for a JVM that is started in the block.
 
     Later sessions may have another address.
     """
-    address = "" if os.environ.get(_VARIABLE) else settings.get(_ADDRESS, "")
+    address = "" if variables.get(_VARIABLE) else settings.get(_ADDRESS, "")
     if not address:
         yield
         return
-    os.environ[_VARIABLE] = address
+    variables[_VARIABLE] = address
     try:
         yield
     finally:
-        del os.environ[_VARIABLE]
+        del variables[_VARIABLE]
 
 
 def _addresses(master: str) -> dict[str, str]:
@@ -65,6 +69,8 @@ def _everywhere(few: bool) -> dict[str, str]:
         "spark.jars": ",".join(map(str, [*own, *jars.jdbc(), *paths.client_jars()])),
         "spark.driver.extraJavaOptions": jvm.options(few=few),
         "spark.local.dir": str(jvm.folder()),
+        "spark.api.mode": "classic",
+        "spark.submit.deployMode": "client",
         "spark.ui.enabled": "false",
         "spark.ui.showConsoleProgress": "false",
         # Spark keeps each query with its plan for its user interface, even if the user interface is disabled; a session

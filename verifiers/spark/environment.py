@@ -1,0 +1,55 @@
+"""The environment of Spark's JVM: that of this process, without what would make it another Spark or change a result.
+
+    SPARK_HOME=/opt/spark-3.5  PYSPARK_SUBMIT_ARGS=…  SPARK_REMOTE=…      not passed on
+    SPARK_CONF_DIR=conf        HADOOP_CONF_DIR=…      AWS_PROFILE=…       passed on: they say how a cluster is reached
+
+They stay in `os.environ`, since the user's own sessions and the workers of a run depend on them.
+"""
+
+import os
+import re
+import sys
+from pathlib import Path
+
+from onceproof.harness.artifacts import jars, java
+from onceproof.harness.base.errors import HarnessError
+from onceproof.verifiers.spark import jvm
+
+_OF_SPARK = ("SPARK_", "PYSPARK_", "_SPARK_", "_PYSPARK_")
+_FOLDERS = ("SPARK_CONF_DIR", "HADOOP_CONF_DIR", "YARN_CONF_DIR")
+_OF_A_CLUSTER = ("SPARK_USER", "PYSPARK_PYTHON")
+_JAVA_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
+_OPTION = re.compile(r"""(?:[^\s"']|"[^"]*"|'[^']*')+""")
+# Trust stores, proxies and Kerberos are set by properties. Any other option may conflict with one of ours.
+_PROPERTY = re.compile(r"""["']?-D(?!spark\.|user\.(?:timezone|language|country)|file\.encoding|java\.io\.tmpdir)""")
+
+
+def of_jvm(*, elsewhere: bool) -> dict[str, str]:
+    """Return the variables of the JVM. `elsewhere` is whether executors run on other machines or in containers."""
+    java.use()
+    given = dict(os.environ)
+    variables = {name: value for name, value in given.items() if not name.startswith(_OF_SPARK)}
+    variables["PYSPARK_PYTHON"] = sys.executable  # else Spark takes the first python3 on PATH
+    if elsewhere:
+        variables |= {name: given[name] for name in _OF_A_CLUSTER if given.get(name)}
+    # The JVM has a working directory of its own.
+    variables |= {name: str(Path(given[name]).absolute()) for name in _FOLDERS if given.get(name)}
+    for name in _JAVA_OPTIONS:
+        if properties := [each for each in _OPTION.findall(variables.pop(name, "")) if _PROPERTY.match(each)]:
+            variables[name] = " ".join(properties)
+    jvm.encode_as_python_does(variables)
+    return variables | {
+        "SPARK_HOME": str(_home()),
+        "SPARK_ENV_LOADED": "1",  # else spark-env.sh is executed, which may set any variable
+        "PYSPARK_PIN_THREAD": "false",  # else each thread leaves a connection open when it ends
+        "TZ": "UTC",  # JDBC drivers read times in the zone of the JVM, not in that of the session
+    }
+
+
+def _home() -> Path:
+    """Return the Spark that the imported PySpark is part of. Under spark-submit, that is a zip file below it."""
+    package = jars.pyspark()
+    for folder in (package, *package.parents):
+        if (folder / "bin" / "spark-submit").is_file() and (folder / "jars").is_dir():
+            return folder
+    raise HarnessError(f"{package}: this PySpark has no jars and no bin/spark-submit; install the package pyspark")
