@@ -37,7 +37,7 @@ class LinksSpec(FaultSpec):
     - `target`: `worker-0` to `worker-3` or `worker-random` for a worker's lane, which is its links to all brokers; the
       number or role of a node (`broker-1`, `controller-random`, `leader:output/0`, `transaction-coordinator:worker-0`,
       `group-coordinator`, `controller-leader`) for the links of that node; `database` for the links of all workers to
-      PostgreSQL in a container of the cluster; or one of the shapes `ring` and `minority`.
+      the cluster's PostgreSQL; or one of the shapes `ring` and `minority`.
     - `links`: which links of a node: `all` (default; clients included), those to all other `nodes`, those to `brokers`,
       or those to `controllers`. Only for a target that is a node, without `peer`.
     - `direction`: `both` (default), `out` for what the node sends, or `in` for what it receives. Only for a target that

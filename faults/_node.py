@@ -1,6 +1,6 @@
 """Keys and behaviour that the faults on one node share: the node's role, and the evidence that it was hit.
 
-The evidence is the state of the node's container, as the container engine reports it after the fault was injected. A
+The evidence is the state of the node's container or process, as the runtime reports it after the fault was injected. A
 fault that had no effect is thereby recognised, and the run is then vacuous.
 """
 
@@ -31,7 +31,7 @@ class NodeSpec(FaultSpec):
     - `target`: the node by its number or role, resolved when the fault starts: `broker-1` to `broker-3`, `controller-1`
       to `controller-3`, `broker-random` and `controller-random` (chosen by the plan), `leader:TOPIC/PARTITION`,
       `follower-1:TOPIC/PARTITION` and `follower-2:…`, `transaction-coordinator:worker-N`, `group-coordinator`,
-      `controller-leader`, or `database`, which is PostgreSQL in a container of the cluster.
+      `controller-leader`, or `database`, which is the cluster's PostgreSQL.
     """
 
     target: Annotated[str, Key(pattern=f"^({NODE_ROLE})$")]

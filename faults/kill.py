@@ -39,7 +39,7 @@ class Kill:
         return draw_node(chance)
 
     def missing(self, fault: PlannedFault[NodeSpec], events: Events) -> str | None:
-        """Return a message unless the container engine reported the node as exited."""
+        """Return a message unless the runtime reported the node as exited."""
         return not_in_state("exited", fault, events)
 
 

@@ -39,7 +39,7 @@ class Pause:
         return draw_node(chance)
 
     def missing(self, fault: PlannedFault[NodeSpec], events: Events) -> str | None:
-        """Return a message unless the container engine reported the node as paused."""
+        """Return a message unless the runtime reported the node as paused."""
         return not_in_state("paused", fault, events)
 
 

@@ -14,7 +14,7 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field as Key
 
-from onceproof.harness.artifacts import images, versions
+from onceproof.harness.artifacts import jars, versions
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
@@ -48,8 +48,8 @@ class Upgrade:
     needs: ClassVar = frozenset({"nodes"})
 
     def prepare(self, spec: UpgradeSpec) -> None:
-        """Build the release's image if it is not there."""
-        images.kafka(spec.to)
+        """Download the release if it is not there."""
+        jars.kafka(spec.to)
 
     def inject(self, context: FaultContext, fault: PlannedFault[UpgradeSpec]) -> Undo:
         """Restart the first node; the others follow in `hold`."""
@@ -71,7 +71,7 @@ class Upgrade:
         _in_sync(_ORDER[-1], context)
 
     def missing(self, fault: PlannedFault[UpgradeSpec], events: Events) -> str | None:
-        """Return a message unless the container engine reported the release's image for every node."""
+        """Return a message unless the runtime reported the release for every node."""
         image = f":{fault.spec.to}-"
         replaced = events.of(NodeReplaced, fault=fault.id)
         done = {each.node for each in replaced if image in each.image and image not in each.before}

@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any, get_args
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster import consent
+from onceproof.harness.cluster import consent, runtimes
 from onceproof.harness.model.scenario import Scenario, load, tables
+from onceproof.harness.model.spec import Runtime
 from onceproof.harness.record import manifest, results
 from onceproof.harness.record.results import Mode, Results
 from onceproof.suite import lookup
@@ -57,6 +58,7 @@ def run_scenario(
     quiet: bool = True,
     allow_writes: bool = False,
     spark_master: str = _MASTER,
+    runtime: Runtime | None = None,
 ) -> CompletedRun:
     """Run a scenario as `onceproof run` does, whose options these are, and return it whatever its verdict is.
 
@@ -77,9 +79,10 @@ def run_scenario(
     runner = Runner(
         folder=Path(runs), master=spark_master, mode=mode, faults=faults, keep=keep, quiet=quiet, source=source
     )
-    runner.check({where: loaded})
-    with consent.given(allow_writes), runner:
-        finished = runner.run(loaded, secrets.randbelow(1_000_000) if seed is None else seed)
+    with runtimes.given(runtime):
+        runner.check({where: loaded})
+        with consent.given(allow_writes), runner:
+            finished = runner.run(loaded, secrets.randbelow(1_000_000) if seed is None else seed)
     return CompletedRun(folder=finished.run.folder, results=finished.results)
 
 

@@ -18,8 +18,8 @@
     def test_my_own(chaos_cluster): ...     # a Kafka cluster behind Toxiproxy; chaos_cluster.bootstrap(lane=1)
 
 `pytest -m chaos` runs them. The plugin adds the marker `chaos`, the fixtures `chaos`, `chaos_cluster` and
-`chaos_clusters`, and the options --chaos-seed, --chaos-kafka, --chaos-keep and --chaos-runs. pytest prints the seed
-after collection if chaos tests are selected; the same seed gives the same plans.
+`chaos_clusters`, and the options --chaos-seed, --chaos-kafka, --chaos-runtime, --chaos-keep and --chaos-runs. pytest
+prints the seed after collection if chaos tests are selected; the same seed gives the same plans.
 
 Chaos tests share clusters and the memory of one machine, so they do not run in parallel. Under pytest-xdist, they need
 `--dist loadgroup`: one process then runs all of them, one after another, while the others run what else is selected. A
@@ -77,6 +77,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="VERSION",
         help="Kafka release of scenarios and of `chaos_cluster`, such as 4.1.2, 4.1.x, latest or latest-1, a "
         "tarball or a folder of jars (default: the scenario's)",
+    )
+    group.addoption(
+        "--chaos-runtime",
+        choices=("auto", "docker", "local"),
+        help="run the nodes in containers (docker) or as processes (local) (default: the scenario's, "
+        "ONCEPROOF_RUNTIME, or auto)",
     )
     group.addoption(
         "--chaos-allow-writes",
@@ -173,8 +179,8 @@ def _in_group(nodeid: str) -> bool:
 
 
 def _repeats(config: pytest.Config) -> str:
-    release = _release(config)
-    return f"onceproof: --chaos-seed={config.option.chaos_seed}" + (f" --chaos-kafka={release}" if release else "")
+    given = {"seed": config.option.chaos_seed, "kafka": _release(config), "runtime": config.option.chaos_runtime}
+    return "onceproof: " + " ".join(f"--chaos-{name}={value}" for name, value in given.items() if value is not None)
 
 
 def _release(config: pytest.Config) -> str | None:
@@ -308,13 +314,16 @@ def chaos_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
 
     All of them are removed at the end of the session, unless --chaos-keep is given.
     """
-    from onceproof.harness.cluster import consent
+    from onceproof.harness.cluster import consent, runtimes
     from onceproof.harness.cluster.pool import Clusters
     from onceproof.run import spark_warmup
 
     clusters = Clusters(keep=request.config.getoption("--chaos-keep"))
     try:
-        with consent.given(request.config.getoption("--chaos-allow-writes")):
+        with (
+            consent.given(request.config.getoption("--chaos-allow-writes")),
+            runtimes.given(request.config.getoption("--chaos-runtime")),
+        ):
             yield clusters
     finally:
         clusters.close()

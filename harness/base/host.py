@@ -76,6 +76,15 @@ def ending_with_parent(command: Sequence[str]) -> list[str]:
     return [sys.executable, "-I", "-S", "-c", _BECOME, str(os.getpid()), *command]
 
 
+def without_proxy_for_loopback(environment: Mapping[str, str]) -> dict[str, str]:
+    """Return an environment in which no HTTP proxy gets requests to a run's services, such as its registry."""
+    if not any(name.lower() in ("http_proxy", "https_proxy", "all_proxy") for name in environment):
+        return dict(environment)
+    given = environment.get("no_proxy") or environment.get("NO_PROXY")
+    direct = "*" if given == "*" else ",".join(filter(None, (given, "127.0.0.1,localhost")))
+    return {**environment, "no_proxy": direct, "NO_PROXY": direct}
+
+
 def container_user(info: Mapping[str, Any]) -> str:
     """Return the user of the containers as `uid:gid`, so that this user may remove the files that they write.
 

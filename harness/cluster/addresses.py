@@ -1,9 +1,7 @@
 """Finds a project name, host ports and a subnet that nothing else on this machine uses."""
 
-import os
 import secrets
 import socket
-import tempfile
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -11,18 +9,18 @@ from pathlib import Path
 import docker
 import psutil
 
+from onceproof.harness.base import paths
 from onceproof.harness.base.errors import HarnessError
 
-# Toxiproxy's API, that of the request proxy, and each lane of each broker and of PostgreSQL (compose/cluster.yaml).
-_PUBLISHED = (0, 4, *(lane * 10 + number for lane in range(5) for number in (1, 2, 3, 5)))
 _OTHERS = range(10_000, 19_000)  # for the links to a cluster that onceproof has not started
+_reserved: dict[str, socket.socket] = {}  # by the names of addresses
 
 
 @dataclass(frozen=True, kw_only=True)
 class Address:
     """The name, ports and subnet of one cluster, unique on this machine.
 
-    `name`      the name of the Compose project
+    `name`      the name of its folder, and of its Compose project
     `ports`     the hundreds of the host ports: 190 stands for the ports 19000 to 19099
     `subnet`    the first three octets of a /24 subnet, such as `10.213.0`
     """
@@ -42,11 +40,47 @@ class Address:
         return self.ports * 100 + 4
 
 
-def free_address(kind: str = "onceproof") -> Address:
-    """Return an unused project name, which begins with `kind`, a block of a hundred host ports and a /24 subnet.
+def free_address(kind: str = "onceproof", *, containers: bool = True) -> Address:
+    """Return an unused name, which begins with `kind`, a block of a hundred ports and, for `containers`, a subnet.
 
-    The caller must hold the lock of `lock_file`. Raises HarnessError when no block is free.
+    No process of any user gets the block until `release`, or until this process ends. Raises HarnessError when no block
+    is free.
     """
+    used = _used_networks() if containers else set()
+    for number in range(100):
+        address = Address(
+            name=f"{kind}-{number:02d}-{secrets.token_hex(2)}", ports=190 + number, subnet=f"10.213.{number}"
+        )
+        if any(each.startswith(f"{address.subnet}.") for each in used) or not _reserve(address):
+            continue
+        if all(_port_free(address.ports * 100 + offset) for offset in range(100)):
+            return address
+        release(address)
+    raise HarnessError(
+        "no free block of a hundred ports in 19000 to 28999 with a free subnet in 10.213.0.0/24 to 10.213.99.0/24"
+    )
+
+
+def release(address: Address) -> None:
+    """Let others have the block of an address, once its ports are free. This call is idempotent."""
+    if reservation := _reserved.pop(address.name, None):
+        reservation.close()
+
+
+def _reserve(address: Address) -> bool:
+    """Bind a name in the abstract namespace (unix(7)), which all users share; return whether it was free."""
+    reservation = socket.socket(socket.AF_UNIX)
+    try:
+        reservation.bind(f"\0onceproof-ports-{address.ports}")
+    except OSError:
+        reservation.close()
+        return False
+    _reserved[address.name] = reservation
+    return True
+
+
+def _used_networks() -> set[str]:
+    """Return the subnets of the engine's networks, and the addresses of this machine."""
     client = docker.from_env(timeout=20)
     try:
         subnets = {
@@ -56,27 +90,20 @@ def free_address(kind: str = "onceproof") -> Address:
         }
     finally:
         client.close()
-    local = {address.address for each in psutil.net_if_addrs().values() for address in each}
-    for number in range(100):
-        ports, subnet = 190 + number, f"10.213.{number}"
-        taken = any(used.startswith(f"{subnet}.") for used in (*subnets, *local))
-        if not taken and all(_port_free(ports * 100 + offset) for offset in _PUBLISHED):
-            return Address(name=f"{kind}-{number:02d}-{secrets.token_hex(2)}", ports=ports, subnet=subnet)
-    raise HarnessError(
-        "no free block of a hundred ports in 19000 to 28999 with a free subnet in 10.213.0.0/24 to 10.213.99.0/24"
-    )
+    return subnets | {address.address for each in psutil.net_if_addrs().values() for address in each}
 
 
 def lock_file() -> Path:
-    """Return the lock under which addresses are chosen: one for all homes, which share the engine and the ports."""
-    return Path(tempfile.gettempdir()) / f"onceproof-{os.getuid()}-addresses.lock"
+    """Return the lock under which a cluster of this home starts."""
+    return paths.home() / "starting.lock"
 
 
 def _port_free(port: int) -> bool:
+    """Return whether nothing listens on a port, at any address."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            probe.bind(("127.0.0.1", port))
+            probe.bind(("", port))
         except OSError:
             return False
     return True

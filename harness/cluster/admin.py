@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 import jpype
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import jars, java
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import coordinators, paths
 from onceproof.harness.base.connection import Connection
@@ -51,6 +51,7 @@ def start_jvm() -> None:
     """
     with _jvm_lock:
         if not jpype.isJVMStarted():
+            java.use()
             faulthandler.disable()
             jpype.startJVM(
                 "-Xmx256m",

@@ -7,7 +7,7 @@ from pathlib import Path
 from testcontainers.compose import DockerCompose
 
 from onceproof.harness.artifacts import images
-from onceproof.harness.base import paths
+from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster.addresses import Address
 from onceproof.harness.model.spec import ClusterSpec
@@ -54,8 +54,9 @@ def up(file: Path, environment_file: Path, *arguments: str, profile: str | None 
         profiles=[profile] if profile else None,
     )
     command = [*compose.docker_compose_command(), "up", "--detach", *arguments]
+    variables = docker_engine.environment()
     try:  # compose.start() has no deadline
-        subprocess.run(command, cwd=file.parent, capture_output=True, check=True, timeout=_DEADLINE_S)
+        subprocess.run(command, cwd=file.parent, env=variables, capture_output=True, check=True, timeout=_DEADLINE_S)
     except subprocess.TimeoutExpired:
         raise DeadlineError(f"waited {_DEADLINE_S} s for docker compose up to end") from None
     except subprocess.CalledProcessError as error:

@@ -17,21 +17,20 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from onceproof.harness.artifacts import images
-from onceproof.harness.base import host, paths
+from onceproof.harness.base import paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.cluster import access, addresses, containers, disks, gateway, topology
+from onceproof.harness.cluster import access, addresses, disks, gateway, topology
 from onceproof.harness.cluster.addresses import Address
 from onceproof.harness.cluster.admin import Admin, AdminError, Admins
 from onceproof.harness.cluster.creations import Creations
+from onceproof.harness.cluster.daemons import Daemons
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.links import Proxies
+from onceproof.harness.cluster.local_services import launch_toxiproxy
 from onceproof.harness.cluster.protocols import Cluster, OnEvent, Shared
 from onceproof.harness.cluster.request_proxy import Wire
-from onceproof.harness.cluster.services import Services
 from onceproof.harness.model import capabilities
 from onceproof.harness.model.spec import ClusterSpec
 
@@ -46,6 +45,7 @@ class ExistingCluster(Cluster, Shared):
     """The cluster of `spec.bootstrap`. Raises BadInput when it cannot be reached. The lock of addresses is held."""
 
     version = "unknown"  # no request tells the release of a broker
+    runtime = "local"
     cleanup_s = 15.0  # Kafka's default transaction.abort.timed.out.transaction.cleanup.interval.ms, and a margin
 
     def __init__(self, spec: ClusterSpec, address: Address) -> None:
@@ -65,8 +65,8 @@ class ExistingCluster(Cluster, Shared):
             topology.Link(name=f"lane{lane}->broker{broker}", listen=f"{_HOST}:{own}", upstream=f"{_HOST}:{last}")
             for (lane, broker), (own, _, last) in self._ports.items()
         ]
-        self._services = Services(address.name, Redaction())
-        self.proxies = Proxies(address.toxiproxy_port, self._links, self._services.restart_toxiproxy)
+        self._services = Daemons(self.folder)
+        self.proxies = Proxies(address.toxiproxy_port, self._links, lambda: self._services.restart("toxiproxy"))
         self._admins = Admins(self.connection(topology.OBSERVER_LANE), address.name)
         self._gateway: gateway.Gateway | None = None
         self._proxy: subprocess.Popen[bytes] | None = None
@@ -107,20 +107,8 @@ class ExistingCluster(Cluster, Shared):
             for (lane, broker), ports in self._ports.items()
         ]
         self._gateway = gateway.Gateway(self._secured, self._advertised, links, self.spec.release)
-        labels = {containers.LABEL: self.address.name, containers.HOME_LABEL: str(paths.home())}
-        self._services.engine.containers.run(
-            images.TOXIPROXY_IMAGE,
-            ["-host", _HOST, "-port", str(self.address.toxiproxy_port), "-config", "/links.json"],
-            name=f"{self.address.name}-toxiproxy-1",
-            labels={**labels, "com.docker.compose.service": "toxiproxy"},
-            volumes={str(self.folder / "links.json"): {"bind": "/links.json", "mode": "ro,z"}},
-            user=host.container_user(self._services.engine.info()),
-            network_mode="host",
-            cap_drop=["ALL"],
-            read_only=True,
-            detach=True,
-        )
-        until("Toxiproxy to listen in this machine's network", self.proxies.healthy, deadline_s=_UP_DEADLINE_S)
+        launch_toxiproxy(self._services, self.address, self.folder / "links.json")
+        until("Toxiproxy to listen", self.proxies.healthy, deadline_s=_UP_DEADLINE_S)
         self.await_brokers("the brokers to answer through the gateway")
         try:
             self.admin.transactional_ids("")
@@ -188,18 +176,18 @@ class ExistingCluster(Cluster, Shared):
         return self._services.watch_exits(on_exit, on_blind)
 
     def collect_logs(self, folder: Path, *, since_s: float) -> None:
-        self._services.collect_log("toxiproxy", folder, since_s=since_s)
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / "toxiproxy.log").write_bytes(self._services.log("toxiproxy", since_s=since_s))
 
     def down(self) -> None:
         """End the proxies. The folder stays, for `clean`, if it records something that could not be deleted."""
         self._admins.close()
         if self._gateway is not None:
             self._gateway.close()
-        containers.remove(self.address.name, self._services.engine)
+        self._services.remove_all()
         self._end_wire()
         if tidy(self.folder, _log.warning):
             disks.remove(self.folder)
-        self._services.engine.close()
 
 
 def tidy(folder: Path, say: Callable[[str], None]) -> bool:

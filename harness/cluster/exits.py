@@ -1,4 +1,4 @@
-"""Watches for containers of a cluster that exit although nothing in the run stopped them.
+"""Watches for services of a cluster that exit although nothing in the run stopped them.
 
     with planned.down("broker2"): …         exits of broker2 are planned from here to planned.end("broker2")
     exits = Exits(client, "op-3", planned, on_exit=note, on_blind=fail)
@@ -10,21 +10,23 @@ would blame the pipeline for it, or be `valid` under failures that nobody record
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from onceproof.harness.base.errors import in_a_line
 from onceproof.harness.cluster.containers import LABEL
 
 _SERVICE = "com.docker.compose.service"
+_POLL_S = 0.2
 
 
 class Planned:
-    """The times in which nodes are down on purpose. It is safe to use from several threads."""
+    """The times in which nodes are down on purpose, by `clock`. It is safe to use from several threads."""
 
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
+    def __init__(self, clock: Callable[[], float] = time.time) -> None:
+        self._clock, self._lock = clock, threading.Lock()
         self._spans: dict[str, list[list[float]]] = defaultdict(list)
 
     def begin(self, node: str) -> None:
@@ -32,7 +34,7 @@ class Planned:
         with self._lock:
             spans = self._spans[node]
             if not spans or spans[-1][1] < float("inf"):
-                spans.append([time.time(), float("inf")])
+                spans.append([self._clock(), float("inf")])
 
     @contextmanager
     def down(self, node: str) -> Iterator[None]:
@@ -48,17 +50,17 @@ class Planned:
         """Record that a node was started again. This call is idempotent."""
         with self._lock:
             for span in self._spans[node][-1:]:
-                span[1] = min(span[1], time.time())
+                span[1] = min(span[1], self._clock())
 
     def includes(self, node: str, at: float) -> bool:
-        """Return whether a node was down on purpose at a time (Unix time in seconds)."""
+        """Return whether a node was down on purpose at a time of the clock."""
         with self._lock:
             return any(begin <= at <= end for begin, end in self._spans[node])
 
 
 @dataclass(frozen=True)
 class Exit:
-    """An exit of a container: the node, and its exit status."""
+    """An exit of a service: the node, and its exit status."""
 
     node: str
     code: int
@@ -71,8 +73,36 @@ class Watch(Protocol):
         """End the watch. This call is idempotent."""
 
 
+class PolledExits:
+    """A thread that calls `on_exit` with the exits that `new_exits` returns, from its creation until `close`.
+
+    `on_blind` is called with the reason if the thread ends earlier.
+    """
+
+    def __init__(
+        self, new_exits: Callable[[], Iterable[Exit]], on_exit: Callable[[Exit], None], on_blind: Callable[[str], None]
+    ) -> None:
+        self._new_exits, self._on_exit, self._on_blind = new_exits, on_exit, on_blind
+        self._closed = threading.Event()
+        self._thread = threading.Thread(target=self._watch, name="exits of processes", daemon=True)
+        self._thread.start()
+
+    def close(self) -> None:
+        """End the thread. This call is idempotent."""
+        self._closed.set()
+        self._thread.join(5)
+
+    def _watch(self) -> None:
+        try:
+            while not self._closed.wait(_POLL_S):
+                for each in self._new_exits():
+                    self._on_exit(each)
+        except Exception as error:
+            self._on_blind(f"exits of processes were not watched any more: {in_a_line(error)}")
+
+
 class Exits:
-    """A thread that calls `on_exit` with each exit that is not planned, from its creation until `close`.
+    """A thread that calls `on_exit` with each exit of a container that is not planned, until `close`.
 
     `on_blind` is called with the reason if the thread ends earlier.
     """

@@ -1,4 +1,4 @@
-"""The system `kafka`: Apache Kafka from the jars of a release, in containers that Docker Compose starts."""
+"""The system `kafka`: Apache Kafka from the jars of a release. It is the only one that the runtime `local` runs."""
 
 from onceproof.harness.artifacts import images, versions
 from onceproof.harness.base import paths

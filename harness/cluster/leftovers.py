@@ -3,7 +3,7 @@
     clusters/<name>.lock       of a cluster that is gone
     failed/<name>/             logs of a cluster that did not start
     jars/.<name>.lock          held while jars are downloaded or compiled
-    clients/.<name>/, .lock    a client that was downloaded only in part
+    clients/.<name>/, .lock    a client that was downloaded only in part; likewise in tools/
     jars/onceproof-<pid>-…/    work of a process (base/work.py), also in /tmp
     spark/<pid>/               temporary files of the Spark session of a process
 
@@ -73,7 +73,9 @@ def _found() -> Iterator[_Leftover]:
     yield from _failed()
     yield from _downloads(paths.jars_dir())
     yield from _downloads(paths.home() / "clients")
-    for path in (*work.abandoned(paths.jars_dir()), *_unnamed(paths.jars_dir()), *work.abandoned(), *_sessions()):
+    yield from _downloads(paths.home() / "tools")
+    abandoned = (path for parent in (paths.jars_dir(), paths.home() / "tools") for path in work.abandoned(parent))
+    for path in (*abandoned, *_unnamed(paths.jars_dir()), *work.abandoned(), *_sessions()):
         yield _Leftover(paths=[path])
 
 

@@ -11,6 +11,11 @@ So one process can use several clusters. Toxiproxy's random `toxicity` is never 
 determine it.
 
 Several faults may affect the same link. Each of them adds toxics of its own, and healing it leaves those of the others.
+
+When a toxic is removed, Toxiproxy drops each chunk that the receiver does not take within five seconds (its link.go),
+and delivers the later ones: no network does that to a TCP stream. So the toxic `latency`, which holds many chunks, is
+set to no delay instead, and stays until all links are healed. If the removal of another toxic takes that long,
+the link's connections are closed.
 """
 
 import time
@@ -35,8 +40,9 @@ from onceproof.harness.cluster import topology
 
 Mode = Literal["cut", "blackhole", "stall", "responses-lost"]
 _API_TIMEOUT_S = 5.0
-# When a toxic is removed, Toxiproxy waits five seconds for each chunk that it held and that nobody takes (its link.go);
-# removals of twelve seconds were seen. It can also hang for good (Toxiproxy issue 558).
+_DROPS_AFTER_S = 5.0
+_NO_DELAY = {"latency": 0, "jitter": 0}
+# Removals of twelve seconds were seen. Toxiproxy can also hang for good (Toxiproxy issue 558).
 _LINK_TIMEOUT_S = 13.0  # for all toxics of a link
 _RESET_TIMEOUT_S = 25.0  # for all links
 _RESTART_DEADLINE_S = 20.0
@@ -69,14 +75,21 @@ class _Endpoint:
 
 
 def _send(method: str, url: str, **kwargs: Any) -> requests.Response:
-    removes = method == "DELETE" or url == "/reset"
+    removes = method == "DELETE" or url == "/reset" or "/toxics/" in url
     timeout_s = max(0.1, _removed_by.get() - time.monotonic()) if removes else _API_TIMEOUT_S
     try:
-        response = requests.request(method, f"http://127.0.0.1:{_port.get()}{url}", timeout=timeout_s, **kwargs)
+        with requests.Session() as session:
+            session.trust_env = False  # HTTP_PROXY would get the request
+            response = session.request(method, f"http://127.0.0.1:{_port.get()}{url}", timeout=timeout_s, **kwargs)
         response.raise_for_status()
     except requests.RequestException as error:
         raise HarnessError(f"toxiproxy: {method} {url}: {error}") from error
     return response
+
+
+def _in_effect(proxy: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return the toxics of a proxy, as Toxiproxy's API describes it, that do something."""
+    return [each for each in proxy["toxics"] if (each["type"], each["attributes"]) != ("latency", _NO_DELAY)]
 
 
 toxiproxy.proxy.APIConsumer = _Endpoint
@@ -127,7 +140,7 @@ class Proxies:
         with self._here():
             raw = _Endpoint.get("/proxies").json()
         return set(raw) >= set(self._known) and all(
-            raw[name]["enabled"] and not raw[name]["toxics"] and raw[name]["upstream"] == known.upstream
+            raw[name]["enabled"] and not _in_effect(raw[name]) and raw[name]["upstream"] == known.upstream
             for name, known in self._known.items()
         )
 
@@ -168,14 +181,26 @@ class Proxies:
 
     def _heal(self, name: str, *, close: bool) -> None:
         with self._here(removal_s=_LINK_TIMEOUT_S):
-            if close or self._cut(name):
+            if close or self._cut(name) or not self._end_toxics(name):
                 self._renew(name)
                 self._apply(name)
-                return
-            wanted = {toxic["name"] for each in self._damage[name].values() for toxic in each.toxics}
-            for toxic in self._known[name].toxics().keys() - wanted:
-                self._known[name].destroy_toxic(toxic)
-            self._known[name].enable()
+            else:
+                self._known[name].enable()
+
+    def _end_toxics(self, name: str) -> bool:
+        """End the toxics of a link that no fault wants any more; return False if a chunk may have been dropped."""
+        wanted = {toxic["name"] for each in self._damage[name].values() for toxic in each.toxics}
+        for toxic in _in_effect(_Endpoint.get(f"/proxies/{name}").json()):
+            if toxic["name"] in wanted:
+                continue
+            if toxic["type"] == "latency":
+                _Endpoint.post(f"/proxies/{name}/toxics/{toxic['name']}", json={"attributes": _NO_DELAY})
+                continue
+            began = time.monotonic()
+            self._known[name].destroy_toxic(toxic["name"])
+            if time.monotonic() - began >= _DROPS_AFTER_S:
+                return False
+        return True
 
     def apply_again(self) -> None:
         """Break all links again that are to be broken, after Toxiproxy was restarted."""
@@ -231,7 +256,7 @@ class Proxies:
         """Return those of these links that are missing, disabled or have a toxic."""
         with self._here():
             raw = _Endpoint.get("/proxies").json()
-        return [name for name in names if name not in raw or not raw[name]["enabled"] or raw[name]["toxics"]]
+        return [name for name in names if name not in raw or not raw[name]["enabled"] or _in_effect(raw[name])]
 
     def close_connections(self, names: Iterable[str]) -> None:
         """Close the open connections of these links, so that no byte of a dead client can still arrive."""

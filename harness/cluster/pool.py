@@ -3,31 +3,54 @@
 A file lock gives a cluster to one run at a time; the operating system releases the lock when the run's process ends for
 any reason. A kept cluster is checked before each run; one that is not healthy is removed and replaced.
 
-    ~/.cache/onceproof/clusters/<name>/   cluster.json  cluster.env  run_number  processes.jsonl  data/
+    ~/.cache/onceproof/clusters/<name>/   cluster.json  run_number  processes.jsonl  data/  cluster.env or services/
     ~/.cache/onceproof/clusters/<name>.lock
 """
 
 import json
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
-import docker
-import psutil
 from filelock import FileLock, Timeout
 
 from onceproof.harness.base import paths
-from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import consent, containers, disks, existing, leftovers, spark_master
+from onceproof.harness.cluster import addresses, cleanup, consent, existing, runtimes
 from onceproof.harness.cluster.addresses import Address, free_address, lock_file
-from onceproof.harness.cluster.compose_cluster import ComposeCluster
+from onceproof.harness.cluster.cleanup import lease_file
+from onceproof.harness.cluster.guardian import Guardian
 from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.cluster.started_cluster import StartedCluster
 from onceproof.harness.model.spec import ClusterSpec
 
 Say = Callable[[str], None]
 _OTHERS_DEADLINE_S = 600.0
+
+
+@dataclass(frozen=True)
+class _Lease:
+    """A cluster that this process has, by its lock."""
+
+    cluster: Cluster
+    lock: FileLock
+    guardian: Guardian
+
+    def end(self, *, keep: bool) -> None:
+        """Give the cluster back, and remove it unless it is kept. A first signal does not cut the removal short."""
+        with ExitStack() as steps:  # in reverse order, and each even if another raises
+            if not keep:
+                steps.callback(Path(self.lock.lock_file).unlink, missing_ok=True)
+            steps.callback(self.lock.release)
+            steps.callback(addresses.release, self.cluster.address)
+            steps.callback(self.guardian.close, keep=keep)
+            try:
+                if not keep:
+                    self.cluster.down()
+            except KeyboardInterrupt:
+                self.cluster.down()
+                raise
 
 
 @contextmanager
@@ -38,11 +61,13 @@ def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterat
     exception left it unhealthy. Without `keep`, it is always removed. Raises HarnessError or DeadlineError when no
     cluster can be started.
     """
-    cluster, lock = _take(spec, say)
+    leased = _take(spec, say)
+    cluster = leased.cluster
     try:
         yield cluster
     except BaseException:
-        keep = keep and cluster.healthy()
+        wanted, keep = keep, False  # if the question is interrupted too
+        keep = wanted and cluster.healthy()
         raise
     finally:
         keep = keep and not spec.bootstrap  # its proxies end with this process
@@ -52,9 +77,8 @@ def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterat
         try:
             if not keep:
                 say(f"removing cluster {cluster.address.name}")
-                cluster.down()
         finally:
-            _give_back(lock, keep=keep)
+            leased.end(keep=keep)
 
 
 class Clusters:
@@ -121,164 +145,62 @@ def next_run_number(cluster: Cluster) -> int:
     return number
 
 
-def record_process(folder: Path, pid: int, role: str) -> None:
-    """Record a child process with its start time, so that `clean` does not kill a later process of the same pid."""
-    try:
-        created = psutil.Process(pid).create_time()
-    except psutil.NoSuchProcess:
-        return
-    with (folder / "processes.jsonl").open("a") as file:
-        file.write(json.dumps({"pid": pid, "created": created, "role": role}) + "\n")
-
-
-def clean(say: Say, *, dry_run: bool = False) -> int:
-    """Remove what killed runs and kept clusters left: files, processes, containers, networks, and clusters' folders.
-
-    Clusters that a running process uses are left alone, and so is every container without the labels of this
-    `ONCEPROOF_HOME`. With `dry_run`, only say what would be removed. Returns how much was removed. Raises HarnessError
-    when the Docker engine does not answer; what needs no engine has then been removed.
-    """
-    removed = leftovers.remove(say, dry_run=dry_run)
-    try:
-        client = docker.from_env(timeout=containers.ENGINE_TIMEOUT_S)
-    except docker.errors.DockerException as error:
-        raise HarnessError(f"the Docker engine does not answer, so no container is removed: {error}") from None
-    try:
-        for name in sorted(_known() | _labelled(client)):
-            with leftovers.unless_held(lease_file(name)) as free:
-                if not free or _judging(name, client):
-                    say(f"{name}: in use by a running process, not removed")
-                elif dry_run:
-                    say(f"would remove the cluster {name} with its processes, containers and networks")
-                    removed += 1
-                else:
-                    removed += remove(name, client, say)
-    finally:
-        client.close()
-    return removed
-
-
-def remove(name: str, client: docker.DockerClient, say: Say = lambda _: None) -> int:
-    """Remove a cluster that no other process uses.
-
-    Returns the number of its processes, containers, networks and folders.
-    """
-    folder = paths.clusters_dir() / name
-    count, folders = _kill_processes(folder) + containers.remove(name, client), int(folder.exists())
-    if not existing.tidy(folder, say):
-        return count
-    disks.remove(folder)
-    lease_file(name).unlink(missing_ok=True)
-    say(f"{name}: removed, {count} processes, containers and networks")
-    return count + folders
-
-
-def lease_file(name: str) -> Path:
-    """Return the lock that is held while a process uses a cluster."""
-    return paths.clusters_dir() / f"{name}.lock"
-
-
-def in_use() -> list[str]:
-    """Return the names of the clusters that running processes use."""
-    found = []
-    with closing(docker.from_env(timeout=containers.ENGINE_TIMEOUT_S)) as client:
-        for name in sorted(_known()):
-            with leftovers.unless_held(lease_file(name)) as free:
-                if not free or _judging(name, client):
-                    found.append(name)
-    return found
-
-
-def _judging(name: str, client: docker.DockerClient) -> bool:
-    """Return whether a process has executors there. Nobody leases a Spark cluster, since several may use it."""
-    return spark_master.used(client.containers.list(filters={"label": f"{containers.LABEL}={name}"}))
-
-
-def _known() -> set[str]:
-    clusters = paths.clusters_dir()
-    return {path.name for path in clusters.iterdir() if path.is_dir()} if clusters.is_dir() else set()
-
-
-def _labelled(client: docker.DockerClient) -> set[str]:
-    """Return the clusters of this home that have containers or networks, even if their folder is missing."""
-    mine: dict[str, Any] = {"label": [containers.LABEL, f"{containers.HOME_LABEL}={paths.home()}"]}
-    found = {each.labels[containers.LABEL] for each in client.containers.list(all=True, filters=mine)}
-    return found | {each.attrs["Labels"][containers.LABEL] for each in client.networks.list(filters=mine)}
-
-
-def _take(spec: ClusterSpec, say: Say) -> tuple[Cluster, FileLock]:
+def _take(spec: ClusterSpec, say: Say) -> _Lease:
     if spec.bootstrap:
         consent.check(spec.bootstrap)
-        return _make(spec, say)
-    for name in sorted(_known()):
+        return _make(spec, "local", say)
+    choice = runtimes.of(spec)
+    say(choice.line)
+    for name in sorted(cleanup.known()):
         lock = FileLock(lease_file(name), thread_local=False)
         try:
             lock.acquire(timeout=0)
         except Timeout:
             continue
-        kept = _reopen(name, spec)
+        kept = _reopen(name, spec, choice.name)
         if kept is None:
             lock.release()
             continue
         if kept.healthy():
             say(f"using the kept cluster {name}")
-            return kept, lock
+            return _Lease(kept, lock, Guardian(kept.folder))
         say(f"removing the kept cluster {name}, which is not healthy")
-        _kill_processes(kept.folder)
-        try:
-            kept.down()
-        finally:
-            lock.release()
-    return _make(spec, say)
+        cleanup.kill_processes(kept.folder)
+        _Lease(kept, lock, Guardian(kept.folder)).end(keep=False)
+    return _make(spec, choice.name, say)
 
 
-def _reopen(name: str, spec: ClusterSpec) -> Cluster | None:
+def _reopen(name: str, spec: ClusterSpec, runtime: str) -> Cluster | None:
     try:
         stored = json.loads((paths.clusters_dir() / name / "cluster.json").read_text())
-        if spec.has_secrets or ClusterSpec.model_validate(stored["spec"]) != spec:
+        same = ClusterSpec.model_validate({**stored["spec"], "runtime": spec.runtime}) == spec
+        if spec.has_secrets or not same or stored.get("runtime", "docker") != runtime:
             return None
-        return ComposeCluster(spec, Address(**stored["address"]))
+        return StartedCluster(spec, Address(**stored["address"]), runtime)
     except (OSError, ValueError, KeyError, TypeError):
         return None
 
 
-def _make(spec: ClusterSpec, say: Say) -> tuple[Cluster, FileLock]:
+def _make(spec: ClusterSpec, runtime: str, say: Say) -> _Lease:
     paths.made(paths.clusters_dir())
     with FileLock(lock_file(), timeout=_OTHERS_DEADLINE_S):  # one cluster starts at a time
-        address = free_address()
-        cluster = (existing.ExistingCluster if spec.bootstrap else ComposeCluster)(spec, address)
+        address = free_address(containers=runtime == "docker")
+        try:
+            cluster: Cluster = (
+                existing.ExistingCluster(spec, address) if spec.bootstrap else StartedCluster(spec, address, runtime)
+            )
+        except BaseException:
+            addresses.release(address)
+            raise
         lock = FileLock(lease_file(address.name), thread_local=False)
         lock.acquire(timeout=0)
+        leased = _Lease(cluster, lock, Guardian(cluster.folder))
         what = f"the proxies to {spec.bootstrap}" if spec.bootstrap else f"{spec.system} {spec.version}"
-        say(f"starting cluster {address.name}, {what}, ports {address.ports}00 and up")
         try:
+            say(f"starting cluster {address.name}, {what}, ports {address.ports}00 and up")
             cluster.write_files()
             cluster.up()
         except BaseException:
-            try:
-                cluster.down()
-            finally:
-                _give_back(lock, keep=False)
+            leased.end(keep=False)
             raise
-    return cluster, lock
-
-
-def _give_back(lock: FileLock, *, keep: bool) -> None:
-    lock.release()
-    if not keep:
-        Path(lock.lock_file).unlink(missing_ok=True)
-
-
-def _kill_processes(folder: Path) -> int:
-    path = folder / "processes.jsonl"
-    killed = 0
-    for line in path.read_text().splitlines() if path.exists() else ():
-        try:
-            entry = json.loads(line)
-            process = psutil.Process(entry["pid"])
-            if abs(process.create_time() - entry["created"]) < 1:
-                process.kill()
-                killed += 1
-        except (psutil.NoSuchProcess, ValueError, KeyError):
-            continue
-    return killed
+    return leased

@@ -8,7 +8,7 @@ A kind of cluster is one class with `Cluster` and with the protocols of the capa
 (`harness/model/system.py`). It knows nothing about runs.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Any, Protocol, cast
 
@@ -17,9 +17,10 @@ from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster.addresses import Address
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.creations import Creations
-from onceproof.harness.cluster.exits import Exit, Watch
+from onceproof.harness.cluster.exits import Exit, Planned, Watch
 from onceproof.harness.cluster.links import Proxies
 from onceproof.harness.cluster.request_proxy import Wire
+from onceproof.harness.cluster.topology import Link
 from onceproof.harness.model.spec import ClusterSpec
 from onceproof.harness.model.system import Capability, System
 
@@ -32,6 +33,7 @@ class Cluster(Protocol):
     spec: ClusterSpec
     system: System
     version: str
+    runtime: str  # `docker` or `local`: what runs its nodes and Toxiproxy
     address: Address
     folder: Path
     brokers: tuple[int, ...]  # their ids
@@ -155,6 +157,56 @@ class Shared(Protocol):
 
     def guard(self, on_refusal: Callable[[str], None]) -> None:
         """Let no request change the topics and groups that exist now; `on_refusal` is told of one that would have."""
+
+
+class Services(Protocol):
+    """What a runtime does for a cluster that onceproof starts. A service is a node, `toxiproxy`, `wire` or `database`.
+
+    The methods without a description are those of `Nodes`, and `Cluster.watch_exits`.
+    """
+
+    links: Sequence[Link]
+    planned: Planned  # the times in which services are down on purpose
+
+    def write_files(self) -> None:
+        """Write what the runtime needs into the cluster's folder, which has the settings of the nodes."""
+
+    def start_all(self) -> None:
+        """Start Toxiproxy and the nodes, and do not wait for them. Raises HarnessError or DeadlineError."""
+
+    def start_wire(self, release: str) -> dict[str, str]:
+        """Start the request proxy; return the upstream with which each link leads through it."""
+
+    def start_database(self) -> None:
+        """Do as `Database.put_database` does."""
+
+    def replace(self, node: str, version: str) -> None:
+        """Start a stopped node with another release on its own data."""
+
+    def remove(self, service: str) -> None:
+        """End a service, and remove its log and its data."""
+
+    def remove_all(self) -> None:
+        """End all services in any state. This call is idempotent."""
+
+    def restart_toxiproxy(self) -> None:
+        """Kill Toxiproxy and start it again."""
+
+    def running(self) -> int:
+        """Return the number of services that run and are not paused."""
+
+    def log(self, service: str, *, since_s: float) -> bytes:
+        """Return what a service has printed since a Unix time; 0 is all."""
+
+    def kill(self, node: str) -> None: ...  # noqa: D102
+    def stop(self, node: str) -> None: ...  # noqa: D102
+    def start(self, node: str) -> None: ...  # noqa: D102
+    def pause(self, node: str) -> None: ...  # noqa: D102
+    def resume(self, node: str) -> None: ...  # noqa: D102
+    def state(self, node: str) -> str: ...  # noqa: D102
+    def exit_code(self, node: str) -> int: ...  # noqa: D102
+    def image(self, node: str) -> str: ...  # noqa: D102
+    def watch_exits(self, on_exit: Callable[[Exit], None], on_blind: Callable[[str], None]) -> Watch: ...  # noqa: D102
 
 
 def nodes(cluster: Cluster) -> Nodes:

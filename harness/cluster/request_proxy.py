@@ -11,6 +11,7 @@ import json
 import queue
 import socket
 import threading
+import time
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from typing import Any, BinaryIO, Literal
@@ -23,6 +24,7 @@ Action = Literal["hold", "delay", "drop-response", "close", "late", "answer", "w
 _UP_DEADLINE_S = 90
 _CONNECTED_DEADLINE_S = 5.0
 _ANSWER_DEADLINE_S = 15.0
+_CLOCK_MARGIN_S = 0.0001
 
 
 class Wire:
@@ -30,7 +32,7 @@ class Wire:
 
     `port` is the proxy's control port on 127.0.0.1. `on_event` is called with each line of the proxy's journal, in a
     separate thread. The constructor raises DeadlineError when the proxy does not start; the methods raise HarnessError
-    when it refuses a command or does not answer within 15 seconds.
+    when it refuses a command, does not answer within 15 seconds, or has another monotonic clock than this process.
     """
 
     def __init__(self, port: int, on_event: Callable[[dict[str, Any]], None]) -> None:
@@ -114,6 +116,7 @@ class Wire:
 
     def _do(self, **command: Any) -> None:
         with self._lock:
+            asked = time.monotonic()
             try:
                 self._socket.sendall(json.dumps(command).encode() + b"\n")
                 answer = self._answers.get(timeout=_ANSWER_DEADLINE_S)
@@ -121,6 +124,10 @@ class Wire:
                 raise HarnessError(f"the request proxy does not answer {command}: {error!r}") from None
         if answer["event"] != "done":
             raise HarnessError(f"the request proxy refused {command}: {answer['why']}")
+        # Verdicts compare the times of its events with those of the observer.
+        if not asked - _CLOCK_MARGIN_S <= answer["at"] <= time.monotonic() + _CLOCK_MARGIN_S:
+            says = f"differs from this machine's by {answer['at'] - asked:+.3f} s"
+            raise HarnessError(f"the clock of the request proxy {says}; `--runtime local` has one clock")
 
     def _read(self) -> None:
         try:

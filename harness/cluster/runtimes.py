@@ -13,8 +13,6 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Literal, get_args
 
-from onceproof.harness.artifacts import images
-from onceproof.harness.base import docker_engine
 from onceproof.harness.base.errors import BadInput, Unavailable
 from onceproof.harness.model.spec import ClusterSpec, Runtime
 
@@ -57,7 +55,7 @@ def option() -> Runtime | None:
 def of(spec: ClusterSpec) -> Choice:
     """Return the runtime of a cluster.
 
-    Raises Unavailable when `docker` is asked for and the engine cannot be used, and BadInput when the variable is wrong.
+    Raises Unavailable when `docker` is asked for and the engine cannot be used, and BadInput for a wrong variable.
     """
     if (name := option()) is not None:
         why = "as asked"
@@ -75,11 +73,19 @@ def of(spec: ClusterSpec) -> Choice:
 @cache  # all clusters of a command have the same runtime, also if the engine ends meanwhile
 def detected() -> Choice:
     """Return what `auto` takes on this machine."""
+    from onceproof.harness.artifacts import images
+    from onceproof.harness.base import docker_engine
+
     if problem := _problem() or docker_engine.untried():
         return Choice("local", problem)
     if not all(map(images.present, (images.BASE_IMAGE, images.TOXIPROXY_IMAGE))):
         return Choice("local", "the Docker engine lacks the images that `onceproof setup` makes")
     return Choice("docker", "a Docker engine of this kernel answers")
+
+
+def has_engine() -> bool:
+    """Return whether a Docker engine can run containers for a verdict."""
+    return not _problem()
 
 
 def require_engine(what: str) -> None:
@@ -97,6 +103,8 @@ def require_containers(spec: ClusterSpec, what: str) -> None:
 
 @cache
 def _problem() -> str:
+    from onceproof.harness.base import docker_engine  # here, since every command imports this module
+
     return docker_engine.problem()
 
 

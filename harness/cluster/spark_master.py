@@ -26,6 +26,7 @@ def used(containers: Iterable[Any]) -> bool:
 
 
 def _state(master: str) -> dict[str, Any]:
-    with urllib.request.urlopen(f"http://{urlsplit(master).hostname}:{_UI_PORT}/json/", timeout=_ANSWER_S) as answer:
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    with direct.open(f"http://{urlsplit(master).hostname}:{_UI_PORT}/json/", timeout=_ANSWER_S) as answer:
         found: dict[str, Any] = json.load(answer)
         return found

@@ -23,7 +23,7 @@ from onceproof.harness.base import host, paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import addresses, composed, containers, pool, spark_master, topology
+from onceproof.harness.cluster import addresses, cleanup, composed, containers, runtimes, spark_master, topology
 from onceproof.harness.cluster.containers import engine
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.cluster.spark_master import LABEL
@@ -54,8 +54,9 @@ def start(workers: int, *, share: Path, memory: str = "1g") -> str:
     """Start a cluster of `workers` workers of one core each, and return the URL of its master once all are registered.
 
     Their executors can read and write below `share`; `memory` is what a worker offers to them. Raises HarnessError when
-    Compose fails, and DeadlineError when a worker has not registered within 60 s.
+    Compose fails, DeadlineError when a worker has not registered within 60 s, and Unavailable without an engine.
     """
+    runtimes.require_engine("spark up")
     paths.made(paths.clusters_dir())
     with FileLock(addresses.lock_file(), timeout=_OTHERS_DEADLINE_S):  # one cluster starts at a time
         address = addresses.free_address(_KIND)
@@ -85,19 +86,23 @@ def start(workers: int, *, share: Path, memory: str = "1g") -> str:
                 deadline_s=_UP_DEADLINE_S,
             )
         except BaseException:
-            pool.remove(address.name, engine())
+            cleanup.remove(address.name, engine())
             raise
+        finally:
+            addresses.release(address)
     return master
 
 
 def stop(master: str) -> None:
     """Remove the containers of the cluster with this master, its network and its files."""
     for name in {each.labels[containers.LABEL] for each in containers_of(master)}:
-        pool.remove(name, engine())
+        cleanup.remove(name, engine())
 
 
 def masters() -> list[str]:
     """Return the URLs of the masters of the clusters that run, those of this `ONCEPROOF_HOME` only."""
+    if not runtimes.has_engine():
+        return []
     mine: dict[str, Any] = {"label": [LABEL, f"{containers.HOME_LABEL}={paths.home()}"]}
     return sorted({each.labels[LABEL] for each in engine().containers.list(filters=mine)})
 
@@ -117,7 +122,7 @@ def reaching(master: str, cluster: Cluster) -> Iterator[str]:
         return
     name = workers[0].labels[containers.LABEL]
     try:
-        with FileLock(pool.lease_file(name), timeout=_OTHERS_DEADLINE_S):
+        with FileLock(cleanup.lease_file(name), timeout=_OTHERS_DEADLINE_S):
             network = engine().networks.get(f"{cluster.address.name}_apps")
             for worker in workers:
                 _leave_all_but_own(worker, name)
@@ -149,7 +154,7 @@ def _leave_all_but_own(worker: Any, name: str) -> None:
 
 def containers_of(master: str) -> list[Any]:
     """Return the containers of the cluster with this master; none if it is no cluster of `start`."""
-    if not master.startswith("spark://"):
+    if not master.startswith("spark://") or not runtimes.has_engine():
         return []
     found: list[Any] = engine().containers.list(all=True, filters={"label": f"{LABEL}={master}"})
     return found

@@ -8,7 +8,7 @@ A scenario names the target of a fault by its role, which is resolved when the f
     transaction-coordinator:worker-0           the coordinator of that worker's transactional id
     group-coordinator                          the coordinator of the workers' group
     controller-leader                          the leader of the KRaft quorum
-    database                                   PostgreSQL in a container of the cluster
+    database                                   PostgreSQL as a node of the cluster
     worker-1                                   a worker
 """
 

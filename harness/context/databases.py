@@ -1,7 +1,7 @@
 """The database in which the workers or the application of a run keep what they write, by the key `workload.database`.
 
 - `sqlite`: a file in the run folder.
-- `postgresql`: PostgreSQL in a container of the cluster, which each worker reaches on its own lane.
+- `postgresql`: PostgreSQL as a node of the cluster, which each worker reaches on its own lane.
 - `jdbc:postgresql:…`: another PostgreSQL, which faults do not reach.
 """
 
@@ -26,5 +26,5 @@ def url(plan: Plan, cluster: Cluster, folder: Path, lane: int = topology.OBSERVE
 
 
 def of_cluster(plan: Plan) -> bool:
-    """Return whether the run needs PostgreSQL in a container of the cluster."""
+    """Return whether the run needs PostgreSQL as a node of the cluster."""
     return plan.scenario.workload.database == POSTGRESQL

@@ -21,7 +21,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from onceproof.harness.base import redaction
+from onceproof.harness.base import host, redaction
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import registry
 
@@ -77,7 +77,7 @@ class Child:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
                 pass_fds=(write_events,),
-                env={**os.environ, registry.TRIED: "1", **(environment or {})},
+                env={**host.without_proxy_for_loopback(os.environ), registry.TRIED: "1", **(environment or {})},
             )
         finally:
             os.close(write_events)

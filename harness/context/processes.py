@@ -14,7 +14,7 @@ from typing import Any
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError, WorkloadError
-from onceproof.harness.cluster import pool, topology
+from onceproof.harness.cluster import cleanup, topology
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context import databases, load_settings
 from onceproof.harness.context.failures import Failures
@@ -202,7 +202,7 @@ class Processes:
             self._history.append(name, event)
 
         def on_start(pid: int) -> None:
-            pool.record_process(self._cluster.folder, pid, name)
+            cleanup.record_process(self._cluster.folder, pid, name)
             self._history.append(name, Started(pid=pid, **extra))
 
         self.children[name] = Child(

@@ -11,7 +11,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import clusters, commands, smoke_run
+from onceproof.cli import clusters, commands, smoke_run, values
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -31,6 +31,7 @@ def add(subcommands: Any) -> None:
     check.add_argument("scenario", type=Path, help="a TOML file with a table [app]")
     smoke_run.add_options(check, quiet="print the result only")
     clusters.add_allow_writes(check)
+    values.add_runtime(check)
     check.set_defaults(command=command, parser=check)
 
 

@@ -50,9 +50,8 @@ def command(options: argparse.Namespace) -> int:
     preflight.writable(runner.folder)
     first = scenarios.on_release(given, options.kafka)
     written = [(plan, path, scenario.load(path)) for plan, path in battery.write(file, runner.folder, wanted)]
-    runner.check({str(path): each for _, path, each in written})
     plans = [(plan, each.model_copy(update={"cluster": first.cluster})) for plan, _, each in written]
-    scenarios.prepare([(first.cluster.version, first.workload.client)])
+    runner.check({str(path): each for (_, path, _), (_, each) in zip(written, plans, strict=True)})
     with runner:
         done = battery.try_plans(
             runner,

@@ -63,7 +63,7 @@ def setup(options: argparse.Namespace) -> int:
     """Install what is missing on this machine, or print what would be installed or what is missing."""
     from onceproof.cli import setup
 
-    status = setup.setup(dry_run=options.dry_run, no_install=options.no_install)
+    status = setup.setup(dry_run=options.dry_run, no_install=options.no_install, runtime=options.runtime)
     if status == AS_EXPECTED and not options.dry_run:
         say("setup: everything that a run needs is there")
     return status
@@ -75,16 +75,16 @@ def clean(options: argparse.Namespace) -> int:
     With `--dry-run`, only print what would be removed.
     """
     from onceproof.cli import uninstall
-    from onceproof.harness.cluster import pool
+    from onceproof.harness.cluster import cleanup
 
     if options.all and options.dry_run:
         uninstall.remove(say, dry_run=True)
         return AS_EXPECTED
     if not options.dry_run:
         paths.made(paths.clusters_dir())
-    removed = pool.clean(say, dry_run=options.dry_run)
+    removed = cleanup.clean(say, dry_run=options.dry_run)
     if options.all:
-        if used := pool.in_use():
+        if used := cleanup.in_use():
             raise BadInput(f"clean --all: {', '.join(used)}: in use by a running process, so nothing else is removed")
         uninstall.remove(say, dry_run=False)
         return AS_EXPECTED

@@ -14,7 +14,7 @@ from onceproof.cli.parser import parse
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.redaction import without_passwords
-from onceproof.harness.cluster import consent
+from onceproof.harness.cluster import consent, runtimes
 
 
 def dispatch(arguments: Sequence[str] | None) -> int:
@@ -27,6 +27,7 @@ def dispatch(arguments: Sequence[str] | None) -> int:
         with (
             terminal.log_shown(quiet=getattr(options, "quiet", False)),
             consent.given(getattr(options, "allow_writes", False)),
+            runtimes.given(getattr(options, "runtime", None)),
         ):
             return int(options.command(options))
     except BadInput as error:

@@ -71,7 +71,6 @@ def command(options: argparse.Namespace) -> int:
     if options.junit:
         preflight.writable_file(options.junit)
     state = start.checked_state(runner, file, loaded, seed=options.seed, resume=options.resume)
-    scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
     limits = Limits(only=options.only, skip=options.skip, minutes=options.minutes, first=options.first)
     say = (lambda _: None) if machine.alone(options) else commands.say
     with runner:

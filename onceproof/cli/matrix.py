@@ -102,7 +102,6 @@ def command(options: argparse.Namespace) -> int:
         jars.kafka(version)
     for client in axes.clients:
         clients.prepare(client)
-    scenarios.prepare((cell.kafka, cell.client) for cell, _ in wanted if not cell.result)
     new = options.runs / datetime.now(UTC).strftime("matrix-%Y%m%dT%H%M%S")
     runner.folder = folder = preflight.writable(options.resume or new)
     seed = secrets.randbelow(1_000_000) if options.seed is None else options.seed

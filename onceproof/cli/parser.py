@@ -29,6 +29,7 @@ from onceproof.cli import (
     soak,
     spark,
     trace,
+    values,
     verify,
 )
 from onceproof.cli.commands import BAD_INPUT
@@ -107,6 +108,11 @@ def parser() -> argparse.ArgumentParser:
     setup.add_argument(
         "--no-install", action="store_true", help="say what is missing, with exit status 2; change nothing"
     )
+    setup.add_argument(
+        "--runtime",
+        choices=("auto", "docker", "local"),
+        help="the runtime to set up; local leaves the engine and images alone (default: ONCEPROOF_RUNTIME, or auto)",
+    )
     setup.set_defaults(command=commands.setup)
     doctor = subcommands.add_parser("doctor", help="say what is missing and how to get it")
     doctor.set_defaults(command=commands.doctor)
@@ -119,6 +125,8 @@ def parser() -> argparse.ArgumentParser:
     completion.add(subcommands, parser)
     for name in _WRITING:
         clusters.add_allow_writes(subcommands.choices[name])
+    for name in (*_WRITING, "check", "bench"):
+        values.add_runtime(subcommands.choices[name])
     for each in subcommands.choices.values():
         each.set_defaults(parser=each)  # which knows the options of the command
     return parser

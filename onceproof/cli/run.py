@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import argparse
 import secrets
-from collections.abc import Sequence
+import sys
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
@@ -13,11 +14,13 @@ from typing import TYPE_CHECKING, Any
 from onceproof.cli import commands, machine, scenarios, values
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.harness.base.errors import Unavailable
 from onceproof.harness.model import plan, scenario
 from onceproof.harness.model.scenario import Scenario
 
 if TYPE_CHECKING:
     from onceproof.suite.finished_run import FinishedRun, Line
+    from onceproof.suite.runner import Runner
 
 
 def add(subcommands: Any) -> None:
@@ -87,14 +90,16 @@ def command(options: argparse.Namespace) -> int:
     loaded = {path: scenarios.with_options(each, options) for path, each in whole.items()}
     runner = scenarios.runner(options, options.runs, silent=machine.alone(options))
     machine.check(options)
-    runner.check({str(path): each for path, each in loaded.items()})
+    skipped = _check(runner, loaded, dry_run=options.dry_run)
+    loaded = {path: each for path, each in loaded.items() if path not in skipped}
+    for why in skipped.values():
+        sys.stderr.write(f"skipped: {why}\n")
     seed = secrets.randbelow(1_000_000) if options.seed is None else options.seed
     runs = by_cluster((each, seed + number) for number in range(options.count) for each in loaded.values())
     if options.dry_run:
         for each, seed in runs:
             commands.say(plan.make(each, seed).to_json().rstrip())
         return commands.AS_EXPECTED
-    scenarios.prepare((each.cluster.version, each.workload.client) for each in loaded.values())
 
     def named_command(each: Scenario, seed: int) -> str:
         file = options.secrets or next(path for path, one in loaded.items() if one is each)
@@ -136,9 +141,25 @@ def command(options: argparse.Namespace) -> int:
             seconds = sum(line.seconds for line in lines)
             took = f", in {seconds:,.0f} s, {seconds / len(lines):.1f} s for each" if lines else ""
             commands.say(f"{_met(lines)}{took}: {page}")
+    if skipped and not machine.alone(options):
+        commands.say(f"skipped: {', '.join(whole[path].name for path in skipped)}")
     machine.write_json(options, [asdict(each) for each in judged])
     machine.write_summary(options, _summary(lines))
     return max(statuses)
+
+
+def _check(runner: Runner, loaded: Mapping[Path, Scenario], *, dry_run: bool) -> dict[Path, Unavailable]:
+    """Return the scenarios that this machine cannot run, with why. Raises as `Runner.check` does if none is left."""
+    runner.check({})
+    skipped = {}
+    for path, each in loaded.items():
+        try:
+            runner.check({str(path): each}, dry_run=dry_run)
+        except Unavailable as error:
+            skipped[path] = error
+    if len(skipped) == len(loaded):
+        raise next(iter(skipped.values()))
+    return skipped
 
 
 def _met(lines: Sequence[Line]) -> str:

@@ -1,11 +1,9 @@
 """The scenarios that a command line names: their files, and what its options change in them."""
 
 import argparse
-from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from onceproof.harness.artifacts import clients
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry
 from onceproof.harness.model.scenario import Expect, Scenario
@@ -15,7 +13,7 @@ from onceproof.suite.lookup import find, find_one, on_release
 if TYPE_CHECKING:
     from onceproof.suite.runner import Runner
 
-__all__ = ["find", "find_one", "on_release", "prepare", "runner", "twin", "with_options", "with_random"]
+__all__ = ["find", "find_one", "on_release", "runner", "twin", "with_options", "with_random"]
 
 
 def runner(options: argparse.Namespace, folder: Path, *, source: str | Path = "", silent: bool = False) -> "Runner":
@@ -24,20 +22,6 @@ def runner(options: argparse.Namespace, folder: Path, *, source: str | Path = ""
 
     keep, quiet = getattr(options, "keep", False), options.quiet or silent
     return Runner(folder=folder, master=options.spark_master, keep=keep, quiet=quiet, source=source)
-
-
-def prepare(wanted: Iterable[tuple[str, str]]) -> None:
-    """Build or fetch what pairs of a Kafka version and a client need, before anything starts.
-
-    Raises BadInput when a version does not exist.
-    """
-    from onceproof.harness.artifacts import images
-
-    pairs = set(wanted)
-    for version in sorted({version for version, _ in pairs}):
-        images.kafka(version)
-    for client in sorted({client for _, client in pairs}):
-        clients.prepare(client)
 
 
 def with_options(loaded: Scenario, options: argparse.Namespace) -> Scenario:

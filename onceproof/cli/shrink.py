@@ -130,6 +130,5 @@ def _prepared(options: argparse.Namespace, what: str, *, silent: bool = False) -
     cls = replay.class_of(options.run, options.cls)
     runner = scenarios.runner(options, options.runs, source=options.scenario or "", silent=silent)
     runner.check({planned.name: planned})
-    scenarios.prepare([(planned.cluster.version, planned.workload.client)])
     runner.folder = preflight.writable(options.runs / datetime.now(UTC).strftime(f"{what}-%Y%m%dT%H%M%S"))
     return planned, seed, cls, runner

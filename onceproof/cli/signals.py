@@ -1,7 +1,7 @@
 """Ctrl-C, SIGTERM and SIGHUP: the first one ends a command in order, a second one ends it at once.
 
 Work that is interrupted ends its processes and removes its cluster. That takes some seconds, in which a second signal
-ends the command with all its processes; its containers are then left for `onceproof clean`.
+ends the command with all its processes; containers and files are then left for `onceproof clean`.
 """
 
 import os
@@ -16,7 +16,7 @@ from onceproof.cli.early import heard
 from onceproof.harness.base.errors import Signalled
 
 _FIRST = "onceproof: interrupted; ending everything that it started (once more: end at once)"
-_SECOND = "onceproof: ended at once; `onceproof clean` removes the containers that it may have left"
+_SECOND = "onceproof: ended at once; `onceproof clean` removes the containers and files that it may have left"
 
 
 _received = signal.SIGINT

@@ -35,7 +35,6 @@ def run(options: argparse.Namespace, loaded: Scenario, *, command: str = "") -> 
     runner = scenarios.runner(options, options.runs, source=options.scenario)
     runner.command = (lambda *_: command) if command else None
     runner.check({str(options.scenario): bare})
-    scenarios.prepare([(bare.cluster.version, bare.workload.client)])
     with runner:
         finished = runner.run(bare, secrets.randbelow(1_000_000))
     return finished.results, finished.run.folder

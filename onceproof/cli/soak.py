@@ -69,7 +69,6 @@ def command(options: argparse.Namespace) -> int:
     machine.check(options)
     checked = list(zip(loaded, runner.refusals(loaded), strict=True))
     loaded, skipped = [each for each, why in checked if not why], {each.name: why for each, why in checked if why}
-    scenarios.prepare((each.cluster.version, each.workload.client) for each in loaded)
     say = (lambda _: None) if alone else commands.say
     for name, why in skipped.items():
         say(f"{name}: skipped: {why}")

@@ -4,10 +4,10 @@ import argparse
 import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, get_args
 
 from onceproof.harness.artifacts.clients import CLIENT
-from onceproof.harness.model.spec import FEATURE
+from onceproof.harness.model.spec import FEATURE, Runtime
 
 KAFKA = "a release such as 4.1.2, 4.1.x, latest or latest-1, a distribution's tarball, or a folder of jars"
 _DIGITS_MAX = 30
@@ -29,6 +29,16 @@ def add_spark_master(parser: argparse.ArgumentParser, what: str = "that collects
     """Add the option `--spark-master` to the parser of a command; `what` says what the command needs it for."""
     parser.add_argument(
         "--spark-master", default="local[*]", metavar="URL", help=f"Spark master {what} (default: local[*])"
+    )
+
+
+def add_runtime(parser: argparse.ArgumentParser) -> None:
+    """Add the option `--runtime` to the parser of a command that starts clusters."""
+    parser.add_argument(
+        "--runtime",
+        choices=get_args(Runtime),
+        help="run the nodes in containers (docker) or as processes (local); auto takes docker if an engine of this "
+        "kernel answers (default: the scenario's, ONCEPROOF_RUNTIME, or auto)",
     )
 
 

@@ -8,7 +8,7 @@ from onceproof.harness.cluster import topology
 
 
 class Cluster:
-    """Old members of `ComposeCluster` and `ExistingCluster`."""
+    """Old members of `StartedCluster` and `ExistingCluster`."""
 
     creations = property(lambda _: None)
     version = property(lambda self: self.spec.version)
@@ -27,14 +27,18 @@ class Cluster:
         return bool(self.proxies.restore_links(names, fault=fault, close=close))
 
     def collect_log(self: Any, node: str, folder: Path, *, since_s: float) -> None:
-        """Write one container's log as `collect_logs` does."""
-        self._services.collect_log(node, folder, since_s=since_s)
+        """Write one service's log as `collect_logs` does."""
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / f"{node}.log").write_bytes(self._services.log(node, since_s=since_s))
 
     def guard(self, on_refusal: Callable[[str], None]) -> None:
         """Protect what others have on the cluster; on one that onceproof has started they have nothing."""
 
     def _container(self: Any, node: str) -> Any:
         return self._services.container(node)
+
+    def _create(self: Any, service: str, **options: Any) -> None:
+        self._services.create(service, **options)
 
 
 class NoNodes:

@@ -1,11 +1,12 @@
 """The suites of release 0.2.0, which took `batch.Options` where today's take a `Runner`."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from types import MappingProxyType
 
 from onceproof.compat.batch import Options, runner_of
+from onceproof.harness.artifacts import clients, images
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model.scenario import Scenario
@@ -131,3 +132,10 @@ def explore(
 def repeat_command(each: Scenario, seed: int, path: str = "") -> str:
     """Return `repeat.command` for a scenario whose file `path` is in the folder of its runs, as a battery's are."""
     return repeat.command(each, seed, runs=Path(path).parent if path else Path("runs"), source=path)
+
+
+def prepare(wanted: Iterable[tuple[str, str]]) -> None:
+    """Build or fetch what pairs of a Kafka version and a client need in containers."""
+    for version, client in sorted(set(wanted)):
+        images.kafka(version)
+        clients.prepare(client)

@@ -365,7 +365,11 @@ class Run:
 
     def _versions(self) -> dict[str, str]:
         packages = ("onceproof", "confluent-kafka", "pyspark")
-        return {"kafka": self.cluster.version, **{name: version(name) for name in packages}}
+        return {
+            "kafka": self.cluster.version,
+            "runtime": self.cluster.runtime,
+            **{name: version(name) for name in packages},
+        }
 
     def _report(self) -> None:
         """Write the report. An error is only shown, since the verdict does not depend on the report."""

@@ -280,10 +280,7 @@ def _named(kind: Sequence[str]) -> str:
 
 def _draw(kinds: Sequence[Kind], file: Path) -> None:
     """Draw, for each kind, the rate at which something was found and its interval."""
-    import matplotlib
-
-    matplotlib.use("svg")
-    from matplotlib import pyplot as plt
+    from onceproof.report.plotting import pyplot as plt
 
     shown = [kind for kind in kinds if kind.judged]
     with plt.rc_context({"svg.fonttype": "none", "svg.hashsalt": "onceproof", "font.size": 9}):

@@ -18,16 +18,17 @@ from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.artifacts import clients, features, images, jars, java, versions
+from onceproof.harness.artifacts import clients, features, jars, java, versions
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
-from onceproof.harness.cluster import app_container, disks, standalone
+from onceproof.harness.cluster import disks, loopback, runtimes, standalone
 from onceproof.harness.context import load_settings
 from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.model import databases, registry
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.plan import TAIL_S
 from onceproof.harness.model.scenario import Scenario
+from onceproof.suite import provision
 from onceproof.verifiers.evidence.check import Check
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark.time_limit import limit_s
@@ -55,10 +56,11 @@ def check(scenario: Scenario, where: str, master: str = "local[*]") -> None:
     """Raise BadInput, whose message begins with `where`, when the scenario cannot be run and collected by `master`.
 
     Missing jars and clients are downloaded. Raises HarnessError when that fails. The BadInput is an Unavailable if the
-    scenario needs root, disk space or an image that this user cannot make.
+    scenario needs root, disk space, or containers that its runtime does not have. No image is made (`provision`).
     """
     steps: tuple[Callable[[Scenario], str], ...] = (
         _combination,
+        partial(_runtime, master),
         _releases,
         _features,
         _checks,
@@ -82,7 +84,7 @@ def check(scenario: Scenario, where: str, master: str = "local[*]") -> None:
 
 
 def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
-    """Return why a suite skips each of these scenarios; an empty string for one that it runs.
+    """Return why a suite skips each of these scenarios; an empty string for one that it runs, which is provisioned.
 
     It skips what this machine cannot run, and a variant of a scenario of which another variant is accepted. Raises
     BadInput for any other refusal, which is a mistake in the scenario, and when nothing is left to run.
@@ -91,6 +93,7 @@ def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
     for scenario in scenarios:
         try:
             check(scenario, scenario.name, master)
+            provision.make(scenario, scenario.name)
             errors.append(None)
         except BadInput as error:
             errors.append(error)
@@ -100,6 +103,23 @@ def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
         if refusal is not None and (name not in sound or None not in errors):
             raise refusal
     return [str(error or "").removeprefix(f"{name}: ") for name, error in named]
+
+
+def _runtime(master: str, scenario: Scenario) -> str:
+    """Raise Unavailable when the runtime cannot be used, or the scenario needs containers and it has none."""
+    cluster, own = scenario.cluster, not scenario.cluster.bootstrap
+    needs = {
+        "app.image": scenario.app is not None and any(each.image for each in scenario.app.programs),
+        "cluster.disk_mb": cluster.disk_mb is not None,
+        "cluster.system": cluster.system != _KAFKA,
+        **{f"cluster.settings: {key}": key in cluster.settings for key in loopback.RESERVED},
+        "--spark-master: a cluster of `onceproof spark up`": own and bool(standalone.containers_of(master)),
+    }
+    if own:
+        runtimes.of(cluster)
+    for what in (what for what, needed in needs.items() if needed):
+        runtimes.require_containers(cluster, what)
+    return ""
 
 
 def _reached(master: str, scenario: Scenario) -> str:
@@ -206,7 +226,8 @@ def _program(scenario: Scenario) -> str:
     """Prepare an application, and return whether its program is missing. Raises BadInput as `AppSpec.prepare` does."""
     if scenario.app is None:
         return ""
-    scenario.app.prepare()
+    if not any(each.image for each in scenario.app.programs):  # else its build may make an image
+        scenario.app.prepare()
     if scenario.app.port:
         FixedPort(scenario.app.port, "127.0.0.1:1").close()
     return next(filter(None, map(_missing_program, scenario.app.programs)), "")
@@ -214,7 +235,6 @@ def _program(scenario: Scenario) -> str:
 
 def _missing_program(app: AppSpec) -> str:
     if app.image is not None:
-        app_container.ready(app.image)
         return ""
     program = app.command[0]
     named = str(app.place / program) if "/" in program else program
@@ -224,10 +244,7 @@ def _missing_program(app: AppSpec) -> str:
 
 
 def _databases(scenario: Scenario) -> str:
-    """Return which variable of the environment that the URL of a database names is not set, and make an image ready.
-
-    Raises Unavailable when PostgreSQL's image is needed and cannot be made.
-    """
+    """Return which variable of the environment that the URL of a database names is not set."""
     own, described = scenario.workload.database, scenario.description
     tables = {**described.loads, **described.outputs} if described else {}
     urls = {f"{described.key_of(name)}.jdbc": each.jdbc for name, each in tables.items() if described}
@@ -237,8 +254,6 @@ def _databases(scenario: Scenario) -> str:
             databases.address(url)
         except BadInput as error:
             return f"{where}: {error}"
-    if own == databases.POSTGRESQL:
-        images.postgresql()
     return ""
 
 

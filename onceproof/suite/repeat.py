@@ -17,6 +17,7 @@ import tomli_w
 
 from onceproof.harness.base import files, paths, redaction
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.cluster import runtimes
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import RandomSpec, WorkloadSpec
@@ -40,6 +41,7 @@ def command(
     OSError when the copy cannot be written.
     """
     flags = ("" if faults else " --no-faults") + (" --mode ledger" if mode == "ledger" else "")
+    flags += f" --runtime {runtime}" if (runtime := runtimes.option()) else ""
     if (options := _options(each)) is not None:
         return f"onceproof run {each.name} --seed {seed}{options}{flags}"
     text = tomli_w.dumps(_document(each))

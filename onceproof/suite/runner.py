@@ -25,7 +25,7 @@ from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import failed, spark_warmup
 from onceproof.run.run import Run
-from onceproof.suite import preflight, repeat
+from onceproof.suite import preflight, provision, repeat
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.pending_verdict import PendingVerdict
 
@@ -70,15 +70,18 @@ class Runner:
         with self.progress:
             self._keep_clusters_of(())
 
-    def check(self, scenarios: Mapping[str, Scenario]) -> None:
+    def check(self, scenarios: Mapping[str, Scenario], *, dry_run: bool = False) -> None:
         """Make the folder, and raise as `preflight` does if it, the machine or a scenario cannot be used.
 
-        A scenario's key is its file or its name, with which a refusal begins.
+        A scenario's key is its file or its name, with which a refusal begins. Once all are accepted, what their runtime
+        needs is made (`provision`), unless it is a `dry_run`.
         """
         preflight.writable(self.folder)
         preflight.machine(self.master)
         for where, scenario in scenarios.items():
             preflight.check(scenario, where, self.master)
+        for where, scenario in () if dry_run else scenarios.items():
+            provision.make(scenario, where)
 
     def refusals(self, scenarios: Sequence[Scenario]) -> list[str]:
         """Check as `check` does, but return why each scenario is to be skipped (`preflight.refusals`)."""

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import chdir, closing
 from pathlib import Path
 
-from onceproof.cli import commands, scenarios
+from onceproof.cli import commands
 from onceproof.harness.base import files, paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.pool import Clusters
@@ -74,7 +74,6 @@ def _run(cell: Cell, folder: Path, clusters: Clusters) -> battery.PlanResult:
         [(_, path)] = battery.write(Path(cell.file), folder, [cell.plan])
         loaded = scenario.load(path)
         runner.check({str(path): loaded})
-        scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
         return battery.result_of(cell.plan, runner.run(loaded, 1), runner)
 
 

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from contextlib import chdir, closing
 from pathlib import Path
 
-from onceproof.cli import commands, scenarios
+from onceproof.cli import commands
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster.pool import Clusters
@@ -62,7 +62,6 @@ def _explore(name: str, folder: Path, clusters: Clusters, options: argparse.Name
     with chdir(place), Runner(folder=folder, quiet=False, source=file, shared_clusters=clusters) as runner:
         loaded = scenario.load(file)
         state = start.checked_state(runner, file, loaded, seed=None, resume=options.resume)
-        scenarios.prepare([(loaded.cluster.version, loaded.workload.client)])
         Explorer(CellRunner(file=file, loaded=loaded, runner=runner), state, Limits(), commands.say).explore()
     commands.say(f"{name}: {state.summary}; {state.runs} runs in {state.seconds:.0f} s")
     return state

@@ -125,7 +125,7 @@ class Noted(FaultEvent):
 
 
 class NodeState(FaultEvent):
-    """A fault acted on a node. `before` and `state` are the states of its container, as Docker reports them."""
+    """A fault acted on a node. `before` and `state` are its states, as the runtime reports them."""
 
     kind: ClassVar = "node-state"
     node: str

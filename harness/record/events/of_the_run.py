@@ -56,7 +56,7 @@ class HarnessFailed(Event):
 
 
 class NodeExited(Event):
-    """A container exited with status `code`, although no fault and no step of the run stopped it."""
+    """A node or a proxy exited with status `code`, although no fault and no step of the run stopped it."""
 
     kind: ClassVar = "node-exited"
     node: str

@@ -1,29 +1,32 @@
 """Old names of clusters, of the context of faults, and of the steps of a run."""
 
-_COMPOSE = "harness.cluster.compose_cluster:ComposeCluster"
-_OF_CLUSTERS = ("apps_network", "collect_log", "heal_links", "links_of_worker")
+_STARTED = "harness.cluster.started_cluster:StartedCluster"
+_OF_CLUSTERS = ("apps_network", "heal_links", "links_of_worker", "_container", "_create")
 _OF_NODES = (
     *("kill", "stop", "start", "pause", "resume", "state", "exit_code", "replace", "image"),
     *("take_log_directory", "give_log_directories_back", "fill_disk", "make_room"),
-    *("put_database", "take_database_out", "_create"),
+    *("put_database", "take_database_out"),
 )
 
 MODULES: dict[str, tuple[str, ...]] = {
-    "harness.cluster.cluster": ("harness.cluster.compose_cluster",),
-    "harness.cluster.nodes": ("harness.cluster.compose_cluster",),
+    "harness.cluster.cluster": ("harness.cluster.started_cluster",),
+    "harness.cluster.nodes": ("harness.cluster.started_cluster",),
     "harness.context.created": ("harness.context.owned_resources",),
 }
 NAMES: dict[str, dict[str, str]] = {
-    "harness.cluster.cluster": {"Cluster": "ComposeCluster"},
-    "harness.cluster.nodes": {"Nodes": "ComposeCluster"},
-    "harness.cluster.compose_cluster": {
-        f"ComposeCluster.{name}": f"compat.clusters:Cluster.{name}"
+    "harness.cluster.cluster": {"Cluster": "StartedCluster"},
+    "harness.cluster.nodes": {"Nodes": "StartedCluster"},
+    "harness.cluster.started_cluster": {
+        f"StartedCluster.{name}": f"compat.clusters:Cluster.{name}"
         for name in (*_OF_CLUSTERS, "creations", "guard", "version")
     },
     "harness.cluster.existing": {
-        **{f"ExistingCluster.{name}": f"compat.clusters:Cluster.{name}" for name in (*_OF_CLUSTERS, "_container")},
-        **{f"ExistingCluster.{name}": f"{_COMPOSE}.{name}" for name in _OF_NODES},
+        **{f"ExistingCluster.{name}": f"compat.clusters:Cluster.{name}" for name in (*_OF_CLUSTERS, "collect_log")},
+        **{f"ExistingCluster.{name}": f"{_STARTED}.{name}" for name in _OF_NODES},
         "ExistingCluster.nodes": "compat.clusters:NoNodes.nodes",
+    },
+    "harness.cluster.pool": {
+        name: f"harness.cluster.cleanup:{name}" for name in ("clean", "in_use", "record_process", "remove")
     },
     "harness.context.created": {"Created": "OwnedResources"},
     "harness.context.instances": {

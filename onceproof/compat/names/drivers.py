@@ -19,7 +19,7 @@ MODULES: dict[str, tuple[str, ...]] = {
 }
 NAMES: dict[str, dict[str, str]] = {
     "cli.once": {"once": "run"},
-    "cli.scenarios": {"repeat_command": "compat.suites:repeat_command"},
+    "cli.scenarios": {"prepare": "compat.suites:prepare", "repeat_command": "compat.suites:repeat_command"},
     "pytest_aliases": {"configure": "pytest_configure"},
     "suite.battery": {
         "Tried": "PlanResult",

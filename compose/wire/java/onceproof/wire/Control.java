@@ -113,7 +113,7 @@ final class Control {
             for (String line = lines.readLine(); line != null; line = lines.readLine()) {
                 try {
                     obey(JSON.readTree(line));
-                    answer(events, Map.of("event", "done"));
+                    answer(events, Map.of("event", "done", "at", System.nanoTime() / 1e9));
                 } catch (JsonProcessingException | RuntimeException error) {
                     answer(events, Map.of("event", "refused", "why", error.toString()));
                 }

@@ -23,7 +23,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
  *
  * <pre>
  * Proxy LINKS.json         the link number i of the file is accepted on port 20000 + i, and leads to its upstream
- * Proxy LINKS.json PORT    outside of a container: on 127.0.0.1, each link on its {@code port}
+ * Proxy LINKS.json PORT    outside of a container: each link on its {@code port}, of its {@code host} or 127.0.0.1
  * </pre>
  *
  * Whoever controls it connects to port 8475, or to PORT ({@link Control}).
@@ -83,7 +83,8 @@ public final class Proxy {
         for (JsonNode each : new ObjectMapper().readTree(new File(arguments[0]))) {
             String[] upstream = each.get("upstream").asText().split(":");
             ServerSocketChannel server = ServerSocketChannel.open();
-            server.bind(new InetSocketAddress(host, each.path("port").asInt(LINK_PORTS + number++)), BACKLOG);
+            InetAddress own = each.has("host") ? InetAddress.getByName(each.get("host").asText()) : host;
+            server.bind(new InetSocketAddress(own, each.path("port").asInt(LINK_PORTS + number++)), BACKLOG);
             server.configureBlocking(false);
             SelectionKey key = server.register(selector, SelectionKey.OP_ACCEPT);
             links.put(key, new Link(each.get("name").asText(), upstream[0], Integer.parseInt(upstream[1])));

@@ -1,4 +1,4 @@
-"""A cluster that Docker Compose starts: three brokers and three controllers in containers, each behind Toxiproxy."""
+"""A cluster that onceproof starts: three brokers and three controllers, each behind Toxiproxy, in either runtime."""
 
 # ruff: noqa: D102  # the protocols describe the methods
 
@@ -11,48 +11,47 @@ from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
 
-from onceproof.harness.artifacts import images
-from onceproof.harness.base import host, paths
+from onceproof.harness.base import paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.cluster import composed, disks, formatted, topology
+from onceproof.harness.cluster import disks, formatted, topology
 from onceproof.harness.cluster.addresses import Address
 from onceproof.harness.cluster.admin import Admin, Admins
-from onceproof.harness.cluster.containers import LABEL, already, remove
+from onceproof.harness.cluster.compose_services import ComposeServices
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.links import Proxies
+from onceproof.harness.cluster.local_services import LocalServices
 from onceproof.harness.cluster.properties import properties
-from onceproof.harness.cluster.protocols import Cluster, Database, Nodes, OnEvent
+from onceproof.harness.cluster.protocols import Cluster, Database, Nodes, OnEvent, Services
 from onceproof.harness.cluster.request_proxy import Wire
-from onceproof.harness.cluster.services import Services
 from onceproof.harness.model import capabilities
 from onceproof.harness.model.spec import ClusterSpec
 
 _UP_DEADLINE_S = 90
 _SLOW_START_S = 30  # until then the logs are not read for progress, which takes time from the nodes
-_FREEZE_DEADLINE_S = 15
-_STOP_DEADLINE_S = 30
 _LOGGER = re.compile(rb"\(([\w.$]+)\)$", re.MULTILINE)  # at the end of a line of a node's log
-_LOG_LINES = 1_000
 _STACK = ("\tat ", "\t... ")  # how lines of Java's stack traces begin
+_RUNTIMES: dict[str, Callable[[ClusterSpec, Address, Path], Services]] = {
+    "docker": ComposeServices,
+    "local": LocalServices,
+}
 
 
-class ComposeCluster(Cluster, Nodes, Database):
+class StartedCluster(Cluster, Nodes, Database):
     """The cluster of a table `[cluster]`. `nodes` has the names of its nodes, with `database` while there is one."""
 
     cleanup_s = 5.0
 
-    def __init__(self, spec: ClusterSpec, address: Address) -> None:
+    def __init__(self, spec: ClusterSpec, address: Address, runtime: str = "docker") -> None:
         self.spec, self.system, self.version = spec, capabilities.system_of(spec), spec.version
         self.address, self.folder = address, paths.clusters_dir() / address.name
         self.brokers, self.used_up = topology.BROKERS, False
         self.wire: Wire | None = None
         self.nodes: tuple[str, ...] = topology.NODES
-        self._services = Services(address.name, Redaction(spec.settings))
-        self._container = self._services.container
-        self.proxies = Proxies(address.toxiproxy_port, restart=self._services.restart_toxiproxy)
+        self.runtime, self._services = runtime, _RUNTIMES[runtime](spec, address, self.folder)
+        self.proxies = Proxies(address.toxiproxy_port, self._services.links, self._services.restart_toxiproxy)
         self._admins = Admins(self.connection(topology.OBSERVER_LANE), address.name)
 
     @property
@@ -75,7 +74,7 @@ class ComposeCluster(Cluster, Nodes, Database):
     # Start and removal
 
     def write_files(self) -> None:
-        """Write the environment for Compose, and `cluster.json` for processes that reuse the cluster."""
+        """Write what the runtime needs, and `cluster.json` for processes that reuse the cluster."""
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         for node in topology.NODES:
             (self.folder / "data" / node).mkdir(parents=True, exist_ok=True)
@@ -83,17 +82,20 @@ class ComposeCluster(Cluster, Nodes, Database):
                 disks.mount(self.folder / "data" / node, self.spec.disk_mb)
             # A file, since no value of a scenario may become a part of Compose's environment.
             (self.folder / "data" / node / "settings.properties").write_text(properties(self.spec.settings))
-        user = host.container_user(self._services.engine.info())
-        environment = composed.environment(self.spec, self.system, self.address, self.folder / "data", user)
         formatted.use(self.spec, self.folder / "data")
-        composed.write_environment(self.folder, environment)
-        described = {"schema_version": 1, "spec": self.spec.described(), "address": asdict(self.address)}
+        self._services.write_files()
+        described = {
+            "schema_version": 2,
+            "spec": self.spec.described(),
+            "address": asdict(self.address),
+            "runtime": self.runtime,
+        }
         (self.folder / "cluster.json").write_text(json.dumps(described, indent=1, sort_keys=True) + "\n")
 
     def up(self) -> None:
-        """Start all containers. An error says which nodes do not run, with their last lines, and where the logs are."""
+        """Start all services. An error says which nodes do not run, with their last lines, and where the logs are."""
         try:
-            composed.start(self.system, self.folder)
+            self._services.start_all()
             self.await_brokers("three registered brokers", abort=self._check_running)
         except HarnessError as error:
             raise type(error)(f"{error}{self._why_not_up()}") from None
@@ -101,16 +103,16 @@ class ComposeCluster(Cluster, Nodes, Database):
 
     def await_brokers(self, what: str, abort: Callable[[], None] = lambda: None) -> None:
         """Wait until all brokers are registered. Raises DeadlineError after 90 seconds in which no node got further."""
-        began = time.monotonic()
+        began, since_s = time.monotonic(), time.time()
 
         def progress() -> tuple[int, ...]:
-            return self._start_stages() if time.monotonic() - began > _SLOW_START_S else ()
+            return self._start_stages(since_s) if time.monotonic() - began > _SLOW_START_S else ()
 
         until(what, self._registered, deadline_s=_UP_DEADLINE_S, every_s=0.5, abort=abort, progress=progress)
 
-    def _start_stages(self) -> tuple[int, ...]:
+    def _start_stages(self, since_s: float) -> tuple[int, ...]:
         """Return how many of its classes each node has logged from. A node that only retries logs from no new one."""
-        return tuple(len(set(_LOGGER.findall(self._container(node).logs(tail=_LOG_LINES)))) for node in topology.NODES)
+        return tuple(len(set(_LOGGER.findall(self._services.log(node, since_s=since_s)))) for node in topology.NODES)
 
     def _check_running(self) -> None:
         """Raise HarnessError as soon as a node has exited: nothing restarts it while the cluster starts."""
@@ -123,8 +125,8 @@ class ComposeCluster(Cluster, Nodes, Database):
         folder = paths.home() / "failed" / self.address.name
         nodes_by_end: dict[str, list[str]] = {}
         for node in (*topology.NODES, "toxiproxy"):
-            with suppress(Exception):  # there may be no such container, or no engine
-                self._services.collect_log(node, folder, since_s=0)
+            with suppress(Exception):  # there may be no such service, or no engine
+                self.collect_log(node, folder, since_s=0)
                 if (state := self.state(node)) != "running":
                     lines = (folder / f"{node}.log").read_text(errors="replace").splitlines()
                     messages = [line for line in lines if line and not line.startswith(_STACK)]
@@ -134,17 +136,14 @@ class ComposeCluster(Cluster, Nodes, Database):
 
     def down(self) -> None:
         self._admins.close()
-        remove(self.address.name, self._services.engine)
+        self._services.remove_all()
         disks.remove(self.folder)
-        self._services.engine.close()
 
     def healthy(self) -> bool:
         if self.used_up:
             return False
         try:
-            mine = self._services.engine.containers.list(all=True, filters={"label": f"{LABEL}={self.address.name}"})
-            running = sum(container.status == "running" for container in mine)
-            return running == len(topology.NODES) + 1 and self.proxies.healthy() and self._registered()
+            return self._services.running() == len(topology.NODES) + 1 and self.proxies.healthy() and self._registered()
         except Exception:  # a cluster that cannot be queried is not healthy
             return False
 
@@ -167,20 +166,25 @@ class ComposeCluster(Cluster, Nodes, Database):
     def collect_logs(self, folder: Path, *, since_s: float) -> None:
         services = (*self.nodes, "toxiproxy")
         with ThreadPoolExecutor(len(services)) as pool:
-            list(pool.map(lambda each: self._services.collect_log(each, folder, since_s=since_s), services))
+            list(pool.map(lambda each: self.collect_log(each, folder, since_s=since_s), services))
+
+    def collect_log(self, node: str, folder: Path, *, since_s: float) -> None:
+        """Write the log of one service as `collect_logs` does."""
+        folder.mkdir(parents=True, exist_ok=True)
+        log = self._services.log(node, since_s=since_s)
+        (folder / f"{node}.log").write_bytes(Redaction(self.spec.settings).data(log))
 
     # Services that only some runs need
 
     def put_wire(
         self, links: Iterable[str], on_event: OnEvent, *, report: Iterable[str] = (), release: str = ""
     ) -> None:
-        composed.set_image(self.folder, "wire", images.wire(release or self.spec.release))
-        self._create("wire", profile="wire")
+        upstreams = self._services.start_wire(release or self.spec.release)
         self.wire = Wire(self.address.wire_port, on_event)
         if report := set(report):
             self.wire.report(report)
         wanted = set(links)
-        self.proxies.lead({link.name: link.wired for link in topology.links() if link.name in wanted})
+        self.proxies.lead({name: upstream for name, upstream in upstreams.items() if name in wanted})
 
     def take_wire_out(self) -> None:
         if self.wire is not None:
@@ -190,7 +194,7 @@ class ComposeCluster(Cluster, Nodes, Database):
             self._services.remove("wire")
 
     def put_database(self) -> None:
-        self._create(topology.DATABASE, profile=topology.DATABASE, healthy=True)
+        self._services.start_database()
         self.nodes = (*topology.NODES, topology.DATABASE)
 
     def take_database_out(self) -> None:
@@ -198,54 +202,36 @@ class ComposeCluster(Cluster, Nodes, Database):
             self.nodes = topology.NODES
             self._services.remove(topology.DATABASE)
 
-    def _create(self, service: str, *, profile: str | None = None, healthy: bool = False) -> None:
-        composed.start(self.system, self.folder, service, profile=profile, healthy=healthy)
-        self._services.planned.end(service)
-
     # Nodes
 
     def kill(self, node: str) -> None:
-        with self._services.planned.down(node):
-            # On a busy machine the engine calls a process a zombie that it has killed and not reaped yet.
-            with already("is not running"), already("is zombie"):
-                self._container(node).kill(signal="SIGKILL")
-            until(f"{node} to end", lambda: self.state(node) != "running", deadline_s=_STOP_DEADLINE_S)
+        self._services.kill(node)
 
     def stop(self, node: str) -> None:
-        with self._services.planned.down(node):
-            self._container(node).stop(timeout=_STOP_DEADLINE_S)
+        self._services.stop(node)
 
     def start(self, node: str) -> None:
-        self._container(node).start()
-        self._services.planned.end(node)
+        self._services.start(node)
 
     def pause(self, node: str) -> None:
-        def frozen() -> bool:  # on a busy machine the cgroup freezer may not be done in time; then it is tried again
-            with already("already paused"):
-                self._container(node).pause()
-            return True
-
-        until(f"{node} to be frozen", frozen, deadline_s=_FREEZE_DEADLINE_S)
+        self._services.pause(node)
 
     def resume(self, node: str) -> None:
-        with already("is not paused"):
-            self._container(node).unpause()
+        self._services.resume(node)
 
     def state(self, node: str) -> str:
-        return str(self._container(node).status)
+        return self._services.state(node)
 
     def exit_code(self, node: str) -> int:
-        return int(self._container(node).attrs["State"]["ExitCode"])
+        return self._services.exit_code(node)
+
+    def image(self, node: str) -> str:
+        return self._services.image(node)
 
     def replace(self, node: str, version: str) -> None:
         self.used_up = True
         self.stop(node)
-        self._services.keep_log(node)
-        composed.set_image(self.folder, node, self.system.image(version))
-        self._create(node)
-
-    def image(self, node: str) -> str:
-        return str(self._container(node).attrs["Config"]["Image"])
+        self._services.replace(node, version)
 
     def take_log_directory(self, broker: str) -> None:
         folder = self.log_dirs()[broker]

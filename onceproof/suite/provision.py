@@ -1,0 +1,42 @@
+"""Build, pull and fetch what the runtime needs for a scenario, before its cluster starts.
+
+`onceproof check` and `--dry-run` leave this out, so they make no image.
+"""
+
+from onceproof.harness.artifacts import images, kafka_classes, toxiproxy
+from onceproof.harness.base.errors import BadInput, Unavailable
+from onceproof.harness.cluster import app_container, local_database, runtimes
+from onceproof.harness.model import databases
+from onceproof.harness.model.scenario import Scenario
+
+
+def make(scenario: Scenario, where: str) -> None:
+    """Make what is missing for a scenario that `preflight.check` accepts, and raise as that does."""
+    try:
+        _of_cluster(scenario)
+        _of_application(scenario)
+    except BadInput as error:
+        raise (Unavailable if isinstance(error, Unavailable) else BadInput)(f"{where}: {error}") from None
+
+
+def _of_cluster(scenario: Scenario) -> None:
+    cluster = scenario.cluster
+    if cluster.bootstrap:
+        toxiproxy.program()
+        return
+    in_containers = runtimes.of(cluster).name == "docker"
+    if not in_containers:
+        toxiproxy.program()
+    upgrades = [fault.model_dump()["to"] for fault in scenario.faults if fault.name == "upgrade"]
+    for version in (cluster.version, *upgrades) if cluster.system == "kafka" else ():
+        (images.kafka if in_containers else kafka_classes.archive)(version)
+    if scenario.workload.database == databases.POSTGRESQL:
+        (images.postgresql if in_containers else local_database.prepare)()
+
+
+def _of_application(scenario: Scenario) -> None:
+    named = [each.image for each in scenario.app.programs if each.image] if scenario.app else []
+    if scenario.app and named:
+        scenario.app.prepare()  # its `build` may make the images
+    for image in named:
+        app_container.ready(image)
