@@ -1,5 +1,7 @@
 # `make chaos` runs the main scenario and prints its verdict and the path of its report. `make test` is the gate for each
-# change, and `make test-all` has the `long` tests too. They begin with `make setup`, which installs what is missing.
+# change, and `make test-all` has the `long` tests too. They begin with `make setup`, which installs what is missing:
+# as root, a Docker engine too. `make chaos` writes only to the checkout, the cache and an engine that answers.
+# RUNTIME=local or RUNTIME=docker chooses the runtime.
 
 VENV := .venv/bin
 # The folder of the scripts in a checkout, or in an unpacked source distribution.
@@ -7,14 +9,19 @@ CI := $(firstword $(wildcard ci onceproof/ci))
 SCRIPTS := $(wildcard $(CI)/*.sh $(CI)/nightly .ci/run onceproof/compose/*/*.sh)
 SEED ?=
 SEED_OPTION := $(if $(SEED),--seed $(SEED))
+RUNTIME ?=
+RUNTIME_OPTION := $(if $(RUNTIME),--runtime $(RUNTIME))
 BASE ?= HEAD
-WITHOUT_CLUSTER := $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants tests/releases
-WITH_CLUSTER := $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
+WITH_JAVA := bash $(CI)/java.sh
+WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants tests/releases
+WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 
 .PHONY: chaos test test-all workflows frameworks clients mutants conditions check format unit docs setup tools lock hashes package clean
 
-chaos: setup
-	$(VENV)/onceproof run copy-under-fire $(SEED_OPTION)
+chaos: export ONCEPROOF_NO_PACKAGES := 1
+chaos:
+	@bash $(CI)/setup.sh $(RUNTIME_OPTION)
+	$(VENV)/onceproof run copy-under-fire $(strip $(SEED_OPTION) $(RUNTIME_OPTION))
 
 test: setup check
 	@bash $(CI)/browser.sh
@@ -24,19 +31,19 @@ test: setup check
 # A failure in one part does not keep the others from running.
 test-all: setup check
 	@bash $(CI)/browser.sh
-	@status=0; $(WITHOUT_CLUSTER) || status=1; $(WITH_CLUSTER) || status=1; bash $(CI)/ranges.sh || status=1; exit $$status
+	@status=0; $(WITHOUT_CLUSTER) || status=1; $(WITH_CLUSTER) || status=1; $(WITH_JAVA) bash $(CI)/ranges.sh || status=1; exit $$status
 
 unit: tools
-	$(VENV)/pytest tests/unit tests/releases -m "not long"
+	$(WITH_JAVA) $(VENV)/pytest tests/unit tests/releases -m "not long"
 
 mutants: tools
 	@mkdir -p build
-	$(VENV)/python -m tests.mutants.run build/mutants.md
+	$(WITH_JAVA) $(VENV)/python -m tests.mutants.run build/mutants.md
 
 # Removes each condition of the verifiers that differ from BASE in turn. With BASE= it takes all, for hours.
 conditions: tools
 	@mkdir -p build
-	$(VENV)/python -m tests.mutants.conditions --table build/conditions.md $(if $(BASE),--changed-since $(BASE))
+	$(WITH_JAVA) $(VENV)/python -m tests.mutants.conditions --table build/conditions.md $(if $(BASE),--changed-since $(BASE))
 
 # The examples of frameworks under faults, for about an hour. Rewrites the table in docs/frameworks.md.
 frameworks: setup
@@ -68,12 +75,12 @@ docs: tools
 	NO_MKDOCS_2_WARNING=1 $(VENV)/mkdocs build --strict
 
 setup:
-	@bash $(CI)/setup.sh
+	@bash $(CI)/setup.sh $(RUNTIME_OPTION)
 
 # Java and the Python environment, for what needs no cluster.
 tools:
-	@bash $(CI)/java.sh
 	@bash $(CI)/python.sh
+	@$(WITH_JAVA)
 
 # The lock names no index: whoever installs from it uses the index that is configured.
 lock: tools
@@ -81,6 +88,8 @@ lock: tools
 	  --python-version 3.11 --extra dev pyproject.toml --output-file requirements.lock
 	printf '%s\n' 'uv' | $(VENV)/uv pip compile --quiet --universal --generate-hashes --no-emit-index-url --no-header \
 	  --no-annotate --python-version 3.11 --output-file $(CI)/uv.lock -
+	printf '%s\n' 'zstandard' | $(VENV)/uv pip compile --quiet --universal --generate-hashes --no-emit-index-url --no-header \
+	  --no-annotate --no-deps --python-version 3.8 --output-file $(CI)/zstandard.lock -
 
 # The hashes of the releases that are known: downloads them all, which takes some minutes.
 hashes: tools

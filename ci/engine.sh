@@ -3,36 +3,48 @@
 # shellcheck source=lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-engine_log=/var/log/onceproof-dockerd.log
+engine_log=$home/engine.log
 
 engine_answers() { docker info --format '{{.ServerVersion}}' 2>/dev/null | grep -q .; }
 compose_v2() { docker compose version --short 2>/dev/null | grep -qE '^v?([2-9]|[1-9][0-9])'; }
 
 start_engine() {
-  if [ -d /run/systemd/system ]; then systemctl start docker; else
+  local pid='' deadline=$((SECONDS + 60))
+  if [ -d /run/systemd/system ]; then
+    systemctl start docker 2>/dev/null || missing "the Docker engine did not start (see journalctl -u docker)"
+  else
+    mkdir -p "$home"
     setsid dockerd >"$engine_log" 2>&1 </dev/null &
-    record engine $!
+    pid=$!
+    record engine "$pid"
   fi
-  wait_for 60 "the Docker engine (see $engine_log)" engine_answers
+  until engine_answers; do
+    if [ -n "$pid" ] && ! kill -0 "$pid" 2>/dev/null; then
+      missing "the Docker engine ended at its start: $(grep . "$engine_log" | tail -n 1 | cut -c -200) (see $engine_log)"
+    fi
+    if ((SECONDS >= deadline)); then
+      [ -z "$pid" ] || kill -TERM "$pid"
+      missing "the Docker engine did not answer within 60 s${pid:+ (see $engine_log)}"
+    fi
+    sleep 0.25
+  done
 }
-
-hint='a Docker engine with Compose v2 that this user may use (Debian or Ubuntu: run this once as root, or apt-get install docker.io docker-compose-v2)'
 
 if engine_answers && compose_v2; then
   there "Docker engine $(docker info --format '{{.ServerVersion}}'), Compose $(docker compose version --short)"
   exit 0
 fi
-may_install || missing "$hint"
+may_install || missing "only $installers install and start one"
 if [ -n "$dry_run" ]; then
-  would_add_newer_debian
+  if ! compose_v2 || ! command -v dockerd >/dev/null; then would_add_newer_debian; fi
   command -v dockerd >/dev/null || engine_answers || would "install a Docker engine by apt-get"
   compose_v2 || would "install Compose v2 by apt-get"
   engine_answers || would "start the Docker engine"
   exit 0
 fi
 
-add_newer_debian
 packages=()
+if ! compose_v2 || ! command -v dockerd >/dev/null; then add_newer_debian; fi
 engine_answers || command -v dockerd >/dev/null || packages+=("$(from_newer docker.io)" iptables)
 if ! compose_v2; then
   apt_update
@@ -44,4 +56,4 @@ if ! compose_v2; then
 fi
 [ ${#packages[@]} = 0 ] || apt_install "${packages[@]}"
 engine_answers || { say "starting the Docker engine"; start_engine; }
-compose_v2 || missing "$hint"
+compose_v2 || missing "the packages that were installed have no Compose v2"

@@ -2,9 +2,10 @@
 #
 # The scripts work in a checkout and in an installed package, and do not write to the folder that they are in.
 #
-#   ONCEPROOF_PYTHON    the interpreter that has onceproof installed (default: the checkout's .venv/bin/python)
-#   ONCEPROOF_HOME      the cache of downloads and state (default: ~/.cache/onceproof)
-#   ONCEPROOF_DRY_RUN   if not empty, the scripts say what is there and what they would do, and change nothing
+#   ONCEPROOF_PYTHON       the interpreter that has onceproof installed (default: the checkout's .venv/bin/python)
+#   ONCEPROOF_HOME         the cache of downloads and state (default: ~/.cache/onceproof)
+#   ONCEPROOF_DRY_RUN      if not empty, the scripts say what is there and what they would do, and change nothing
+#   ONCEPROOF_NO_PACKAGES  if not empty, they do not call apt or start an engine, even as root
 #
 # What they install is recorded in $home/installed, one line each, so that `onceproof clean --all` removes that only:
 # package NAME, file PATH, image NAME, engine PID.
@@ -18,6 +19,7 @@ project=$root
 [ -e "$project/pyproject.toml" ] || project=$(dirname "$root")
 python=${ONCEPROOF_PYTHON:-$project/.venv/bin/python}
 home=${ONCEPROOF_HOME:-$HOME/.cache/onceproof}
+[[ $home == /* ]] || home=$PWD/$home
 dry_run=${ONCEPROOF_DRY_RUN:-}
 
 # macOS has the same program under another name.
@@ -41,12 +43,13 @@ record() {
   printf '%s %s\n' "$1" "$2" >>"$home/installed"
 }
 
-# pinned NAME: the hash that onceproof keeps of an image or a Go module; nothing if it keeps none.
+# pinned NAME: the digest that onceproof keeps of an image; nothing if it keeps none.
 pinned() { sed -n "s|^ *\"$1\": \"\(.*\)\",\{0,1\}\$|\1|p" "$root/harness/artifacts/hashes.json"; }
 not_pinned() { say "$1 is not pinned: onceproof has no hash of it to compare with"; }
 
-# The only case in which packages are installed: as root, on Debian or Ubuntu.
-may_install() { [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; }
+# The only case in which packages are installed.
+installers="\`make setup\` and \`onceproof setup\` as root on Debian or Ubuntu"
+may_install() { [ -z "${ONCEPROOF_NO_PACKAGES:-}" ] && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; }
 
 apt_updated=
 apt_update() {
@@ -67,25 +70,13 @@ apt_install() {
   log=$(mktemp)
   before=$(installed_packages)
   DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Acquire::Retries=3 -o Dpkg::Use-Pty=0 \
-    install --no-install-recommends "$@" >"$log" 2>&1 || failed "$* (apt-get could not install them)" "$log"
+    install --no-install-recommends "$@" >"$log" 2>&1 || failed "$* (apt-get could not install them: $(tail -n 1 "$log"))" "$log"
   rm -f "$log"
   comm -13 <(printf '%s\n' "$before") <(installed_packages) | while read -r package; do record package "$package"; done
 }
 
 # has_candidate PACKAGE: whether this release of the distribution has the package.
 has_candidate() { [ -n "$(apt-cache madison "$1" 2>/dev/null)" ]; }
-
-# wait_for SECONDS WHAT COMMAND...: run the command every half second until it succeeds.
-wait_for() {
-  local seconds=$1 what=$2 i
-  shift 2
-  for ((i = 0; i < seconds * 2; i++)); do
-    if "$@" >/dev/null 2>&1; then return 0; fi
-    sleep 0.5
-  done
-  printf 'setup: waited %s s for %s\n' "$seconds" "$what" >&2
-  return 1
-}
 
 # shellcheck source=/dev/null
 . /etc/os-release 2>/dev/null || true

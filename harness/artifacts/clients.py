@@ -18,7 +18,7 @@ from typing import Literal
 
 from filelock import FileLock
 
-from onceproof.harness.artifacts import jars, pins
+from onceproof.harness.artifacts import jars, pins, uv
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 
@@ -102,7 +102,15 @@ def _install(wanted: str, folder: Path) -> None:
     command = [sys.executable, "-m", "uv", "pip", "install", "--quiet", "--python", sys.executable, "--no-deps"]
     command += ["--only-binary", ":all:", "--target", str(folder), "--requirements", "-"]
     command += ["--require-hashes"] if hashes else []
-    done = subprocess.run(command, input=line, capture_output=True, text=True, timeout=_INSTALL_DEADLINE_S, check=False)
+    done = subprocess.run(
+        command,
+        input=line,
+        env=uv.environment(),
+        capture_output=True,
+        text=True,
+        timeout=_INSTALL_DEADLINE_S,
+        check=False,
+    )
     if done.returncode != 0:
         raise _failure(wanted, done.stderr)
 

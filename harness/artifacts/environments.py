@@ -18,6 +18,7 @@ from pathlib import Path
 from filelock import FileLock, Timeout
 from packaging.requirements import Requirement
 
+from onceproof.harness.artifacts import uv
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 
@@ -69,7 +70,13 @@ def _uv(*arguments: str) -> None:
     command = [sys.executable, "-m", "uv", "--quiet", "--color", "never", *arguments]
     try:
         done = subprocess.run(
-            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_DEADLINE_S, check=False
+            command,
+            env=uv.environment(),
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=_DEADLINE_S,
+            check=False,
         )
     except subprocess.TimeoutExpired:
         raise HarnessError(f"{_KEY}: uv did not end within {_DEADLINE_S} s") from None

@@ -1,13 +1,12 @@
-"""Builds the container images of Kafka releases and of the request proxy, unless Docker has them.
+"""Builds the container images of Kafka releases, of the request proxy and of Toxiproxy, unless Docker has them.
 
-`ci/images.sh` builds the base image (`onceproof/jre:17`) and the images of Toxiproxy and of PostgreSQL. The image
-of a Kafka release is its base image plus the jars of the release. The tags contain a hash of the other files in the
+`ci/images.sh` pulls or makes the base image (`onceproof/jre:17`) and the image of PostgreSQL. The image of a
+Kafka release is its base image plus the jars of the release. The tags contain a hash of the other files in the
 image, so that a change of start.sh, for example, leads to a new image.
 """
 
 import hashlib
 import logging
-import os
 import shutil
 import subprocess
 import sys
@@ -19,15 +18,18 @@ import docker
 import docker.errors
 
 from onceproof.harness.artifacts import decoders, jars
+from onceproof.harness.artifacts import toxiproxy as toxiproxy_server
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
-from onceproof.harness.base import work
+from onceproof.harness.base import docker_engine, work
 from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.paths import ci_dir, compose_dir, home, jars_dir, made
 
 BASE_IMAGE = "onceproof/jre:17"
-TOXIPROXY_IMAGE = "onceproof/toxiproxy:2.12.0"
+TOXIPROXY_IMAGE = f"onceproof/toxiproxy:{toxiproxy_server.VERSION}"
 DATABASE_IMAGE = "onceproof/postgresql"
 _BUILD_DEADLINE_S, _IMAGE_DEADLINE_S = 300, 900
+_KAFKA = compose_dir() / "kafka"
+_KAFKA_PARTS = ("Dockerfile", "start.sh", "java.sh", "archive.sh", "log4j2.yaml", "log4j.properties")
 _WIRE, _WIRE_PARTS = compose_dir() / "wire", ("Dockerfile", "start.sh")
 
 
@@ -38,19 +40,33 @@ def kafka(version: str) -> str:
     HarnessError when the image cannot be built.
     """
     version = jars.release(version)  # first, so that bad input is reported even without Docker
-    folder = compose_dir() / "kafka"
-    parts = ("Dockerfile", "start.sh", "java.sh", "archive.sh", "log4j2.yaml", "log4j.properties")
-    tag = f"{_tag('kafka', version)}-{_digest(folder, parts)}"
+    tag = kafka_tag(version)
     if present(tag):
         return tag
     libs = jars.kafka(version)
     with work.folder(jars_dir()) as built:
         context = Path(built)
-        for part in parts:
-            shutil.copy(folder / part, context / part)
+        for part in _KAFKA_PARTS:
+            shutil.copy(_KAFKA / part, context / part)
         shutil.copytree(libs, context / "libs", copy_function=_link)
         _build(tag, BASE_IMAGE, context)
     return tag
+
+
+def kafka_tag(version: str) -> str:
+    """Return the tag of the image of a Kafka version, which may not exist yet."""
+    return f"{_tag('kafka', version)}-{_digest(_KAFKA, _KAFKA_PARTS)}"
+
+
+def toxiproxy() -> str:
+    """Return the tag of Toxiproxy's image; build it if it is missing. Raises HarnessError when that fails."""
+    if not present(TOXIPROXY_IMAGE):
+        program = toxiproxy_server.program()
+        with work.folder(made(jars_dir())) as built:
+            shutil.copy(program, Path(built) / "toxiproxy")
+            shutil.copy(compose_dir() / "toxiproxy" / "Dockerfile", built)
+            _build(TOXIPROXY_IMAGE, None, Path(built))
+    return TOXIPROXY_IMAGE
 
 
 def wire_tag(release: str = DEFAULT_KAFKA) -> str:
@@ -97,7 +113,11 @@ def _make_postgresql() -> str:
     """Pull or make PostgreSQL's image. Return why that failed; empty if it did not."""
     log = logging.getLogger(__name__)
     log.info("making the image %s", DATABASE_IMAGE)
-    environment = {**os.environ, "ONCEPROOF_HOME": str(made(home())), "ONCEPROOF_PYTHON": sys.executable}
+    environment = {
+        **docker_engine.environment(),
+        "ONCEPROOF_HOME": str(made(home())),
+        "ONCEPROOF_PYTHON": sys.executable,
+    }
     script = ["bash", str(ci_dir() / "images.sh"), "postgresql"]
     done = subprocess.run(
         script, capture_output=True, text=True, env=environment, timeout=_IMAGE_DEADLINE_S, check=False
@@ -120,17 +140,20 @@ def _digest(folder: Path, parts: Iterable[str]) -> str:
     return hashlib.sha256(b"".join((folder / part).read_bytes() for part in parts)).hexdigest()[:8]
 
 
-def _build(tag: str, base: str, context: Path) -> None:
-    if not present(base):
+def _build(tag: str, base: str | None, context: Path) -> None:
+    if base and not present(base):
         raise HarnessError(f"image {base} is missing; `onceproof setup` makes it")
     logging.getLogger(__name__).info("building the image %s", tag)
-    done = subprocess.run(
-        ["docker", "build", "--quiet", "--build-arg", f"BASE={base}", "--tag", tag, str(context)],
-        capture_output=True,
-        text=True,
-        timeout=_BUILD_DEADLINE_S,
-        check=False,
-    )
+    arguments = ["--build-arg", f"BASE={base}"] if base else []
+    with work.folder(jars_dir()) as state:  # of the command, which would keep it in the user's home
+        done = subprocess.run(
+            ["docker", "build", "--quiet", *arguments, "--tag", tag, str(context)],
+            env={**docker_engine.environment(), "BUILDX_CONFIG": state},
+            capture_output=True,
+            text=True,
+            timeout=_BUILD_DEADLINE_S,
+            check=False,
+        )
     if done.returncode != 0:
         raise HarnessError(f"docker build of {tag} failed: {done.stderr[-500:]}")
 

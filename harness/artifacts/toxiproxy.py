@@ -50,7 +50,15 @@ def _build(content: Path, scratch: Path) -> None:
     if found["Sum"] != pins.kept()["modules"][MODULE]:
         raise HarnessError(f"Toxiproxy: {MODULE} has the wrong sum, so it is not used")
     flags = f"-s -w -X {_PACKAGE}.Version={VERSION}"
-    command = [go, "install", "-trimpath", "-ldflags", flags, f"{_PACKAGE}/cmd/server@v{VERSION}"]
+    command = [
+        go,
+        "install",
+        "-trimpath",
+        "-gcflags=all=-dwarf=false",
+        "-ldflags",
+        flags,
+        f"{_PACKAGE}/cmd/server@v{VERSION}",
+    ]
     _output(command, environment, scratch, _BUILD_DEADLINE_S)
     (scratch / "bin" / "server").rename(content / _PROGRAM)
 

@@ -7,15 +7,10 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-import matplotlib
-
-from onceproof.report.table import Table
-
-matplotlib.use("svg")
-from matplotlib import pyplot as plt
-from matplotlib.axes import Axes
-
 from onceproof.bench.claims import CLIENTS, SPREAD, Cell
+from onceproof.report.plotting import Axes
+from onceproof.report.plotting import pyplot as plt
+from onceproof.report.table import Table
 
 _INK, _FAINT = "#1f2933", "#9aa5b1"
 _STYLE: Any = {

@@ -1,4 +1,4 @@
-"""Make the archive of Spark's classes (`verifiers/spark/archive.py`) by judging a small run; `ci/images.sh` calls it.
+"""Make the archive of Spark's classes (`verifiers/spark/archive.py`) by judging a small run; setup calls it.
 
 python -m onceproof.cli.archive            make it
 python -m onceproof.cli.archive --there    only say by the exit status whether it exists

@@ -1,22 +1,22 @@
 """Check that everything a run needs is on this machine, and say how to get what is missing."""
 
-import json
-import re
+import os
 import shutil
-import subprocess
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
+import docker
 import psutil
 
-from onceproof.harness.artifacts import images, jars, java
+from onceproof.harness.artifacts import images, jars, java, toxiproxy
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
-from onceproof.harness.base import host, paths
-from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base import docker_engine, host, paths
+from onceproof.harness.base.text import shown
+from onceproof.harness.cluster import runtimes
 
-_SETUP = "`onceproof setup` installs it (as root on Debian or Ubuntu)"
+_SETUP = "`onceproof setup` installs it"
 _ASK_DEADLINE_S = 20
 _GB = 10**9
 # The images and jars take about 1 GB; the logs of brokers, Spark's temporary files and tables of a large run the rest.
@@ -35,40 +35,38 @@ class Need:
 
 
 def checks() -> Iterator[Need]:
-    """Each need, in the order in which they depend on each other."""
-    info = _info()
-    engine = str(info.get("ServerVersion") or "")
-    yield Need(what=f"Docker engine {engine}", ok=bool(engine), how=f"start it, or: {_SETUP}")
-    problems = host.unsupported(info, _components())
+    """Each need of the runtime that a run takes, in the order in which they depend on each other."""
+    problems = host.unsupported({}, [])
     yield Need(what="platform", ok=not problems, how="; ".join(problems))
-    compose = _answers("docker", "compose", "version", "--short")
-    yield Need(what=f"Compose {compose or ''}", ok=bool(re.match(r"v?([2-9]|\d\d)", compose)), how=f"v2: {_SETUP}")
-    problem = java.problem()  # the same as what `run` refuses
-    how = f"{problem}; allowed: Java {java.OLDEST} to {java.NEWEST}: {_SETUP}"
-    yield Need(what=f"Java {java.version_on_path()}", ok=not problem, how=how)
-    yield _memory(info)
-    yield from _disks(info)
-    for tag in (images.BASE_IMAGE, images.TOXIPROXY_IMAGE):
-        yield Need(what=f"image {tag}", ok=bool(engine) and _present(tag), how=_SETUP)
-    for name in (f"kafka-{DEFAULT_KAFKA}", jars.COMPILER):
-        yield Need(what=f"jars {name}", ok=jars.fetched(name), how=_SETUP)
-
-
-def _memory(info: Mapping[str, Any]) -> Need:
-    """Whether enough memory is free here, and the engine, which may run in a virtual machine, has enough in all."""
+    detected = runtimes.detected()
+    yield Need(what=f"runtime auto: {detected.name} ({detected.why})", ok=True, how="")
+    name: str = detected.name
+    if (asked := os.environ.get(runtimes.VARIABLE) or "auto") != "auto":
+        wrong = "" if asked in runtimes.NAMES else f"allowed: {', '.join(runtimes.NAMES)}"
+        wrong = wrong or (docker_engine.problem() if asked == "docker" else "")
+        yield Need(what=f"runtime of {runtimes.VARIABLE}: {shown(asked)[:60]}", ok=not wrong, how=wrong)
+        name = name if wrong else asked
+    runtime = java.found()
+    how = f"{java.problem()}; allowed: Java {java.OLDEST} to {java.NEWEST}: {_SETUP}"
+    yield Need(what=f"Java {runtime.version} in {runtime.home}" if runtime else "Java", ok=bool(runtime), how=how)
     free = psutil.virtual_memory().available
-    engine = int(info.get("MemTotal") or _MEMORY_BYTES)
-    of_engine = f", {engine / _GB:.1f} GB in the engine" if "MemTotal" in info else ""
-    what = f"memory: {free / _GB:.1f} GB free{of_engine}"
-    return Need(what=what, ok=min(free, engine) >= _MEMORY_BYTES, how=f"a run needs {_MEMORY_BYTES // _GB} GB")
+    how = f"a run needs {_MEMORY_BYTES // _GB} GB"
+    yield Need(what=f"memory: {free / _GB:.1f} GB free", ok=free >= _MEMORY_BYTES, how=how)
+    yield from _disks(_engine_folder() if name == "docker" else None)
+    if name == "docker":
+        for tag in (images.BASE_IMAGE, images.TOXIPROXY_IMAGE):
+            yield Need(what=f"image {tag}", ok=images.present(tag), how=_SETUP)
+    else:
+        yield Need(what=f"Toxiproxy {toxiproxy.VERSION}", ok=toxiproxy.cached().exists(), how=_SETUP)
+    for each in (f"kafka-{DEFAULT_KAFKA}", jars.COMPILER):
+        yield Need(what=f"jars {each}", ok=jars.fetched(each), how=_SETUP)
 
 
-def _disks(info: Mapping[str, Any]) -> Iterator[Need]:
+def _disks(engine: Path | None) -> Iterator[Need]:
     """Whether the disks of the cache, of the current folder and, if it is of this machine, of the engine have room."""
     places = {"the cache": paths.home().absolute(), "the current folder": Path.cwd()}
-    root = Path(str(info.get("DockerRootDir") or "/nowhere"))
-    if root.is_dir():
-        places["the Docker engine"] = root
+    if engine is not None and os.access(engine, os.F_OK):
+        places["the Docker engine"] = engine
     for name, place in places.items():
         existing = next(each for each in (place, *place.parents) if each.exists())
         free = shutil.disk_usage(existing).free
@@ -76,32 +74,6 @@ def _disks(info: Mapping[str, Any]) -> Iterator[Need]:
         yield Need(what=what, ok=free >= _DISK_BYTES, how=f"a run needs {_DISK_BYTES // _GB} GB below {existing}")
 
 
-def _info() -> dict[str, Any]:
-    """What the engine tells about itself; nothing if it does not answer."""
-    try:
-        info = json.loads(_answers("docker", "info", "--format", "{{json .}}"))
-    except ValueError:
-        return {}
-    return info if isinstance(info, dict) else {}
-
-
-def _components() -> list[str]:
-    """The names of the engine's parts, and what the command `docker` says of itself."""
-    told = _answers("docker", "version", "--format", "{{range .Server.Components}}{{println .Name}}{{end}}")
-    return [*told.splitlines(), _answers("docker", "--version")]
-
-
-def _present(tag: str) -> bool:
-    try:
-        return images.present(tag)
-    except HarnessError:
-        return False
-
-
-def _answers(*command: str) -> str:
-    """What a command prints (on either stream), or an empty string if it is not installed or fails."""
-    try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=_ASK_DEADLINE_S, check=False)
-    except (OSError, subprocess.TimeoutExpired):
-        return ""
-    return (done.stdout or done.stderr).strip() if done.returncode == 0 else ""
+def _engine_folder() -> Path:
+    with closing(docker.from_env(timeout=_ASK_DEADLINE_S)) as client:
+        return Path(client.info().get("DockerRootDir") or "/nowhere")

@@ -1,31 +1,105 @@
-"""Install what a run needs: Java, the Docker engine, the images and jars.
+"""Install what a run needs: Java and jars, and then the images of the runtime `docker` or the programs of `local`.
 
-The work is done by the scripts in `ci/`, which `make setup` runs as well. They say in one line each what they will
-install and change, and then do it. With `dry_run`, they say what is there and what they would do, and change nothing.
-With `no_install`, they say only what is missing.
+Setup says in one line each what it will install and change, and then does it. Unless `docker` is asked for, it goes on
+with `local` when there can be no engine or no image.
 """
 
 import os
-import subprocess
+import platform
 import sys
+from collections.abc import Iterable
 
+from onceproof.cli import setup_cache, setup_docker
+from onceproof.cli.setup_task import Task
 from onceproof.harness.base import paths
+from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
+from onceproof.harness.cluster import runtimes
 
-_READY, _MISSING, _FAILED = 0, 2, 3
+_READY, _MISSING = 0, 2
 
 
-def setup(*, dry_run: bool, no_install: bool) -> int:
-    """Run the scripts. Returns the exit status: 0 everything is there, 2 something is missing, 3 a script failed.
+def setup(*, dry_run: bool, no_install: bool, runtime: str | None = None) -> int:
+    """Set up a runtime (default: ONCEPROOF_RUNTIME, or `auto`). Returns 0 if everything is there, and otherwise 2.
 
-    Raises BadInput when the home cannot be written.
+    With `dry_run`, say what is there and what would be done, and with `no_install` only what is missing; both change
+    nothing. Raises BadInput when the home cannot be written, and HarnessError when a download or a build fails.
     """
-    home = paths.home() if dry_run or no_install else paths.made(paths.home())
-    environment = {
-        **os.environ,
-        "ONCEPROOF_HOME": str(home),  # absolute, because the scripts change their folder
-        "ONCEPROOF_PYTHON": sys.executable,
-        "ONCEPROOF_DRY_RUN": "1" if dry_run else "",
-        "ONCEPROOF_NO_INSTALL": "1" if no_install else "",
-    }
-    done = subprocess.run(["bash", str(paths.ci_dir() / "setup.sh")], env=environment, check=False)
-    return done.returncode if done.returncode in (_READY, _MISSING) else _FAILED
+    wanted = runtime or os.environ.get(runtimes.VARIABLE) or "auto"
+    if wanted not in runtimes.NAMES:
+        where = "runtime" if runtime else runtimes.VARIABLE
+        raise BadInput(f"{where}: {wanted!r:.60}; allowed: {', '.join(runtimes.NAMES)}")
+    try:
+        if platform.system() != "Linux":
+            raise Unavailable(f"Linux: {platform.system()} is not supported yet")
+        if dry_run or no_install:
+            return _report(wanted, dry_run=dry_run)
+        paths.made(paths.home())
+        _install(wanted)
+    except Unavailable as error:
+        print(f"setup: missing: {error}", file=sys.stderr)  # noqa: T201
+        return _MISSING
+    return _READY
+
+
+def _report(wanted: str, *, dry_run: bool) -> int:
+    containers = _docker_tasks(wanted)
+    tasks = [*setup_cache.for_every_runtime(), *(containers or setup_cache.for_local())]
+    if dry_run:
+        for each in tasks:
+            for line in [f"would {action}" for action in each.actions] or [f"there: {each.what}"]:
+                _say(line)
+        return _READY
+    for action in _actions(tasks):
+        print(f"setup: not done: {action}", file=sys.stderr)  # noqa: T201
+    return _MISSING if _actions(tasks) else _READY
+
+
+def _install(wanted: str) -> None:
+    containers = _docker_tasks(wanted)
+    common = setup_cache.for_every_runtime()
+    _announce([*common, *(containers or setup_cache.for_local())])
+    _do(common)
+    try:
+        _do(containers or setup_cache.for_local())
+    except HarnessError as error:
+        if not containers or wanted == "docker" or runtimes.detected().name == "docker":
+            raise
+        _go_on_with_local(error)
+        _announce(setup_cache.for_local())
+        _do(setup_cache.for_local())
+
+
+def _docker_tasks(wanted: str) -> list[Task]:
+    """Return the tasks of the runtime `docker`; none if the runtime is `local`."""
+    if wanted == "local":
+        return []
+    try:
+        return setup_docker.tasks(asked_for=wanted == "docker")
+    except Unavailable as error:
+        if wanted == "docker":
+            raise Unavailable(f"a Docker engine with Compose v2: {error}") from None
+        _go_on_with_local(error)
+        return []
+
+
+def _go_on_with_local(error: HarnessError) -> None:
+    _say(f"going on with the runtime local: {' '.join(str(error).split())}")
+
+
+def _actions(tasks: Iterable[Task]) -> list[str]:
+    return [action for each in tasks for action in each.actions]
+
+
+def _announce(tasks: Iterable[Task]) -> None:
+    for action in _actions(tasks):
+        _say(f"will {action}")
+
+
+def _do(tasks: Iterable[Task]) -> None:
+    for each in tasks:
+        if each.actions:
+            each.do()
+
+
+def _say(line: str) -> None:
+    print(f"setup: {line}", flush=True)  # noqa: T201

@@ -18,7 +18,7 @@ from pathlib import Path
 
 import psutil
 
-from onceproof.harness.base import paths
+from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 
@@ -26,7 +26,11 @@ Say = Callable[[str], None]
 _DEADLINE_S = 600
 _ENGINE_DEADLINE_S = 60
 _OWN_IMAGES = "onceproof/*"
-_OWN_FILES = ("clients", "clusters", "failed", "formatted", "jars", "spark", "setup-images", "verdicts", "installed")
+_OWN_FILES = (
+    *("builds", "clients", "environments", "formatted", "jars", "matplotlib", "tools", "uv"),
+    *("clusters", "failed", "spark", "starting.lock", "verdicts"),
+    *("engine.log", "installed", "setup-images", "setup-jars", "setup-no-archive"),
+)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -147,7 +151,8 @@ def _package_there(name: str) -> bool:
 
 def _output(*command: str, may_fail: bool = False) -> str:
     """Return what a command prints. Raises HarnessError when it fails, unless it may."""
-    environment = {**os.environ, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C"}
+    inherited = docker_engine.environment() if command[0] == "docker" else os.environ
+    environment = {**inherited, "DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C"}
     try:
         done = subprocess.run(
             command, env=environment, capture_output=True, text=True, timeout=_DEADLINE_S, check=False

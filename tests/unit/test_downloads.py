@@ -101,7 +101,7 @@ def test_a_command_without_a_network_says_so(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, release: str
 ) -> None:
     monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path))
-    monkeypatch.setattr(jars, "_java", lambda *_: subprocess.CompletedProcess([], 1, NO_HOST, ""))
+    monkeypatch.setattr(jars, "_java", lambda *_, **_options: subprocess.CompletedProcess([], 1, NO_HOST, ""))
     assert main.main(["run", "copy-broker-killed", "--kafka", release, "--dry-run"]) == commands.FAILED
     told = capsys.readouterr().err
     assert "Maven Central did not answer: Host repo1.maven.org not found." in told

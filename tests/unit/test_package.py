@@ -27,16 +27,6 @@ def test_of_the_project():
 def test_of_chaos(chaos):
     chaos.check()
 """
-_STUBS = {
-    "java": "echo 'openjdk version \"21.0.2\" 2024-01-16' >&2",
-    "go": "echo go version go1.24.4 linux/amd64",
-    "docker": """case "$1" in
-        info) echo 26.1.5 ;;
-        compose) echo 2.26.1 ;;
-        image) exit 1 ;;
-        *) touch "$0.changed" ;;
-    esac""",
-}
 # Of all plugins that are installed, only these are loaded: pytest then starts in half the time.
 _PLUGINS = ("-p", "onceproof.pytest_plugin")
 _PYTEST = ("-m", "pytest", "-p", "no:cacheprovider", *_PLUGINS)
@@ -103,6 +93,7 @@ def test_the_wheel_holds_what_a_run_needs(wheel: Path) -> None:
         "onceproof/py.typed",
         "onceproof/pytest_plugin.py",
         "onceproof/cli/main.py",
+        "onceproof/ci/engine.sh",
         "onceproof/ci/setup.sh",
         "onceproof/compose/cluster.yaml",
         "onceproof/compose/links.json",
@@ -162,81 +153,11 @@ def stubs(folder: Path, **scripts: str) -> str:
     return f"{folder}{os.pathsep}{os.environ['PATH']}"
 
 
-def test_setup_says_what_it_would_do_and_does_nothing(site: Path, tmp_path: Path) -> None:
-    path = stubs(tmp_path / "bin", **_STUBS)
-    done = run(site, tmp_path, "-m", "onceproof.cli.main", "setup", "--dry-run", PATH=path)
-    assert done.returncode == 0, done.stderr
-    says = [line.removeprefix("setup: ").split(",")[0] for line in done.stdout.splitlines()]
-    assert says == [
-        "there: Java 21",
-        "there: Docker engine 26.1.5",
-        "would pull eclipse-temurin:17-jre as onceproof/jre:17",
-        "would make onceproof/toxiproxy:2.12.0 from its Go module",
-        "would fetch Kafka's jars and build onceproof/kafka:4.3.1",
-        "would make the archive of Spark's classes",
-    ]
-    assert {each.name for each in tmp_path.iterdir()} == {"bin"}
-    assert {each.name for each in (tmp_path / "bin").iterdir()} == set(_STUBS)
-
-
-_PULLS = """echo "$*" >>"$0.log"
-case "$1" in
-    info) echo 26.1.5 ;;
-    compose) echo 2.26.1 ;;
-    image) exit 1 ;;
-esac"""
-
-
-@pytest.mark.parametrize("base", ["eclipse-temurin:17-jre", "of-my-own:1"])
-def test_setup_says_first_what_it_will_do_and_uses_only_what_has_the_right_hash(
-    site: Path, tmp_path: Path, base: str
-) -> None:
-    go = """case "$1" in version) echo go version go1.24.4 linux/amd64 ;; *) echo '"Sum": "h1:other"' ;; esac"""
-    path = stubs(tmp_path / "bin", **{**_STUBS, "docker": _PULLS, "go": go})
-    done = run(site, tmp_path, "-m", "onceproof.cli.main", "setup", PATH=path, BASE_IMAGE=base)
-    says = [line.removeprefix("setup: ") for line in done.stdout.splitlines()]
-    assert [line.split(",")[0] for line in says[:4]] == [
-        f"will pull {base} as onceproof/jre:17",
-        "will make onceproof/toxiproxy:2.12.0 from its Go module",
-        "will fetch Kafka's jars and build onceproof/kafka:4.3.1",
-        "will make the archive of Spark's classes",
-    ]
-    digest = json.loads((site / "onceproof/harness/artifacts/hashes.json").read_text())["images"].get(base)
-    pulled = f"{base.partition(':')[0]}@{digest}" if digest else base
-    unpinned = [] if digest else [f"image {base} is not pinned: onceproof has no hash of it to compare with"]
-    assert says[4:] == [
-        *unpinned,
-        f"pulled {pulled} as onceproof/jre:17",
-        "making onceproof/toxiproxy:2.12.0 from its Go module",
-    ]
-    assert f"pull --quiet {pulled}\n" in (tmp_path / "bin" / "docker.log").read_text()
-    assert (tmp_path / "home" / "installed").read_text() == f"image {pulled}\n"
-    assert done.returncode == 2
-    assert done.stderr.endswith("github.com/Shopify/toxiproxy/v2@v2.12.0 has the wrong sum, so it is not used\n")
-    assert done.stderr.count("\n") == 1
-
-
-def test_setup_without_installing_says_what_is_missing(site: Path, tmp_path: Path) -> None:
-    path = stubs(tmp_path / "bin", **_STUBS)
-    done = run(site, tmp_path, "-m", "onceproof.cli.main", "setup", "--no-install", PATH=path)
-    assert done.returncode == 2
-    assert done.stdout == ""
-    assert [line.split(",")[0] for line in done.stderr.splitlines()] == [
-        "setup: not done: pull eclipse-temurin:17-jre as onceproof/jre:17",
-        "setup: not done: make onceproof/toxiproxy:2.12.0 from its Go module",
-        "setup: not done: fetch Kafka's jars and build onceproof/kafka:4.3.1",
-        "setup: not done: make the archive of Spark's classes",
-    ]
-    assert {each.name for each in tmp_path.iterdir()} == {"bin"}
-    assert {each.name for each in (tmp_path / "bin").iterdir()} == set(_STUBS)
-
-
-def test_setup_says_in_one_line_what_it_may_not_install(site: Path, tmp_path: Path) -> None:
-    path = stubs(tmp_path / "bin", **{**_STUBS, "docker": "exit 1", "id": "echo 1000"})
-    done = run(site, tmp_path, "-m", "onceproof.cli.main", "setup", PATH=path)
-    assert done.returncode == 2
-    assert done.stderr.startswith("setup: missing: a Docker engine with Compose v2")
-    assert done.stderr.count("\n") == 1
+@pytest.mark.long
+def test_setup_finds_its_files_in_the_wheel(site: Path, tmp_path: Path) -> None:
+    done = run(site, tmp_path, "-m", "onceproof.cli.main", "setup", "--dry-run", "--runtime", "local")
+    assert (done.returncode, done.stdout.splitlines()[-1]) == (0, "setup: would make the archive of Kafka's classes")
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_the_scripts_work_where_sha256sum_has_another_name(tmp_path: Path) -> None:

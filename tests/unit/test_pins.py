@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from onceproof.harness.artifacts import clients, jars, pins
+from onceproof.harness.artifacts import clients, images, jars, pins, toxiproxy
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
@@ -43,7 +43,7 @@ def publish(central: Path, group: str, artifact: str, version: str, content: byt
 
 
 def keep(monkeypatch: pytest.MonkeyPatch, **parts: Any) -> None:
-    content = {"releases": [], "jars": {}, "wheels": {}} | parts
+    content = {"releases": [], "jars": {}, "wheels": {}, "conda": pins.kept()["conda"]} | parts
     monkeypatch.setattr(pins, "kept", lambda: content)
 
 
@@ -149,17 +149,17 @@ def test_the_releases_that_scenarios_use_are_pinned() -> None:
     script = (_ROOT / "ci" / "images.sh").read_text()
     assert set(re.findall(r'^: "\$\{\w+:=(\S+)\}"$', script, re.MULTILINE)) == set(kept["images"])
     assert all(re.fullmatch(r"sha256:[0-9a-f]{64}", digest) for digest in kept["images"].values())
-    version = re.findall(r"^toxiproxy_version=(\S+)$", script, re.MULTILINE)
-    assert list(kept["modules"]) == [f"github.com/Shopify/toxiproxy/v2@v{version[0]}"]
+    assert f"\ntoxiproxy_tag={images.TOXIPROXY_IMAGE}\n" in script
+    assert list(kept["modules"]) == [toxiproxy.MODULE]
 
 
 @pytest.mark.skipif(not (_ROOT / ".github").exists(), reason="the source distribution has no workflows")
 def test_workflows_name_actions_by_commit() -> None:
     used = [
         line.split("uses:")[1].strip()
-        for path in (_ROOT / ".github" / "workflows").glob("*.yml")
+        for path in (_ROOT / ".github").rglob("*.yml")
         for line in path.read_text().splitlines()
-        if "uses:" in line
+        if "uses:" in line and "uses: ./" not in line
     ]
     assert len(used) >= 9
     assert [each for each in used if not re.fullmatch(r"[\w./-]+@[0-9a-f]{40}  # v\d+\.\d+\.\d+", each)] == []

@@ -1,6 +1,5 @@
 """What only Java, a client or Spark can tell is refused before a cluster is started, by `run` and by `check`."""
 
-import os
 import socket
 import subprocess
 import sys
@@ -11,7 +10,6 @@ from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.cli import commands, main
-from onceproof.harness.artifacts import java
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import registry, scenario
@@ -215,56 +213,15 @@ def test_check_analyses_the_sql(spark: SparkSession, tmp_path: Path, capsys: pyt
     assert f"{path}: workload '{mine}:MINE': identity: " in refuse(capsys, ["check", str(path)])
 
 
-def program(folder: Path, script: str) -> Path:
-    """A program `java` in a folder of its own, as on a machine with another Java."""
-    folder.mkdir(parents=True, exist_ok=True)
-    path = folder / "java"
-    path.write_text(f"#!/bin/sh\n{script}\n")
-    path.chmod(0o755)
-    return path
-
-
-@pytest.mark.parametrize(
-    ("script", "says"),
-    [
-        ("echo 'openjdk version \"1.8.0_292\"' >&2", "is Java 8 (on PATH); allowed: Java 17 to 22"),
-        ("echo 'openjdk version \"25\" 2025-09-16' >&2", "is Java 25 (on PATH); allowed: Java 17 to 22"),
-        ("echo 'Error: no JVM' >&2; exit 1", "-version ended with status 1: Error: no JVM"),
-        ("exit 0", "-version ended with status 0: "),
-    ],
-)
-def test_a_java_that_cannot_be_used_is_refused(
-    tmp_path: Path,
-    capsys: pytest.CaptureFixture[str],
-    monkeypatch: pytest.MonkeyPatch,
-    script: str,
-    says: str,
-) -> None:
-    program(tmp_path / "bin", script)
-    monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
-    assert says in refuse(capsys, ["run", "copy-broker-killed", "--runs", str(tmp_path)])
-
-
-def test_no_java_is_refused(
+def test_no_java_and_no_download_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("PATH", str(tmp_path))
-    says = "java: there is no program `java` on PATH; allowed: Java 17 to 22"
-    assert says in refuse(capsys, ["check", "copy-broker-killed"])
-    assert says in refuse(capsys, ["run", "copy-broker-killed", "--runs", str(tmp_path)])
-
-
-def test_a_java_home_without_java_is_refused(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("JAVA_HOME", str(tmp_path))
-    assert "cannot be started: No such file" in refuse(capsys, ["check", "copy-broker-killed"])
-
-
-def test_a_java_that_does_not_answer_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(java, "_ANSWER_DEADLINE_S", 0.5)
-    path = program(tmp_path, "exec sleep 60")
-    assert java.problem_with(str(path)) == f"{path} -version did not end within 0.5 s"
+    for name in ("PATH", "ONCEPROOF_HOME"):
+        monkeypatch.setenv(name, str(tmp_path))
+    monkeypatch.setenv("JAVA_HOME", "")
+    monkeypatch.setenv("ONCEPROOF_CONDA_FORGE", tmp_path.as_uri())
+    says = "java: there is no program `java` on PATH; Java 17 from conda-forge: "
+    assert says in refuse(capsys, ["run", "copy-broker-killed", "--quiet", "--runs", str(tmp_path)])
 
 
 @pytest.mark.long

@@ -95,6 +95,19 @@ def test_an_engine_with_containers_of_others_is_kept(
     assert not (tmp_path / "bin" / "apt-get.log").exists()
 
 
+def test_the_cache_is_removed_without_an_engine(
+    home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path / "nothing"))
+    (home / "installed").unlink()
+    for folder in ("builds", "environments", "matplotlib", "tools", "uv"):
+        (home / folder / "part").mkdir(parents=True)
+    for file in ("engine.log", "setup-jars", "setup-no-archive", "starting.lock"):
+        (home / file).touch()
+    assert say_all(capsys, dry_run=False)[0] == "kept: images, because the Docker engine does not answer"
+    assert not home.exists()
+
+
 def test_files_of_others_in_the_home_are_kept(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (home / "thesis.txt").touch()
     assert f"kept: {home}, because thesis.txt is not of onceproof" in say_all(capsys, dry_run=False)

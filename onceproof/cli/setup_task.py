@@ -1,0 +1,62 @@
+"""One thing that setup makes, and the tasks of the scripts in `ci/`, which do what needs a shell or root."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from onceproof.harness.base import docker_engine, paths
+from onceproof.harness.base.errors import Unavailable
+
+_SCRIPT_DEADLINE_S = 1800
+
+
+@dataclass(frozen=True, kw_only=True)
+class Task:
+    """What is made, the `actions` that make it (none if it is there), and the function that does them."""
+
+    what: str
+    actions: tuple[str, ...]
+    do: Callable[[], object]
+
+
+def task(what: str, action: str, do: Callable[[], object], *, there: bool) -> Task:
+    """Return a task of one action."""
+    return Task(what=what, actions=() if there else (action,), do=do)
+
+
+def of_script(what: str, *command: str) -> Task:
+    """Return the task of a script, whose dry run tells the actions. Raises Unavailable if it could not do them."""
+    lines = run_script(*command, dry_run=True).splitlines()
+    actions = tuple(line.removeprefix("setup: would ") for line in lines if line.startswith("setup: would "))
+    return Task(what=what, actions=actions, do=lambda: run_script(*command))
+
+
+def run_script(name: str, *arguments: str, dry_run: bool = False) -> str:
+    """Run a script; return what a dry run has printed. Raises Unavailable with its last line when it fails."""
+    environment = {
+        **docker_engine.environment(),
+        "ONCEPROOF_HOME": str(paths.home()),  # absolute, because the scripts change their folder
+        "ONCEPROOF_PYTHON": sys.executable,
+        "ONCEPROOF_DRY_RUN": "1" if dry_run else "",
+        "ONCEPROOF_NO_PACKAGES": os.environ.get("ONCEPROOF_NO_PACKAGES", ""),
+    }
+    try:
+        done = subprocess.run(
+            ["bash", str(paths.ci_dir() / name), *arguments],
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE if dry_run else None,
+            stderr=subprocess.PIPE,
+            text=True,
+            errors="replace",
+            timeout=_SCRIPT_DEADLINE_S,
+            check=False,
+        )
+    except subprocess.TimeoutExpired:
+        raise Unavailable(f"{name} did not end within {_SCRIPT_DEADLINE_S} s") from None
+    if done.returncode != 0:
+        last = done.stderr.strip().rpartition("\n")[2].removeprefix("setup: missing: ")
+        raise Unavailable(last or f"{name} ended with status {done.returncode}")
+    return done.stdout or ""
