@@ -17,6 +17,8 @@ from typing import Any
 from urllib.parse import urlsplit
 
 import docker
+import docker.constants
+import docker.errors
 
 from onceproof.harness.base import host
 from onceproof.harness.base.text import shown
@@ -29,16 +31,32 @@ _LOOPBACK = ("127.0.0.1", "localhost", "::1")
 _NOT_INHERITED = ("COMPOSE_", "ONCEPROOF_", "DOCKER_CONTEXT", "DOCKER_DEFAULT_PLATFORM", "BUILDX_BUILDER")
 
 
+def connect(timeout_s: int = _ANSWER_DEADLINE_S) -> docker.DockerClient | None:
+    """Return a client of the engine; None if none answers, or it is on another host."""
+    if _remote_host():
+        return None
+    try:
+        if path := _socket_path():
+            with socket.socket(socket.AF_UNIX) as probe:  # docker-py does not close a socket that it cannot connect
+                probe.settimeout(timeout_s)
+                probe.connect(path)
+        return docker.from_env(timeout=timeout_s)
+    except Exception:  # docker-py also raises the errors of requests, and those of a damaged configuration
+        return None
+
+
 def problem() -> str:
     """Return why the engine cannot run a cluster; empty if it can."""
     if elsewhere := _remote_host():
         return elsewhere
+    if (client := connect()) is None:
+        return ABSENT
     try:
-        with closing(docker.from_env(timeout=_ANSWER_DEADLINE_S)) as client:
+        with closing(client):
             asked = time.time()
             info = client.info()
             answered = time.time()
-    except Exception:  # docker-py also raises the errors of requests, and those of a damaged configuration
+    except (docker.errors.DockerException, OSError):
         return ABSENT
     return foreign(info, asked, answered) or ("" if _has_compose() else "the Docker engine has no Compose v2")
 
@@ -72,14 +90,19 @@ def untried() -> str:
 def environment() -> dict[str, str]:
     """Return the environment of the command `docker`, in which it reaches the same engine as docker-py does."""
     inherited = {name: value for name, value in os.environ.items() if not name.startswith(_NOT_INHERITED)}
-    if inherited.get("DOCKER_HOST"):
-        return inherited
+    return {**inherited, "DOCKER_HOST": f"unix://{path}"} if (path := _socket_path()) else inherited
+
+
+def _socket_path() -> str:
+    """Return the socket at which docker-py reaches the engine; empty if it is no Unix socket."""
+    if _remote_host():
+        return ""
     try:
-        with closing(docker.from_env(timeout=_ANSWER_DEADLINE_S)) as client:
+        with closing(docker.from_env(version=docker.constants.DEFAULT_DOCKER_API_VERSION)) as client:  # asks nothing
             adapter: Any = client.api.get_adapter(client.api.base_url)
-            return {**inherited, "DOCKER_HOST": f"unix://{adapter.socket_path}"}
-    except Exception:  # the command then says that no engine answers
-        return inherited
+            return str(adapter.socket_path)
+    except Exception:
+        return ""
 
 
 def _remote_host() -> str:

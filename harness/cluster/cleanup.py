@@ -1,8 +1,8 @@
 """Removes the clusters that killed and kept runs left: their processes, containers, networks and folders."""
 
 import json
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -10,7 +10,7 @@ from typing import Any
 import docker
 import psutil
 
-from onceproof.harness.base import paths
+from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import composed, containers, disks, existing, leftovers, process_ids, spark_master
 from onceproof.harness.cluster.daemons import Daemons
@@ -104,18 +104,10 @@ def known() -> set[str]:
     return {path.name for path in clusters.iterdir() if path.is_dir()} if clusters.is_dir() else set()
 
 
-@contextmanager
-def _engine() -> Iterator[docker.DockerClient | None]:
-    """Yield a client of the Docker engine; None if none answers."""
-    try:
-        client = docker.from_env(timeout=containers.ENGINE_TIMEOUT_S)
-    except docker.errors.DockerException:
-        client = None
-    if client is None:
-        yield None
-        return
-    with closing(client):
-        yield client
+def _engine() -> AbstractContextManager[docker.DockerClient | None]:
+    """Return a context with a client of the Docker engine; with None if none answers."""
+    client = docker_engine.connect(containers.ENGINE_TIMEOUT_S)
+    return nullcontext() if client is None else closing(client)
 
 
 def _judging(name: str, client: docker.DockerClient | None) -> bool:

@@ -53,7 +53,7 @@ def start(daemons: Daemons, data: Path, host: str, port: int) -> None:
     options = (f"--username={_SUPERUSER}", "--auth=reject", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync")
     _run([*_as_user(), programs / "initdb", f"--pgdata={data}", *options])
     (data / "pg_hba.conf").write_text(_ACCESS)
-    server = [*_as_user(), programs / "postgres"]
+    server: list[str | Path] = [*_as_user(), programs / "postgres"]
     _run([*server, "--single", "-D", data, "-c", "exit_on_error=on", "postgres"], _ROLES)
     settings = {
         "listen_addresses": host,

@@ -1,4 +1,4 @@
-"""A test that needs root, or an image that only root can make, is skipped for other users."""
+"""A test that needs root, or containers, is skipped where it cannot have them."""
 
 import os
 
@@ -11,6 +11,7 @@ from onceproof import Unavailable
 def pytest_runtest_makereport(item, call):
     report = yield
     error = call.excinfo.value if call.excinfo else None
-    if os.geteuid() and error and any(isinstance(each, Unavailable) for each in (error, error.__context__)):
+    unavailable = error and any(isinstance(each, Unavailable) for each in (error, error.__context__))
+    if unavailable and (os.geteuid() or "needs containers" in str(error)):
         report.outcome, report.longrepr = "skipped", (str(item.path), item.location[1], f"Skipped: {error}")
     return report

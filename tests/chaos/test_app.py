@@ -229,6 +229,7 @@ def in_a_container(loaded: scenario.Scenario) -> scenario.Scenario:
 
 @pytest.mark.parametrize("fault", ["kill-worker", "zombie"])
 @pytest.mark.long
+@pytest.mark.containers
 def test_an_application_in_a_container(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:
     when = {"worker": 0, "phase": "produced", "count": 6}
     keys: dict[str, dict[str, Any]] = {
@@ -272,6 +273,7 @@ def database() -> Iterator[str]:
 
 @pytest.mark.long
 @pytest.mark.parametrize(("broken", "classes"), [("", set()), ("no-key", {"duplicate"})])
+@pytest.mark.containers
 def test_outputs_in_a_table_of_a_database(
     chaos: Chaos, monkeypatch: pytest.MonkeyPatch, database: str, broken: str, classes: set[str]
 ) -> None:

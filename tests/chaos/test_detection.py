@@ -14,6 +14,7 @@ from confluent_kafka.admin import AdminClient
 
 from onceproof.harness.base import paths
 from onceproof.harness.base.paths import scenarios_dir
+from onceproof.harness.cluster.daemons import Daemons
 from onceproof.harness.model import scenario
 from onceproof.harness.record import history, payload
 from onceproof.harness.record.events import AtPhase, FaultTarget, Finished, Outcome, Started
@@ -348,6 +349,13 @@ def test_spark_is_killed_while_topics_are_read_and_while_the_run_is_judged(
     assert not left()
 
 
+def kill_unplanned(cluster, service):
+    if cluster.runtime == "docker":
+        cluster._services.container(service).kill(signal="SIGKILL")
+    else:
+        Daemons(cluster.folder).kill(service)
+
+
 @pytest.mark.chaos
 def test_a_broker_that_dies_by_itself_is_named(chaos: Chaos) -> None:
     """Nobody tells the run that broker 2 is killed. It heals, every input has its output, and that is not enough."""
@@ -355,7 +363,7 @@ def test_a_broker_that_dies_by_itself_is_named(chaos: Chaos) -> None:
 
     def kill() -> None:
         run.history.wait("the first transactions", Outcome, deadline_s=60)
-        run.cluster._container("broker2").kill(signal="SIGKILL")
+        kill_unplanned(run.cluster, "broker2")
 
     killer = threading.Thread(target=kill)
     killer.start()
@@ -372,7 +380,7 @@ def test_without_toxiproxy_a_run_ends_at_once(chaos: Chaos) -> None:
 
     def kill() -> None:
         run.history.wait("the first transactions", Outcome, deadline_s=60)
-        run.cluster._container("toxiproxy").kill(signal="SIGKILL")
+        kill_unplanned(run.cluster, "toxiproxy")
 
     killer = threading.Thread(target=kill)
     killer.start()

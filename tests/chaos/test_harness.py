@@ -20,7 +20,7 @@ import pytest
 
 from onceproof.harness.base.deadlines import overdue, until
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import pool, topology
+from onceproof.harness.cluster import cleanup, pool, runtimes, topology
 from onceproof.harness.cluster.containers import LABEL
 from onceproof.harness.cluster.protocols import Cluster, nodes
 from onceproof.harness.model.spec import ClusterSpec
@@ -74,15 +74,16 @@ def partitions_of(cluster: Cluster, topic: str) -> int:
 
 
 def another_home(folder: Path) -> Path:
-    """A home of its own, with the jars and the formatted storage of this one."""
+    """A home of its own, with the jars, the tools and the formatted storage of this one."""
     cache = Path(os.environ.get("ONCEPROOF_HOME") or Path.home() / ".cache" / "onceproof")
     folder.mkdir()
-    for name in ("jars", "formatted"):
+    for name in ("jars", "formatted", "tools"):
         (folder / name).symlink_to(cache / name)
     return folder
 
 
 @pytest.mark.chaos
+@pytest.mark.containers
 def test_two_clusters_of_two_homes_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The specs differ from each other and from that of the session's cluster, so that two new clusters start."""
     first, second = (ClusterSpec(settings={"num.io.threads": count}) for count in (5, 6))
@@ -110,6 +111,7 @@ def ends(process: subprocess.Popen[bytes]) -> Iterator[None]:
 
 
 @pytest.mark.chaos
+@pytest.mark.containers
 def test_a_killed_harness_leaves_what_clean_removes(tmp_path: Path, bystander: str) -> None:
     """After kill -9 with a stopped worker and a paused broker, `clean` removes what onceproof left and nothing else."""
     (tmp_path / "s.toml").write_text(SCENARIO)
@@ -151,7 +153,7 @@ def test_a_cluster_that_does_not_start_says_why() -> None:
     assert re.search(r"; (broker|controller)\d.*: exited: .*ConfigException.*log\.segment\.bytes", told)
     logs = Path(told.rpartition("the nodes' logs are in ")[2])
     assert any("log.segment.bytes" in path.read_text() for path in logs.glob("*.log"))
-    assert of_cluster(logs.name) == (0, 0)
+    assert logs.name not in cleanup.known() and (not runtimes.has_engine() or of_cluster(logs.name) == (0, 0))
     shutil.rmtree(logs)
 
 

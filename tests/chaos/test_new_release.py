@@ -33,6 +33,7 @@ def test_its_broken_twin_is_found(chaos, monkeypatch):
 
 
 @pytest.mark.parametrize(("broken", "headline"), [("", "unknown: indeterminate"), ("no-seek-back", "invalid: lost")])
+@pytest.mark.containers
 def test_older_classes_name_what_they_cannot_decode(chaos, monkeypatch, broken, headline):
     older = images.wire("4.3.1")
     monkeypatch.setattr(images, "wire", lambda release: older)

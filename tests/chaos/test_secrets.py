@@ -70,6 +70,7 @@ def test_no_file_of_a_run_or_of_the_cache_has_a_password(tmp_path: Path) -> None
 
 
 @pytest.mark.chaos
+@pytest.mark.containers
 def test_settings_reach_the_brokers_as_they_are_and_containers_are_confined() -> None:
     """None of these settings becomes a variable of Compose, a comment, or a second setting."""
     wanted: dict[str, str | int | float | bool] = {

@@ -14,14 +14,14 @@ import pytest
 import tests.mutants.run  # noqa: F401  fills the catalogue
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.paths import scenarios_dir
-from onceproof.harness.cluster import containers, pool, spark_master, standalone
+from onceproof.harness.cluster import cleanup, containers, spark_master, standalone
 from onceproof.harness.record import results
 from onceproof.verifiers.judge import judge as judge_folder
 from tests.kafka_writer import batch
 from tests.mutants.catalogue import MUTANTS, Mutant
 from tests.unit.test_audit import committed, decided, directory, records
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.containers]
 _DEADLINE_S = 900
 _JUDGE = """
 import sys
@@ -174,11 +174,11 @@ def test_a_cluster_that_a_process_uses_is_not_removed(master: str) -> None:
     name = standalone.containers_of(master)[0].labels[containers.LABEL]
     said: list[str] = []
     with subprocess.Popen([sys.executable, "-c", hold, master], stdin=subprocess.PIPE, text=True) as process:
-        until("an executor", lambda: name in pool.in_use() or process.poll() is not None, deadline_s=_DEADLINE_S)
-        pool.clean(said.append, dry_run=True)
+        until("an executor", lambda: name in cleanup.in_use() or process.poll() is not None, deadline_s=_DEADLINE_S)
+        cleanup.clean(said.append, dry_run=True)
         process.communicate("\n", timeout=_DEADLINE_S)
     assert f"{name}: in use by a running process, not removed" in said
-    until("no executor", lambda: name not in pool.in_use(), deadline_s=_DEADLINE_S)
+    until("no executor", lambda: name not in cleanup.in_use(), deadline_s=_DEADLINE_S)
 
 
 def test_executors_that_do_not_start_are_refused(master: str, tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from onceproof.verifiers.spark.storage import Storage
 from tests.chaos.hdfs import hdfs
 from tests.mutants.catalogue import MUTANTS
 
-pytestmark = [pytest.mark.chaos, pytest.mark.long]
+pytestmark = [pytest.mark.chaos, pytest.mark.long, pytest.mark.containers]
 _DEADLINE_S = 300
 _UNLIMITED = 2**63 - 1
 

@@ -50,11 +50,16 @@ def test_the_old_class_is_a_cluster_of_compose(tmp_path):
     assert (tmp_path / "broker2.log").read_text() == "old-broker2-1"
 
 
-def test_an_existing_cluster_has_the_members_of_the_old_class(monkeypatch):
+def test_an_existing_cluster_has_the_members_of_the_old_class(monkeypatch, tmp_path):
+    monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path))
     monkeypatch.setattr(access, "brokers", lambda _: {7: ("127.0.0.1", 1)})
     cluster = ExistingCluster(ClusterSpec(bootstrap="127.0.0.1:1"), ADDRESS)
     assert (cluster.nodes, cluster.version, cluster.links_of_worker(0)) == ((), "unknown", ["lane1->broker7"])
+    cluster.write_files()
+    cluster._services.launch("toxiproxy", ["sleep", "60"])
     assert cluster.state("toxiproxy") == "running"
+    cluster.kill("toxiproxy")
+    assert cluster.exit_code("toxiproxy") == 137
     assert cluster.take_database_out() is None
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster import protocols
-from onceproof.harness.cluster.compose_cluster import ComposeCluster
 from onceproof.harness.cluster.existing import ExistingCluster
+from onceproof.harness.cluster.started_cluster import StartedCluster
 from onceproof.harness.model import capabilities
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.model.spec import ClusterSpec
@@ -79,7 +79,7 @@ def test_a_battery_skips_the_plans_whose_faults_need_what_is_missing(mine):
     assert battery_plans.impossible(scenario({"system": f"{mine}:SYSTEM"})) == dict.fromkeys(OF_NODES, why)
 
 
-@pytest.mark.parametrize(("kind", "table"), [(ComposeCluster, {}), (ExistingCluster, EXISTING)])
+@pytest.mark.parametrize(("kind", "table"), [(StartedCluster, {}), (ExistingCluster, EXISTING)])
 def test_a_kind_of_cluster_has_the_protocols_of_its_capabilities(kind, table):
     offered = capabilities.system_of(ClusterSpec(**table)).capabilities
     by_name = {"nodes": protocols.Nodes, "database": protocols.Database, "shared": protocols.Shared}

@@ -300,9 +300,9 @@ def test_no_transaction_can_be_committed_while_the_database_is_down(target: str,
     assert reasons == [f"fault {fault.id}: no transaction was committed while it lasted"] * vacuous_
 
 
-def test_an_upgrade_has_its_image_before_the_workload_starts(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_upgrade_has_its_release_before_the_workload_starts(monkeypatch: pytest.MonkeyPatch) -> None:
     built: list[str] = []
-    monkeypatch.setattr("onceproof.harness.artifacts.images.kafka", built.append)
+    monkeypatch.setattr("onceproof.harness.artifacts.jars.kafka", built.append)
     upgrade = fault_named("upgrade")
     assert isinstance(upgrade, Prepared)
     upgrade.prepare(upgrade.params(name="upgrade", to="4.3.1", at_s=1))

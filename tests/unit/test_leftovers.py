@@ -117,7 +117,7 @@ def test_what_a_running_process_uses_is_kept(home: Path, capsys: pytest.CaptureF
 
 def test_no_lock_of_a_cluster_is_removed_while_one_starts(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     [lock] = made(home / "clusters" / "onceproof-01-ab.lock")
-    with FileLock(home.parent / "tmp" / f"onceproof-{os.getuid()}-addresses.lock"):
+    with FileLock(home / "starting.lock"):
         assert main.main(["clean"]) == commands.AS_EXPECTED
     assert lock.exists()
 

@@ -5,16 +5,18 @@ import json
 import pytest
 
 from onceproof import HarnessError
-from onceproof.cli import main, scenarios
-from onceproof.harness.cluster import disks, pool
+from onceproof.cli import main
+from onceproof.harness.cluster import disks, pool, runtimes
 from onceproof.run import spark_warmup
+from onceproof.suite import provision
 from onceproof.suite.runner import Runner
 
 
 @pytest.fixture(autouse=True)
 def ordinary_user(monkeypatch):
     monkeypatch.setattr(disks.os, "geteuid", lambda: 1000)
-    monkeypatch.setattr(scenarios, "prepare", list)
+    monkeypatch.setattr(provision, "make", lambda *_: None)
+    monkeypatch.setattr(runtimes, "of", lambda _: runtimes.Choice("docker", "as asked"))
 
 
 def test_a_matrix_lists_a_skipped_cell_and_a_cluster_that_did_not_start(tmp_path, monkeypatch):

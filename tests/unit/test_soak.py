@@ -8,14 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from onceproof.cli import scenarios
 from onceproof.cli.main import main
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, targets
 from onceproof.harness.model.scenario import Scenario, load, parse
 from onceproof.harness.record import documents
-from onceproof.suite import matrix, preflight
+from onceproof.suite import matrix, preflight, provision
 from onceproof.suite.finished_run import Line
 from onceproof.suite.runner import Runner, by_cluster, told_to_stop
 from onceproof.suite.soak import Soak, read, run_counted
@@ -281,7 +280,7 @@ def test_a_soak_continues_in_the_folder_that_is_resumed(
     monkeypatch.chdir(tmp_path)
     for name in ("machine", "check"):
         monkeypatch.setattr(preflight, name, lambda *_: None)
-    monkeypatch.setattr(scenarios, "prepare", list)
+    monkeypatch.setattr(provision, "make", lambda *_: None)
     command = ["soak", "copy-broker-killed", "--count", "2", "--seed", "0", "--resume", str(tmp_path)]
     assert main(command) == 1  # one of two runs was unknown
     assert "| runs | 2 |" in (tmp_path / "soak.md").read_text()
