@@ -30,7 +30,7 @@ say "making the Python environment in .venv"
 work=$home/tools/onceproof-$$-python
 mkdir -p "$work" 2>/dev/null || missing "a cache that can be written: $home (ONCEPROOF_HOME chooses another one)"
 trap 'rm -rf "$work"' EXIT
-export UV_CACHE_DIR=${UV_CACHE_DIR:-$home/uv}
+export TMPDIR=$work UV_CACHE_DIR=${UV_CACHE_DIR:-$home/uv}
 [ ! -d /etc/ssl/certs ] || export UV_SYSTEM_CERTS=${UV_SYSTEM_CERTS:-1}
 
 # pip is preferred for getting uv, because it reads the machine's settings for a package index.
@@ -48,4 +48,6 @@ fi
 [ "$base" -ef .venv/bin/python ] || "$uv" venv --quiet --no-project --allow-existing --python "$base" .venv
 "$uv" pip sync --quiet --require-hashes --python .venv/bin/python requirements.lock "$ci/uv.lock"
 .venv/bin/uv pip install --quiet --python .venv/bin/python --no-build-isolation --no-deps --editable .
+# The cache would keep 2.6 GB. PySpark's wheel stays, for the next checkout, and everything does while uv is in use.
+[ "$UV_CACHE_DIR" != "$home/uv" ] || UV_LOCK_TIMEOUT=1 .venv/bin/uv cache prune --quiet --ci 2>/dev/null || true
 echo "$stamp" >.venv/.onceproof
