@@ -18,6 +18,7 @@ from onceproof.suite import preflight
 from onceproof.verifiers.evidence import sql_analysis
 from onceproof.verifiers.spark import values
 from tests.unit.test_hostile import GOOD, fault, refuse, table, work
+from tests.unit.test_java import program
 
 _DEADLINE_S = 120
 JAVA, CONSUMER = work('client = "java"'), work('group_protocol = "consumer"')
@@ -213,14 +214,15 @@ def test_check_analyses_the_sql(spark: SparkSession, tmp_path: Path, capsys: pyt
     assert f"{path}: workload '{mine}:MINE': identity: " in refuse(capsys, ["check", str(path)])
 
 
-def test_no_java_and_no_download_is_refused(
+def test_a_newer_java_without_a_download_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("PATH", "ONCEPROOF_HOME"):
         monkeypatch.setenv(name, str(tmp_path))
     monkeypatch.setenv("JAVA_HOME", "")
     monkeypatch.setenv("ONCEPROOF_CONDA_FORGE", tmp_path.as_uri())
-    says = "java: there is no program `java` on PATH; Java 17 from conda-forge: "
+    newer = program(tmp_path, "echo 'openjdk version \"25\" 2025-09-16' >&2")
+    says = f"java: {newer} is Java 25 (on PATH); Java 17 from conda-forge: "
     assert says in refuse(capsys, ["run", "copy-broker-killed", "--quiet", "--runs", str(tmp_path)])
 
 
