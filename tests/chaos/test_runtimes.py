@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
+from functools import partial
 
 import psutil
 import psycopg
@@ -16,6 +17,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import loopback, pool, protocols, runtimes, topology
 from onceproof.harness.cluster.daemons import Daemons
 from onceproof.harness.model.spec import ClusterSpec
+from onceproof.run.ready import await_leaders
 from tests.chaos.test_harness import SCENARIO, another_home, ends
 
 ONCEPROOF = [sys.executable, "-m", "onceproof.cli.main"]
@@ -57,15 +59,21 @@ def test_the_main_job_in_containers(chaos):
     assert (results.headline, results.versions["runtime"]) == ("valid", "docker")
 
 
+def listens(address):
+    return any(each.laddr == address and each.status == psutil.CONN_LISTEN for each in psutil.net_connections())
+
+
 @pytest.mark.chaos
 @pytest.mark.long
 @pytest.mark.parametrize("version", ["3.5.2", "3.9.2", "4.4.0"])
 def test_no_release_connects_past_toxiproxy_after_an_election(version):
     with runtimes.given("local"), pool.lease(ClusterSpec(version=version), keep=False) as cluster:
-        for number in topology.CONTROLLERS:
-            protocols.nodes(cluster).kill(f"controller{number}")
-            cluster.patient_admin.create_topics([f"after-{number}"], partitions=3, replicas=3, config={})
+        for node in filter(topology.is_controller, topology.NODES):
+            protocols.nodes(cluster).kill(node)
             cluster.heal()
+            until(f"{node} to listen", partial(listens, loopback.listens(cluster.address, node)), deadline_s=90)
+        cluster.patient_admin.create_topics(["replicated"], partitions=3, replicas=3, config={})
+        await_leaders(cluster.admin, ["replicated"], partitions=3, replicas=3)
         assert_each_pair_has_its_link(cluster)
 
 
