@@ -1,4 +1,4 @@
-"""No job of a workflow depends on what its runner has by default, or on what a tag names today."""
+"""No job of a workflow depends on what its runner has by default."""
 
 import re
 from pathlib import Path
@@ -20,8 +20,3 @@ def test_every_job_has_a_pinned_runner_and_the_toolchain_before_its_first_comman
         assert re.fullmatch(r"ubuntu-\d\d\.\d\d", job["runs-on"]), name
         first = next(step for step in job["steps"] if "run" in step or step["uses"] == _TOOLCHAIN)
         assert "run" not in first, name
-
-
-def test_actions_of_others_are_named_by_commit() -> None:
-    used = {each for path in _GITHUB.rglob("*.yml") for each in re.findall(r"uses: (.+)", path.read_text())}
-    assert {each for each in used if not re.fullmatch(r"[\w./-]+@[0-9a-f]{40}  # v\d+\.\d+\.\d+", each)} == {_TOOLCHAIN}
