@@ -21,8 +21,6 @@ _WIRE = 8
 _NODE_PORT, _LANE_PORTS, _APP_PORT, _WIRE_PORT = 50, 51, 56, 57
 # Toxiproxy cannot change a link while it connects to a paused node whose backlog is full, for up to two minutes.
 _BACKLOG = 4096
-# These settings place a node in the folders and addresses of its cluster.
-RESERVED = ("log.dir", "log.dirs", "metadata.log.dir", "listeners", "advertised.listeners", "controller.quorum.voters")
 
 
 def listens(address: Address, node: str) -> tuple[str, int]:

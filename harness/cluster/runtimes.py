@@ -18,6 +18,11 @@ from onceproof.harness.model.spec import ClusterSpec, Runtime
 
 VARIABLE = "ONCEPROOF_RUNTIME"
 NAMES: tuple[Runtime, ...] = get_args(Runtime)
+# These settings place a node in the folders and at the addresses of its container.
+_OF_CONTAINERS = (
+    *("log.dir", "log.dirs", "metadata.log.dir"),
+    *("listeners", "advertised.listeners", "controller.quorum.voters"),
+)
 _given: list[Runtime] = []
 
 
@@ -52,11 +57,25 @@ def option() -> Runtime | None:
     return _given[-1] if _given else None
 
 
-def of(spec: ClusterSpec) -> Choice:
-    """Return the runtime of a cluster.
+def of(spec: ClusterSpec, *needs: str) -> Choice:
+    """Return the runtime of a cluster. `needs` names what needs containers besides the keys of its table.
 
-    Raises Unavailable when `docker` is asked for and the engine cannot be used, and BadInput for a wrong variable.
+    Raises Unavailable when something needs containers and the runtime is `local`, or when `docker` is asked for and the
+    engine cannot be used. Raises BadInput for a wrong variable.
     """
+    choice = _chosen(spec)
+    of_table = {
+        "cluster.disk_mb": spec.disk_mb is not None,
+        "cluster.system": spec.system != "kafka",
+        **{f"cluster.settings: {key}": key in spec.settings for key in _OF_CONTAINERS},
+    }
+    if choice.name == "local" and (needed := [*needs, *(key for key, given in of_table.items() if given)]):
+        says = f"needs containers, and the runtime is local ({choice.why})"
+        raise Unavailable(f"{needed[0]}: {says}; allowed with the runtime docker")
+    return choice
+
+
+def _chosen(spec: ClusterSpec) -> Choice:
     if (name := option()) is not None:
         why = "as asked"
     elif spec.runtime != "auto":
@@ -92,13 +111,6 @@ def require_engine(what: str) -> None:
     """Raise Unavailable, which names `what`, unless the Docker engine can run containers for a verdict."""
     if problem := _problem():
         raise Unavailable(f"{what} needs containers, and {problem}; allowed with a Docker engine on this machine")
-
-
-def require_containers(spec: ClusterSpec, what: str) -> None:
-    """Raise Unavailable, which names `what`, unless the runtime of a cluster is `docker`."""
-    if (choice := of(spec)).name != "docker":
-        says = f"needs containers, and the runtime is local ({choice.why})"
-        raise Unavailable(f"{what}: {says}; allowed with the runtime docker")
 
 
 @cache

@@ -41,9 +41,11 @@ def report(options: argparse.Namespace) -> int:
 def images(options: argparse.Namespace) -> int:
     """Build the images for a Kafka version, and print their names."""
     from onceproof.harness.artifacts import images, jars
+    from onceproof.harness.cluster import runtimes
 
     paths.made(paths.home())
     version = jars.release(options.version)
+    runtimes.require_engine("images")
     say(f"{images.tag_for_hand(version)}\n{images.TOXIPROXY_IMAGE}\n{images.wire(version)}")
     return AS_EXPECTED
 

@@ -21,7 +21,7 @@ from typing import Any
 from onceproof.harness.artifacts import clients, features, jars, java, versions
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
-from onceproof.harness.cluster import disks, loopback, runtimes, standalone
+from onceproof.harness.cluster import disks, runtimes, standalone
 from onceproof.harness.context import load_settings
 from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.model import databases, registry
@@ -107,18 +107,12 @@ def refusals(scenarios: Sequence[Scenario], master: str) -> list[str]:
 
 def _runtime(master: str, scenario: Scenario) -> str:
     """Raise Unavailable when the runtime cannot be used, or the scenario needs containers and it has none."""
-    cluster, own = scenario.cluster, not scenario.cluster.bootstrap
-    needs = {
-        "app.image": scenario.app is not None and any(each.image for each in scenario.app.programs),
-        "cluster.disk_mb": cluster.disk_mb is not None,
-        "cluster.system": cluster.system != _KAFKA,
-        **{f"cluster.settings: {key}": key in cluster.settings for key in loopback.RESERVED},
-        "--spark-master: a cluster of `onceproof spark up`": own and bool(standalone.containers_of(master)),
-    }
-    if own:
-        runtimes.of(cluster)
-    for what in (what for what, needed in needs.items() if needed):
-        runtimes.require_containers(cluster, what)
+    own = not scenario.cluster.bootstrap
+    needs = ["app.image"] if scenario.app and any(each.image for each in scenario.app.programs) else []
+    if own and standalone.containers_of(master):
+        needs.append("--spark-master: a cluster of `onceproof spark up`")
+    if own or needs:
+        runtimes.of(scenario.cluster, *needs)
     return ""
 
 

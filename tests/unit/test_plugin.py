@@ -19,7 +19,8 @@ from onceproof.run import spark_warmup
 from onceproof.suite import preflight
 from tests.unit.test_hostile import GOOD, work
 from tests.unit.test_package import stubs
-from tests.unit.test_preflight import _WORKLOAD, program
+from tests.unit.test_java import program
+from tests.unit.test_preflight import _WORKLOAD
 
 ROOT = Path(__file__).parents[2]
 _DEADLINE_S = 120
@@ -121,7 +122,13 @@ def test_a_folder_for_runs_that_cannot_be_written(good: Path) -> None:
 def test_a_machine_that_cannot_be_used(good: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     program(tmp_path / "bin", "echo 'openjdk version \"25\" 2025-09-16' >&2")
     monkeypatch.setenv("PATH", f"{tmp_path / 'bin'}:{os.environ['PATH']}")
-    assert "is Java 25 (on PATH); allowed: Java 17 to 22" in refused(good, runs=tmp_path)
+    for name, value in {
+        "JAVA_HOME": "",
+        "ONCEPROOF_HOME": tmp_path,
+        "ONCEPROOF_CONDA_FORGE": tmp_path.as_uri(),
+    }.items():
+        monkeypatch.setenv(name, str(value))
+    assert "is Java 25 (on PATH); Java 17 from conda-forge: " in refused(good, runs=tmp_path)
 
 
 def test_the_release_of_the_session_is_the_one_that_is_checked(

@@ -18,7 +18,7 @@ import onceproof
 from onceproof.cli import main
 from onceproof.harness.artifacts import images
 from onceproof.harness.base import docker_engine, paths
-from onceproof.harness.cluster import addresses, app_container, composed, runtimes
+from onceproof.harness.cluster import addresses, app_container, composed, pool, runtimes
 from onceproof.harness.cluster.request_proxy import Wire
 from onceproof.harness.model import plan
 from onceproof.harness.model.scenario import parse
@@ -159,6 +159,11 @@ def test_what_needs_containers_is_refused_in_one_line(tmp_path, capsys, more, ke
     assert main.main(["run", str(tmp_path / "x.toml"), "--runs", str(tmp_path)]) == 2
     says = "needs containers, and the runtime is local (no Docker engine answers); allowed with the runtime docker"
     assert capsys.readouterr().err == f"onceproof: {tmp_path / 'x.toml'}: {key}: {says}\n"
+
+
+def test_no_cluster_of_another_system_is_started_as_kafka():
+    with pytest.raises(onceproof.Unavailable, match=r"^cluster\.system: needs containers"):
+        pool.Clusters(keep=False).get(ClusterSpec(system="mine.py:SYSTEM"))
 
 
 def test_a_spark_cluster_needs_an_engine(tmp_path, capsys):

@@ -16,7 +16,7 @@ from onceproof.suite.runner import Runner
 def ordinary_user(monkeypatch):
     monkeypatch.setattr(disks.os, "geteuid", lambda: 1000)
     monkeypatch.setattr(provision, "make", lambda *_: None)
-    monkeypatch.setattr(runtimes, "of", lambda _: runtimes.Choice("docker", "as asked"))
+    monkeypatch.setattr(runtimes, "of", lambda *_: runtimes.Choice("docker", "as asked"))
 
 
 def test_a_matrix_lists_a_skipped_cell_and_a_cluster_that_did_not_start(tmp_path, monkeypatch):
