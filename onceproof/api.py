@@ -19,6 +19,7 @@ from onceproof.harness.model.scenario import Scenario, load, tables
 from onceproof.harness.model.spec import Runtime
 from onceproof.harness.record import manifest, results
 from onceproof.harness.record.results import Mode, Results
+from onceproof.run.spark_turn import spark_turn
 from onceproof.suite import lookup
 
 if TYPE_CHECKING:
@@ -46,6 +47,7 @@ def load_scenario(scenario: StrPath) -> Scenario:
     return load(lookup.find_one(Path(scenario)))
 
 
+@spark_turn()
 def run_scenario(
     scenario: Scenario | StrPath,
     *,
@@ -86,6 +88,7 @@ def run_scenario(
     return CompletedRun(folder=finished.run.folder, results=finished.results)
 
 
+@spark_turn()
 def verify(
     folder: StrPath, *, checks: Sequence[str] = (), workload: str | None = None, spark_master: str = _MASTER
 ) -> Results:
@@ -110,6 +113,7 @@ def read_results(folder: StrPath) -> Results:
     return judged
 
 
+@spark_turn()
 def audit(
     *directories: StrPath,
     run: StrPath | None = None,
@@ -144,6 +148,7 @@ def audit(
     )
 
 
+@spark_turn()
 def reconcile(
     description: StrPath | Mapping[str, Any],
     *,

@@ -260,9 +260,12 @@ class Chaos:
 
     def run(self, scenario: Scenario | Path | None = None, at_rest: Callable[[Run], Any] | None = None) -> Results:
         """Run to the verdict. `at_rest` is called before the topics are collected."""
-        run = self.start(scenario)
-        self.folder = run.folder
-        return run.all(at_rest)
+        from onceproof.run.spark_turn import spark_turn
+
+        with spark_turn():
+            run = self.start(scenario)
+            self.folder = run.folder
+            return run.all(at_rest)
 
     def check(self, scenario: Scenario | Path | None = None) -> Results:
         """Run to the verdict, and fail with the findings and the path of the report if it is not as expected."""
@@ -277,6 +280,7 @@ class Chaos:
         """Explore the marker's application as `onceproof explore` does, and fail with the findings if there are any."""
         from onceproof.harness.base.errors import BadInput, HarnessError
         from onceproof.report import coverage
+        from onceproof.run.spark_turn import spark_turn
         from onceproof.suite.explore import start
         from onceproof.suite.explore.explorer import Explorer, Limits
         from onceproof.suite.explore.trials import CellRunner
@@ -288,10 +292,11 @@ class Chaos:
             raise pytest.UsageError("chaos.explore: only and skip: expected lists of patterns")
         runner, limits = self._runner(file), Limits(only=only, skip=skip, minutes=minutes, first=first)
         try:
-            loaded = self._checked(file, runner)
-            self.folder = runner.folder = self._runs / "explore" / f"{loaded.name}-{secrets.token_hex(3)}"
-            state = start.checked_state(runner, file, loaded, seed=self.seed, resume=False)
-            Explorer(CellRunner(file=file, loaded=loaded, runner=runner), state, limits, print).explore()
+            with spark_turn():
+                loaded = self._checked(file, runner)
+                self.folder = runner.folder = self._runs / "explore" / f"{loaded.name}-{secrets.token_hex(3)}"
+                state = start.checked_state(runner, file, loaded, seed=self.seed, resume=False)
+                Explorer(CellRunner(file=file, loaded=loaded, runner=runner), state, limits, print).explore()
         except (BadInput, HarnessError) as error:
             pytest.fail(str(error), pytrace=False)
         if not state.held:

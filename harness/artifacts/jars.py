@@ -284,7 +284,8 @@ def pyspark() -> Path:
     spec = importlib.util.find_spec("pyspark")
     if spec is None or not spec.submodule_search_locations:
         raise HarnessError("pyspark is not installed; its jars are needed to download jars and to read topics")
-    return Path(spec.submodule_search_locations[0])
+    package = Path(spec.submodule_search_locations[0])  # under spark-submit it is in a zip file below that folder
+    return next((each for each in (package, *package.parents) if (each / "bin" / "spark-submit").is_file()), package)
 
 
 def of_pyspark() -> list[Path]:

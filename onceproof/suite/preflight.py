@@ -44,8 +44,12 @@ _PROBE_DEADLINE_S = 90
 def machine(master: str) -> None:
     """Raise BadInput when Java cannot be used, Spark's master does not answer, or the limit of a check is none.
 
-    The same for a home that cannot be written.
+    The same for a home that cannot be written, and a Spark session of the user's that is in the way.
     """
+    if "pyspark" in sys.modules:
+        from onceproof.verifiers.spark import user_session
+
+        user_session.check()
     paths.made(paths.home())
     java.check()
     masters.check(master)

@@ -49,6 +49,7 @@ _JUDGE = """
 import json, os, sys
 import onceproof
 from onceproof.verifiers.spark.session import session
+from onceproof.verifiers.spark.storage import Storage
 
 before = dict(os.environ)
 verdict = onceproof.verify(sys.argv[1]).verdict
@@ -56,8 +57,9 @@ spark = session()
 keys = "sql.ansi.enabled", "sql.caseSensitive", "sql.broadcastTimeout", "hadoop.fs.s3a.endpoint"
 settings = [spark.newSession().conf.get(f"spark.{key}", None) for key in keys]
 assert spark.sparkContext.parallelize([1], 1).map(str).count() == 1
+uri = Storage("local[*]", "hdfs:///runs/a").uri
 changed = sorted(name for name, _ in before.items() ^ os.environ.items())
-print(json.dumps({"verdict": verdict, "settings": settings, "changed": changed}))
+print(json.dumps({"verdict": verdict, "settings": settings, "changed": changed, "uri": uri}))
 """
 
 
@@ -96,6 +98,7 @@ def test_the_verdict_is_the_same_in_the_environment_of_another_spark(good_run: G
     told = json.loads(fresh.printed(_JUDGE, str(folder), environment=variables))
     assert told["verdict"] == "valid"
     assert told["settings"] == [None, None, "77", "kept"]
+    assert told["uri"] == "hdfs://127.0.0.1:1/runs/a"
     # PySpark sets the first two for each context; the others choose the Java.
     assert set(told["changed"]) <= {"SPARK_AUTH_SOCKET_TIMEOUT", "SPARK_BUFFER_SIZE", "JAVA_HOME", "PATH"}
 
@@ -109,5 +112,5 @@ def test_a_program_under_spark_submit_gets_a_verdict(good_run: GoodRun, tmp_path
     variables = environment.of_jvm(elsewhere=False)
     done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=300, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
-    told = json.loads(done.stdout.splitlines()[-1])
+    told = json.loads(next(line for line in done.stdout.splitlines() if line.startswith('{"verdict"')))
     assert (told["verdict"], told["settings"]) == ("valid", [None] * 4)

@@ -34,7 +34,8 @@ SparkConf()
 assert dict(vars(SparkContext)) == before
 """
 _SESSIONS = """
-import sys, time
+import os, sys, time
+os.environ["PYSPARK_PYTHON"] = sys.executable
 from pathlib import Path
 import onceproof
 from onceproof.run import spark_warmup
@@ -48,13 +49,11 @@ def theirs():
 def works(spark):
     assert (spark.sparkContext.appName, spark.conf.get("spark.sql.adaptive.enabled")) == ("orders", "true")
     assert spark.range(5).where(F.col("id") > 1).count() == 3
+    assert spark.sparkContext.parallelize([(1,)]).toDF(["x"]).sparkSession is spark
     return spark._jvm.java.lang.ProcessHandle.current().pid()
 
 def verdict(folder):
-    try:
-        return onceproof.verify(folder).verdict
-    except onceproof.BadInput:
-        return "refused"
+    return onceproof.verify(folder).verdict
 
 spark_warmup.start_spark()
 while not ours._gateways:  # ours is in the middle of its start
@@ -62,9 +61,10 @@ while not ours._gateways:  # ours is in the middle of its start
 spark = theirs()
 spark_warmup.wait()
 jvm = works(spark)
+kept = spark.range(7).cache()
 print(verdict(sys.argv[1]))
-ours.stop()
-assert works(spark) == jvm and theirs() is spark
+assert works(spark) == jvm and theirs() is spark and not ours._gateways
+assert kept.is_cached and kept.select(F.col("id").cast("string")).count() == 7
 spark.stop()
 print(verdict(sys.argv[1]))
 spark = theirs()
@@ -76,8 +76,9 @@ works(spark)
 
 def test_a_live_session_is_left_alone_and_a_stopped_one_gets_its_jvm_back() -> None:
     assert fresh.printed(_TURNS) == (
-        "this process has the Spark session 'orders', and PySpark allows one at a time; stop it first, or run "
-        "onceproof in a process of its own\n"
+        "this process has the Spark session 'orders', and PySpark allows one at a time; stop it first, call "
+        "chaos.check(), chaos.run() or a function of the Python API, which set it aside, or run onceproof in a process"
+        " of its own\n"
     )
 
 
@@ -89,4 +90,4 @@ def test_a_client_of_spark_connect_is_refused(monkeypatch: pytest.MonkeyPatch) -
 
 @pytest.mark.long
 def test_sessions_take_turns(good_run: GoodRun, tmp_path: Path) -> None:
-    assert fresh.printed(_SESSIONS, str(good_run.write(tmp_path / "run"))).split() == ["refused", "valid"]
+    assert fresh.printed(_SESSIONS, str(good_run.write(tmp_path / "run"))).split() == ["valid", "valid"]

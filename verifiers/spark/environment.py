@@ -12,7 +12,6 @@ import sys
 from pathlib import Path
 
 from onceproof.harness.artifacts import jars, java
-from onceproof.harness.base.errors import HarnessError
 from onceproof.verifiers.spark import jvm
 
 _OF_SPARK = ("SPARK_", "PYSPARK_", "_SPARK_", "_PYSPARK_")
@@ -39,17 +38,8 @@ def of_jvm(*, elsewhere: bool) -> dict[str, str]:
             variables[name] = " ".join(properties)
     jvm.encode_as_python_does(variables)
     return variables | {
-        "SPARK_HOME": str(_home()),
+        "SPARK_HOME": str(jars.pyspark()),
         "SPARK_ENV_LOADED": "1",  # else spark-env.sh is executed, which may set any variable
         "PYSPARK_PIN_THREAD": "false",  # else each thread leaves a connection open when it ends
         "TZ": "UTC",  # JDBC drivers read times in the zone of the JVM, not in that of the session
     }
-
-
-def _home() -> Path:
-    """Return the Spark that the imported PySpark is part of. Under spark-submit, that is a zip file below it."""
-    package = jars.pyspark()
-    for folder in (package, *package.parents):
-        if (folder / "bin" / "spark-submit").is_file() and (folder / "jars").is_dir():
-            return folder
-    raise HarnessError(f"{package}: this PySpark has no jars and no bin/spark-submit; install the package pyspark")

@@ -43,6 +43,9 @@ class Storage:
     def __init__(self, master: str, uri: str) -> None:
         self.uri, self._master = uri.rstrip("/"), master
         self._known: Mapping[str, tuple[int, int]] = {}
+        if self.uri.startswith("hdfs:///"):  # the session's own default is this machine's file system
+            default = str(self._hadoop.conf.Configuration().get("fs.defaultFS")).rstrip("/")
+            self.uri = default + self.uri.removeprefix("hdfs://") if default.startswith("hdfs://") else self.uri
 
     def fetch(self, folder: Path) -> None:
         """Copy the folder to a path that does not exist yet.

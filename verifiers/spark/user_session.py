@@ -1,9 +1,9 @@
 """Take turns with a Spark session of the user's own in the same process, as in pytest.
 
 PySpark keeps one JVM and one context in variables of its classes, and `col("x")` looks them up at each call in every
-thread. So two sessions cannot be alive at once, and ours is the one that gives way:
+thread. So two sessions cannot be in use at once, and ours is the one that gives way:
 
-    the user's is alive      ours is refused, and theirs is not touched
+    the user's is alive      ours starts only while theirs is `set_aside`, which keeps it running with its JVM
     the user's is stopped    ours starts; their JVM, which outlives their session, is put back when ours ends
     ours is alive            it is stopped when the user asks for one, who would otherwise get ours
 """
@@ -12,12 +12,12 @@ import functools
 import os
 import sys
 import traceback
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from types import FrameType
 from typing import Any
 
-from pyspark import SparkConf, SparkContext, SparkFiles
+from pyspark import RDD, SparkConf, SparkContext, SparkFiles
 from pyspark.errors import utils as call_sites
 from pyspark.sql import SparkSession, SQLContext
 
@@ -35,6 +35,7 @@ _STATE: tuple[tuple[Any, str, Any], ...] = (
     (SparkSession, "_activeSession", None),
     (SQLContext, "_instantiatedContext", None),
     (SparkFiles, "_sc", None),
+    (RDD, "toDF", RDD.toDF),  # each new session binds it to itself
     (call_sites, "_enable_debugging_cache", False),  # the first session decides it for all later ones
     # Column.cast calls this, which would ask the builder, and that heeds SPARK_REMOTE and SPARK_API_MODE.
     (SparkSession, "_getActiveSessionOrCreate", staticmethod(lambda **_: SparkSession._instantiatedSession)),
@@ -51,17 +52,34 @@ _REQUESTS: tuple[tuple[Any, str], ...] = (
 )
 _turn = ExitStack()  # what gives PySpark back
 _ours: list[bool] = []  # not empty during our turn
+_aside: list[bool] = []  # not empty while the user does not use their session
+
+
+def alive() -> bool:
+    """Return whether this process has a live session that is not ours."""
+    context = SparkContext._active_spark_context
+    return context is not None and not _ours and SparkContext._active_spark_context is context  # ours may have ended
+
+
+@contextmanager
+def set_aside() -> Iterator[None]:
+    """Allow our session during the block, in which the user's is not used. Ours must be stopped before it ends."""
+    _aside.append(True)
+    try:
+        yield
+    finally:
+        _aside.pop()
 
 
 def check() -> None:
-    """Raise BadInput when this process has a live session that is not ours, or is a client of Spark Connect."""
+    """Raise BadInput when the user may be using a session of this process, or it is a client of Spark Connect."""
     if _CONNECT in os.environ:
         raise BadInput(f"{_CONNECT} is set, so PySpark sends all queries to Spark Connect; unset it, {_REMEDY}")
-    context = SparkContext._active_spark_context
-    if context is not None and not _ours and SparkContext._active_spark_context is context:  # ours may just have ended
+    if alive() and not _aside:
+        name = getattr(SparkContext._active_spark_context, "appName", "")
         raise BadInput(
-            f"this process has the Spark session {getattr(context, 'appName', '')!r}, and PySpark allows one at a "
-            f"time; stop it first, {_REMEDY}"
+            f"this process has the Spark session {name!r}, and PySpark allows one at a time; stop it first, call "
+            "chaos.check(), chaos.run() or a function of the Python API, which set it aside, " + _REMEDY
         )
 
 
