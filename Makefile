@@ -23,7 +23,9 @@ chaos:
 	@bash $(CI)/setup.sh $(RUNTIME_OPTION)
 	$(VENV)/onceproof run copy-under-fire $(strip $(SEED_OPTION) $(RUNTIME_OPTION))
 
-test: setup check
+# Setup mostly waits for downloads, so the checks run meanwhile.
+test: tools
+	@$(MAKE) --no-print-directory --jobs 2 setup check
 	@bash $(CI)/browser.sh
 	$(WITHOUT_CLUSTER) -m "not long"
 	$(WITH_CLUSTER) -m "not long"

@@ -210,7 +210,8 @@ def test_an_application_is_judged_as_far_as_its_scenario_says(
     assert results.classes["lost"] == {0: "by presence", 1: "proved", 2: "proved"}[level]
 
 
-@pytest.mark.parametrize("count", [2, pytest.param(6, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("count", [2, 6])
 def test_kafka_streams_is_judged_by_a_model(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, count: int) -> None:
     """The first transactions of an instance have records of an internal topic and offsets, and no outputs."""
     when = {"worker": 0, "phase": "produced", "count": count}
