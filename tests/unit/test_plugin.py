@@ -18,8 +18,8 @@ from onceproof.pytest_plugin import Chaos
 from onceproof.run import spark_warmup
 from onceproof.suite import preflight
 from tests.unit.test_hostile import GOOD, work
-from tests.unit.test_package import stubs
 from tests.unit.test_java import program
+from tests.unit.test_package import stubs
 from tests.unit.test_preflight import _WORKLOAD
 
 ROOT = Path(__file__).parents[2]
