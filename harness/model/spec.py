@@ -45,7 +45,7 @@ class ClusterSpec(Strict):
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
       they share the machine's. It is in memory, and needs root and the runtime `docker`.
     - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
-      `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is no part of the plan.
+      `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
 
     bootstrap: Annotated[str, Field(max_length=2_000)] = ""
