@@ -160,6 +160,7 @@ def cluster(folder: Path) -> Cluster:
         SimpleNamespace(
             folder=folder,
             version="4.3.1",
+            runtime="local",
             system=SimpleNamespace(capabilities=frozenset()),
             heal=lambda: None,
             take_wire_out=lambda: None,
