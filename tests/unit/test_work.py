@@ -7,7 +7,7 @@ from typing import Any, NoReturn, cast
 
 import pytest
 
-from onceproof.harness.artifacts import images
+from onceproof.harness.artifacts import jars
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.model import plan
 from onceproof.harness.model.names import Names
@@ -65,19 +65,19 @@ def _nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_faults_are_prepared_before_the_first_inputs_are_sent(monkeypatch: pytest.MonkeyPatch) -> None:
     calls: list[str] = []
-    monkeypatch.setattr(images, "kafka", lambda version: calls.append(f"image {version}"))
+    monkeypatch.setattr(jars, "kafka", lambda version: calls.append(f"release {version}"))
     Standing(calls).work()
-    prepared = [calls.index(f"image {version}") for version in ("4.1.2", "4.3.1")]
+    prepared = [calls.index(f"release {version}") for version in ("4.1.2", "4.3.1")]
     assert max(prepared) < calls.index("start") < calls.index("send_load"), calls
     assert calls.count("send_load") == 1
 
 
 def test_no_input_is_sent_if_a_fault_cannot_be_prepared(monkeypatch: pytest.MonkeyPatch) -> None:
     def fails(_version: str) -> NoReturn:
-        raise HarnessError("there is no such image")
+        raise HarnessError("there is no such release")
 
     calls: list[str] = []
-    monkeypatch.setattr(images, "kafka", fails)
-    with pytest.raises(HarnessError, match="there is no such image"):
+    monkeypatch.setattr(jars, "kafka", fails)
+    with pytest.raises(HarnessError, match="there is no such release"):
         Standing(calls).work()
     assert "send_load" not in calls and "start" not in calls
