@@ -107,7 +107,8 @@ def _libs(version: str) -> list[Path]:
 
 
 def _file(version: str) -> Path:
-    parts = [f"{each} {each.stat().st_mtime_ns}" for each in (java.program(), *_libs(version))]
+    # In whole seconds, as the JVM compares them: the layers of an image keep no more.
+    parts = [f"{each} {int(each.stat().st_mtime)}" for each in (java.program(), *_libs(version))]
     return (
         paths.jars_dir() / f"kafka-classes-{version}-{hashlib.sha256(os.fsencode(' '.join(parts))).hexdigest()[:8]}.jsa"
     )

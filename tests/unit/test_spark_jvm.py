@@ -1,6 +1,9 @@
 """The JVM compiles for few records or for many, is replaced when many follow on few, and a call may be interrupted."""
 
 import json
+import os
+import subprocess
+import sys
 
 import pytest
 
@@ -36,3 +39,20 @@ def test_a_session_for_many_records_replaces_one_for_few_and_can_be_interrupted(
     assert few[1] != many[1] and again == many
     assert few[3] == many[3] == 9
     assert interrupted == "interrupted"
+
+
+@pytest.mark.long
+@pytest.mark.skipif(os.geteuid() != 0, reason="namespaces need root")
+@pytest.mark.usefixtures("spark")  # its jars are downloaded here
+def test_a_machine_whose_name_does_not_resolve_gets_no_stack_trace():
+    """As in a container without a network."""
+    program = """
+import fcntl, socket, struct
+socket.sethostname("nowhere")
+with socket.socket() as any_socket:
+    fcntl.ioctl(any_socket, 0x8914, struct.pack("16sh22x", b"lo", 1))  # SIOCSIFFLAGS: up
+from onceproof.verifiers.spark.session import session
+print(session(records=1).range(9).count())
+"""
+    command = ["unshare", "--uts", "--net", sys.executable, "-c", program]
+    assert subprocess.run(command, capture_output=True, text=True, timeout=300, check=True).stdout == "9\n"

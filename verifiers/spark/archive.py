@@ -31,8 +31,8 @@ def _name(file: Path) -> str:
 
 
 def _stem() -> str:
-    parts = [
-        f"{each.resolve()} {each.stat().st_mtime_ns}" for each in (java.program(), jars.pyspark()) if each.exists()
+    parts = [  # in whole seconds, as for `kafka_classes`
+        f"{each.resolve()} {int(each.stat().st_mtime)}" for each in (java.program(), jars.pyspark()) if each.exists()
     ]
     key = hashlib.sha256(os.fsencode(" ".join(parts))).hexdigest()
     return f"spark-classes-{key[:8]}"

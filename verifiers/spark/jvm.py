@@ -54,7 +54,8 @@ def options(*, few: bool) -> str:
     `few` is whether at most `FEW` records are judged.
     """
     given = ["-XX:+UseParallelGC", *(_OF_FEW if few else _OF_MANY).split(), *_huge_pages(), *archive.options()]
-    given.append(f"-Djava.io.tmpdir={folder()}")
+    # Log4j would print a stack trace on stdout each time that it cannot resolve the name of this machine.
+    given += ["-Dlog4j2.statusLoggerLevel=OFF", f"-Djava.io.tmpdir={folder()}"]
     return " ".join('"' + each.replace("\\", "\\\\").replace('"', '\\"') + '"' for each in given)
 
 
