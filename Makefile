@@ -13,27 +13,31 @@ RUNTIME ?=
 RUNTIME_OPTION := $(if $(RUNTIME),--runtime $(RUNTIME))
 BASE ?= HEAD
 WITH_JAVA := bash $(CI)/java.sh
-WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/mutants tests/releases
+WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/releases
 WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 
-.PHONY: chaos test test-all workflows frameworks clients mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test browser covering-mutants test-all workflows frameworks clients mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
 	@bash $(CI)/setup.sh $(RUNTIME_OPTION)
 	$(VENV)/onceproof run copy-under-fire $(strip $(SEED_OPTION) $(RUNTIME_OPTION))
 
-# Setup mostly waits for downloads, so the checks run meanwhile.
+# Setup mostly waits for downloads, so the checks and the mutants, which need only Java, run meanwhile.
 test: tools
-	@$(MAKE) --no-print-directory --jobs 2 setup check
-	@bash $(CI)/browser.sh
+	@$(MAKE) --no-print-directory --jobs 2 browser covering-mutants
 	$(WITHOUT_CLUSTER) -m "not long"
 	$(WITH_CLUSTER) -m "not long"
 
-# A failure in one part does not keep the others from running.
-test-all: setup check
+browser: setup
 	@bash $(CI)/browser.sh
-	@status=0; $(WITHOUT_CLUSTER) || status=1; $(WITH_CLUSTER) || status=1; $(WITH_JAVA) bash $(CI)/ranges.sh || status=1; exit $$status
+
+covering-mutants: check
+	$(WITH_JAVA) $(VENV)/pytest --quiet tests/mutants -m "not long"
+
+# A failure in one part does not keep the others from running.
+test-all: browser check
+	@status=0; $(WITHOUT_CLUSTER) tests/mutants || status=1; $(WITH_CLUSTER) || status=1; $(WITH_JAVA) bash $(CI)/ranges.sh || status=1; exit $$status
 
 unit: tools
 	$(WITH_JAVA) $(VENV)/pytest tests/unit tests/releases -m "not long"

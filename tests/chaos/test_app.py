@@ -102,6 +102,7 @@ def test_a_right_application_is_valid_when_its_writes_are_refused(chaos: Chaos) 
     assert found(chaos.run(application(REFUSED))) == ("valid", set(), [])
 
 
+@pytest.mark.long
 def test_offsets_outside_of_the_transaction_are_found_without_a_fault(chaos: Chaos) -> None:
     assert found(chaos.run(application(broken="offsets-apart"))) == ("invalid", {"unprotected"}, ["offsets-apart"])
 
@@ -194,7 +195,8 @@ def described(folder: str, name: str, monkeypatch: pytest.MonkeyPatch, *faults: 
     return scenario.parse({**raw, "faults": [*raw.get("faults", ()), *faults]}, where=name)
 
 
-@pytest.mark.parametrize("level", [*(pytest.param(low, marks=pytest.mark.long) for low in (0, 1)), 2])
+@pytest.mark.long
+@pytest.mark.parametrize("level", [0, 1, 2])
 def test_an_application_is_judged_as_far_as_its_scenario_says(
     chaos: Chaos, monkeypatch: pytest.MonkeyPatch, level: int
 ) -> None:

@@ -4,12 +4,9 @@ import pytest
 
 from tests.chaos.mistakes import MISTAKES, check, with_mistake
 
-pytestmark = pytest.mark.chaos
-COVERING = "commit-redone"
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
 
 
-@pytest.mark.parametrize(
-    "mistake", [pytest.param(name, marks=() if name == COVERING else pytest.mark.long) for name in MISTAKES]
-)
+@pytest.mark.parametrize("mistake", MISTAKES)
 def test_the_cause_is_the_mistake(chaos, mistake):
     check(chaos.run(with_mistake(mistake)), mistake)

@@ -24,6 +24,7 @@ def unruly(how, *faults):
     return scenario.parse(raw, where="test")
 
 
+@pytest.mark.long
 def test_what_was_lost_before_a_crash_loop_is_found(chaos):
     run = chaos.start(unruly("poison"))
     results = run.all()

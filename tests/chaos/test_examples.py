@@ -19,13 +19,11 @@ HEADLINES = {
     "schema-registry/reference": "valid (by a reference run)",
     "schema-registry/reference-no-restore": "invalid: corrupted (by a reference run)",
 }
-QUICK = ("schema-registry/avro", "schema-registry/avro-wrong-total")
 ONE_IN_A_HUNDRED = ("schema-registry/avro-wrong-total", "schema-registry/protobuf-no-header")
 
 
-@pytest.mark.parametrize(
-    "example", [each if each in QUICK else pytest.param(each, marks=pytest.mark.long) for each in HEADLINES]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("example", HEADLINES)
 def test_an_example_is_as_its_scenario_expects(chaos, monkeypatch, example):
     path = paths.applications_dir() / f"{example}.toml"
     monkeypatch.chdir(path.parent)

@@ -297,6 +297,7 @@ def with_passwords(*folders):
     return [path for path in files if any(each.encode() in path.read_bytes() for each in (PASSWORD, STORE_PASSWORD))]
 
 
+@pytest.mark.long
 def test_a_run_needs_the_flag_and_leaves_the_cluster_as_it_was(theirs, tmp_path, capsys):
     before = state(theirs)
     fault = '[[faults]]\nname = "drop-response"\ntarget = "worker-0"\napi = "EndTxn"\nat_s = 1\nlasts_s = 1\n'

@@ -9,8 +9,8 @@ from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.model import scenario
 from onceproof.pytest_plugin import Chaos
 
-# Controls for a duplicate, a loss and an aborted read, and a published bug. They share one cluster.
-QUICK = {"control-at-least-once", "control-no-seek-back", "control-read-uncommitted", "late-end-txn"}
+# A control and a published bug. They share one cluster.
+QUICK = {"control-at-least-once", "late-end-txn"}
 # `test_runtimes` has the main scenario, and `onceproof soak` runs those of scenarios/soak.
 FOLDERS = (".", "pipelines", "controls", "faults", "bugs", "upgrades")
 ALL = {path.stem: path for folder in FOLDERS for path in sorted((scenarios_dir() / folder).glob("*.toml"))}

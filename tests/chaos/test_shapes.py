@@ -73,6 +73,7 @@ def test_each_input_is_on_one_of_two_topics(chaos):
     assert (surplus(results), results.classes["lost"], results.classes["duplicate"]) == (0, "proved", "proved")
 
 
+@pytest.mark.long
 def test_inputs_on_both_topics_and_on_neither_are_found(chaos):
     results = judged(chaos, dead_letters("--misroute", faults=[]), "invalid: duplicate, lost")
     endings = [amount(number) % 100 for number in range(results.counts["inputs"])]

@@ -14,6 +14,7 @@ from onceproof.cli import commands, main
 from onceproof.harness.base import coordinators
 from onceproof.verifiers.audit import audit, copies
 from onceproof.verifiers.spark.session import session
+from tests import gate
 from tests.kafka_writer import batch, marker, plain_batch, transaction_state, transactional_id
 from tests.mutants import of_coordinators, of_sequences, of_zombies
 from tests.mutants.catalogue import MUTANTS, RUNS
@@ -28,6 +29,7 @@ _BY_THE_LOG = sorted(
     if each.change.__module__ == of_coordinators.__name__
     or each.change in (of_zombies.older_epoch_committed, *(getattr(of_sequences, name) for name in _SEQUENCES))
 )
+_ONE_OF_EACH_CLASS = ("commit-marker-that-nobody-decided", "decision-without-its-marker", "older-epoch-committed")
 
 
 def bare(folder: Path, target: Path) -> Path:
@@ -38,7 +40,7 @@ def bare(folder: Path, target: Path) -> Path:
     return target
 
 
-@pytest.mark.parametrize("run", sorted(each.name for each in RUNS.iterdir() if each.is_dir()))
+@pytest.mark.parametrize("run", gate.only(["zombie"], sorted(each.name for each in RUNS.iterdir() if each.is_dir())))
 def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> None:
     done = audit.audit(copies.of_run(bare(RUNS / run, tmp_path / run), session))
     assert (done.findings, done.reasons) == ([], [])
@@ -46,7 +48,7 @@ def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> 
     assert {row["state"] for row in done.ids} <= {"Empty", "CompleteCommit", "CompleteAbort"}
 
 
-@pytest.mark.parametrize("name", _BY_THE_LOG)
+@pytest.mark.parametrize("name", gate.only(_ONE_OF_EACH_CLASS, _BY_THE_LOG))
 def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tmp_path: Path) -> None:
     run, expected = MUTANTS[name].make()
     done = audit.audit(copies.of_run(bare(run.write(tmp_path / "run"), tmp_path / "bare"), session))
@@ -218,7 +220,7 @@ def test_an_empty_replica_has_no_batch_that_the_other_one_has(tmp_path: Path) ->
     assert judged(one, other) == ([], [])
 
 
-@pytest.mark.parametrize("reaches", [0, 1, 2, 3])
+@pytest.mark.parametrize("reaches", gate.only([2], range(4)))
 def test_a_damaged_replica_is_not_replaced_by_a_shorter_one(tmp_path: Path, reaches: int) -> None:
     """The other replica has so many of the three transactions. It is judged if it has all of them."""
     written = bytearray(committed(3))

@@ -29,8 +29,8 @@ def places(done):
     ("seed", "live", "timed", "skewed"),
     [
         (1, False, True, False),
-        (2, True, True, False),
-        (3, True, False, False),
+        pytest.param(2, True, True, False, marks=LONG),
+        pytest.param(3, True, False, False, marks=LONG),
         *(
             pytest.param(seed, live, timed, skewed, marks=LONG)
             for seed in (4, 5)

@@ -18,6 +18,7 @@ from onceproof.suite import certificate, cone, rates, replay, smaller
 from onceproof.suite.replay import Trials
 from onceproof.suite.shrink import Bounds, Shrunk, shrink
 from onceproof.verifiers.judge import judge
+from tests import gate
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import GoodRun
@@ -78,7 +79,7 @@ def shrunk(needs: Needs, seed: int, cones: list[set[int]] | None = None, **bound
     return shrink(scenario(), cls="duplicate", cones=cones or [], play=Simulated(needs, seed), bounds=Bounds(**bounds))
 
 
-@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize("seed", gate.only([0], range(5)))
 def test_twelve_faults_are_shrunk_to_the_two_that_are_needed(seed: int) -> None:
     done = shrunk(pause_and_abort(1.0), seed)
     assert [spec.name for spec in done.smallest.scenario.faults] == ["pause", "abort"]

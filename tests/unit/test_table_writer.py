@@ -85,7 +85,7 @@ def test_a_summary_has_the_aggregates_of_the_rows(spark, tmp_path):
 
 @pytest.mark.parametrize(
     ("digest", "classes"),
-    [("digest", set()), ("IF(number = 9, 0, digest)", {"inconsistent-read"})],
+    [pytest.param("digest", set(), marks=pytest.mark.long), ("IF(number = 9, 0, digest)", {"inconsistent-read"})],
     ids=["same", "changed"],
 )
 def test_the_verdict_is_the_same_with_and_without_summaries(spark, tmp_path, monkeypatch, digest, classes):
