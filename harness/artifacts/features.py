@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars, java
+from onceproof.harness.artifacts import jars, java, java_options
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import HarnessError
 
@@ -67,7 +67,14 @@ def _storage_tool(
             *(["version-mapping"] if mapping else asked),
         ]
         try:
-            return subprocess.run(command, capture_output=True, text=True, timeout=_FORMAT_DEADLINE_S, check=False)
+            return subprocess.run(
+                command,
+                capture_output=True,
+                text=True,
+                timeout=_FORMAT_DEADLINE_S,
+                check=False,
+                env=java_options.only_properties(),
+            )
         except (OSError, subprocess.TimeoutExpired) as error:
             raise HarnessError(f"Kafka {version} could not be asked for its features: {error}") from error
 

@@ -22,7 +22,7 @@ from xml.sax.saxutils import quoteattr
 
 from filelock import FileLock
 
-from onceproof.harness.artifacts import jar_cache, java, java_network, local_builds, pins, versions
+from onceproof.harness.artifacts import jar_cache, java, java_network, java_options, local_builds, pins, versions
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.paths import home, jars_dir, made
@@ -274,7 +274,9 @@ def _java(
     """
     command = [str(java.program()), "-XX:-UsePerfData", *options, "-jar", *map(str, (jar, *arguments))]
     try:
-        return subprocess.run(command, capture_output=True, text=True, timeout=deadline_s, check=False)
+        return subprocess.run(
+            command, capture_output=True, text=True, timeout=deadline_s, check=False, env=java_options.only_properties()
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise HarnessError(f"{what} failed: {error}") from error
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from onceproof.harness.artifacts import conda_forge
+from onceproof.harness.artifacts import conda_forge, java_options
 from onceproof.harness.base.errors import HarnessError, Unavailable
 
 # Spark 4.0 is compiled for Java 17. Hadoop, a part of it, calls Subject.getSubject, which fails from Java 23 on.
@@ -133,6 +133,7 @@ def _properties(program: str) -> tuple[int, str, str]:
             timeout=_ANSWER_DEADLINE_S,
             check=False,
             stdin=subprocess.DEVNULL,
+            env=java_options.only_properties(),
         )
     except subprocess.TimeoutExpired:
         return 0, "", f"{program} -version did not end within {_ANSWER_DEADLINE_S} s"

@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 import jpype
 
-from onceproof.harness.artifacts import jars, java
+from onceproof.harness.artifacts import jars, java, java_options
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import coordinators, paths
 from onceproof.harness.base.connection import Connection
@@ -53,16 +53,17 @@ def start_jvm() -> None:
         if not jpype.isJVMStarted():
             java.use()
             faulthandler.disable()
-            jpype.startJVM(
-                "-Xmx256m",
-                "-XX:+UseSerialGC",
-                "-XX:TieredStopAtLevel=1",
-                "-Xrs",
-                "-Dlog4j2.level=OFF",
-                "-Dlog4j2.StatusLogger.level=OFF",
-                classpath=[str(jars.kafka(DEFAULT_KAFKA) / "*"), *map(str, paths.client_jars())],
-                convertStrings=False,
-            )
+            with java_options.in_this_process():
+                jpype.startJVM(
+                    "-Xmx256m",
+                    "-XX:+UseSerialGC",
+                    "-XX:TieredStopAtLevel=1",
+                    "-Xrs",
+                    "-Dlog4j2.level=OFF",
+                    "-Dlog4j2.StatusLogger.level=OFF",
+                    classpath=[str(jars.kafka(DEFAULT_KAFKA) / "*"), *map(str, paths.client_jars())],
+                    convertStrings=False,
+                )
 
 
 class Admin:

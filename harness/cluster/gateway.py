@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.artifacts import images
+from onceproof.harness.artifacts import images, java_options
 from onceproof.harness.base import host, paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import HarnessError
@@ -34,7 +34,9 @@ def start_proxy(links: Path, control_port: int, release: str) -> subprocess.Pope
     """Start the request proxy for the links of a file. It ends with this process."""
     started = host.ending_with_parent(command("Proxy", release, links, str(control_port)))
     silent = subprocess.DEVNULL
-    return subprocess.Popen(started, stdin=silent, stdout=silent, stderr=silent, start_new_session=True)
+    return subprocess.Popen(
+        started, stdin=silent, stdout=silent, stderr=silent, start_new_session=True, env=java_options.only_properties()
+    )
 
 
 class Gateway:
@@ -63,6 +65,7 @@ class Gateway:
             text=True,
             errors="replace",
             start_new_session=True,
+            env=java_options.only_properties(),
         )
         self._reader = threading.Thread(target=self._read, name="gateway reader", daemon=True)
         self._reader.start()

@@ -12,6 +12,7 @@ import pytest
 
 from onceproof.harness.artifacts import conda_forge, java, java_network
 from onceproof.harness.base.errors import Unavailable
+from tests import fresh
 
 
 def runtime(home: Path, version: str) -> Path:
@@ -133,3 +134,14 @@ def test_the_proxy_of_the_machine(monkeypatch: pytest.MonkeyPatch, proxy: str, e
     monkeypatch.setenv("https_proxy", proxy)
     monkeypatch.setenv("no_proxy", exempt)
     assert java_network.proxy_options("repo.central.test") == options
+
+
+def test_options_of_the_environment_do_not_end_the_jvm_of_this_process():
+    program = """
+import jpype, os
+from onceproof.harness.cluster.admin import start_jvm
+start_jvm()
+print(jpype.java.lang.System.getProperty("a"), os.environ["JAVA_TOOL_OPTIONS"])
+"""
+    options = "-XX:+UseG1GC -Da=b"
+    assert fresh.printed(program, environment={"JAVA_TOOL_OPTIONS": options}) == f"b {options}\n"

@@ -6,36 +6,27 @@
 They stay in `os.environ`, since the user's own sessions and the workers of a run depend on them.
 """
 
-import os
-import re
 import sys
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars, java
+from onceproof.harness.artifacts import jars, java, java_options
 from onceproof.verifiers.spark import jvm
 
 _OF_SPARK = ("SPARK_", "PYSPARK_", "_SPARK_", "_PYSPARK_")
 _FOLDERS = ("SPARK_CONF_DIR", "HADOOP_CONF_DIR", "YARN_CONF_DIR")
 _OF_A_CLUSTER = ("SPARK_USER", "PYSPARK_PYTHON")
-_JAVA_OPTIONS = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
-_OPTION = re.compile(r"""(?:[^\s"']|"[^"]*"|'[^']*')+""")
-# Trust stores, proxies and Kerberos are set by properties. Any other option may conflict with one of ours.
-_PROPERTY = re.compile(r"""["']?-D(?!spark\.|user\.(?:timezone|language|country)|file\.encoding|java\.io\.tmpdir)""")
 
 
 def of_jvm(*, elsewhere: bool) -> dict[str, str]:
     """Return the variables of the JVM. `elsewhere` is whether executors run on other machines or in containers."""
     java.use()
-    given = dict(os.environ)
+    given = java_options.only_properties()
     variables = {name: value for name, value in given.items() if not name.startswith(_OF_SPARK)}
     variables["PYSPARK_PYTHON"] = sys.executable  # else Spark takes the first python3 on PATH
     if elsewhere:
         variables |= {name: given[name] for name in _OF_A_CLUSTER if given.get(name)}
     # The JVM has a working directory of its own.
     variables |= {name: str(Path(given[name]).absolute()) for name in _FOLDERS if given.get(name)}
-    for name in _JAVA_OPTIONS:
-        if properties := [each for each in _OPTION.findall(variables.pop(name, "")) if _PROPERTY.match(each)]:
-            variables[name] = " ".join(properties)
     jvm.encode_as_python_does(variables)
     return variables | {
         "SPARK_HOME": str(jars.pyspark()),

@@ -18,7 +18,7 @@ from typing import IO, Any
 
 from confluent_kafka import Consumer
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import jars, java_options
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import host
 from onceproof.harness.base.connection import Connection
@@ -138,7 +138,9 @@ def console_consumer(config: Mapping[str, Any]) -> subprocess.Popen[bytes]:
     It reads its connection from stdin, so that no secret is in its arguments or in a file.
     """
     pipe = subprocess.PIPE
-    reader = subprocess.Popen(_command(config), stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL)
+    reader = subprocess.Popen(
+        _command(config), stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, env=java_options.only_properties()
+    )
     assert reader.stdin is not None
     with reader.stdin:
         reader.stdin.write(properties(Connection.from_json(config).java()).encode())

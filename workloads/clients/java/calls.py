@@ -6,7 +6,7 @@ from typing import Any, TypeVar
 
 import jpype
 
-from onceproof.harness.artifacts import clients, jars
+from onceproof.harness.artifacts import clients, jars, java_options
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.workloads.clients import ClientError
 from onceproof.workloads.clients.settings import Settings, settled
@@ -29,16 +29,17 @@ def start_jvm(config: Mapping[str, Any]) -> None:
     if jpype.isJVMStarted():
         return
     libs = jars.kafka(clients.version(config["client"]) or DEFAULT_KAFKA)
-    jpype.startJVM(
-        "-Xmx192m",
-        "-XX:+UseSerialGC",
-        "-XX:TieredStopAtLevel=1",
-        "-Xrs",
-        "-Dlog4j2.level=OFF",
-        "-Dlog4j2.StatusLogger.level=OFF",
-        classpath=[str(libs / "*")],
-        convertStrings=False,
-    )
+    with java_options.in_this_process():
+        jpype.startJVM(
+            "-Xmx192m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-Xrs",
+            "-Dlog4j2.level=OFF",
+            "-Dlog4j2.StatusLogger.level=OFF",
+            classpath=[str(libs / "*")],
+            convertStrings=False,
+        )
 
 
 def configured(config: Mapping[str, Any], ours: Settings) -> Settings:
