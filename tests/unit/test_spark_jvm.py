@@ -2,8 +2,10 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -56,3 +58,15 @@ print(session(records=1).range(9).count())
 """
     command = ["unshare", "--uts", "--net", sys.executable, "-c", program]
     assert subprocess.run(command, capture_output=True, text=True, timeout=300, check=True).stdout == "9\n"
+
+
+@pytest.mark.long
+def test_capitals_are_the_same_in_a_turkish_locale(tmp_path):
+    if not shutil.which("localedef") or not Path("/usr/share/i18n/locales/tr_TR").exists():
+        pytest.skip("the sources of locales are not installed")
+    subprocess.run(["localedef", "-i", "tr_TR", "-f", "UTF-8", tmp_path / "tr_TR.UTF-8"], check=True, timeout=60)
+    program = """
+from onceproof.verifiers.spark.session import session
+print(session(records=1).sql("SELECT upper('çi')").first()[0])
+"""
+    assert fresh.printed(program, environment={"LOCPATH": str(tmp_path), "LC_ALL": "tr_TR.UTF-8"}) == "ÇI\n"

@@ -29,6 +29,8 @@ _OF_MANY = (
     "-XX:Tier4InvocationThreshold=200000 -XX:Tier4MinInvocationThreshold=50000 "
     "-XX:Tier4CompileThreshold=200000 -XX:Tier4BackEdgeThreshold=160000"
 )
+# Spark's `upper` and `lower` follow the JVM's locale: in a Turkish one, "i" has a capital with a dot.
+_LOCALE = ("-Duser.language=en", "-Duser.country=US", "-Dfile.encoding=UTF-8")
 
 
 def folder() -> Path:
@@ -54,6 +56,7 @@ def options(*, few: bool) -> str:
     `few` is whether at most `FEW` records are judged.
     """
     given = ["-XX:+UseParallelGC", *(_OF_FEW if few else _OF_MANY).split(), *_huge_pages(), *archive.options()]
+    given += _LOCALE
     # Log4j would print a stack trace on stdout each time that it cannot resolve the name of this machine.
     given += ["-Dlog4j2.statusLoggerLevel=OFF", f"-Djava.io.tmpdir={folder()}"]
     return " ".join('"' + each.replace("\\", "\\\\").replace('"', '\\"') + '"' for each in given)
