@@ -39,6 +39,7 @@ os.environ["PYSPARK_PYTHON"] = sys.executable
 from pathlib import Path
 import onceproof
 from onceproof.run import spark_warmup
+from onceproof.run.spark_turn import spark_turn
 from onceproof.verifiers.spark import session as ours
 from pyspark.sql import SparkSession, functions as F
 
@@ -65,6 +66,10 @@ kept = spark.range(7).cache()
 print(verdict(sys.argv[1]))
 assert works(spark) == jvm and theirs() is spark and not ours._gateways
 assert kept.is_cached and kept.select(F.col("id").cast("string")).count() == 7
+with spark_turn():  # as in a run, which starts ours in another thread
+    spark_warmup.start_spark()
+    spark_warmup.wait()
+assert SparkSession.getActiveSession() is spark
 spark.stop()
 print(verdict(sys.argv[1]))
 spark = theirs()

@@ -47,7 +47,8 @@ def remove_folder() -> None:
 
 def process() -> dict[str, Any]:
     """Return options for the JVM's process. Its working directory is our folder, since Spark leaves files in it."""
-    return {"stderr": subprocess.DEVNULL, "cwd": str(folder())}
+    # On stdout, Log4j prints a stack trace each time that it cannot resolve the name of this machine.
+    return {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "cwd": str(folder())}
 
 
 def options(*, few: bool) -> str:
@@ -56,9 +57,7 @@ def options(*, few: bool) -> str:
     `few` is whether at most `FEW` records are judged.
     """
     given = ["-XX:+UseParallelGC", *(_OF_FEW if few else _OF_MANY).split(), *_huge_pages(), *archive.options()]
-    given += _LOCALE
-    # Log4j would print a stack trace on stdout each time that it cannot resolve the name of this machine.
-    given += ["-Dlog4j2.statusLoggerLevel=OFF", f"-Djava.io.tmpdir={folder()}"]
+    given += [*_LOCALE, f"-Djava.io.tmpdir={folder()}"]
     return " ".join('"' + each.replace("\\", "\\\\").replace('"', '\\"') + '"' for each in given)
 
 

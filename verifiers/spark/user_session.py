@@ -64,11 +64,15 @@ def alive() -> bool:
 @contextmanager
 def set_aside() -> Iterator[None]:
     """Allow our session during the block, in which the user's is not used. Ours must be stopped before it ends."""
+    active: Any = SparkSession.getActiveSession() if alive() else None
     _aside.append(True)
     try:
         yield
     finally:
         _aside.pop()
+        # The JVM knows the active session of each of its threads, and this thread may be served by a new one now.
+        if active is not None and alive():
+            active._jvm.org.apache.spark.sql.SparkSession.setActiveSession(active._jsparkSession)
 
 
 def check() -> None:
