@@ -19,6 +19,15 @@ SQLITE, POSTGRESQL = "sqlite", "postgresql"  # the databases that a run has by i
 OF_THE_RUN = "{database}"  # the database of a run, in the description of an application
 SQLITE_URL = "jdbc:sqlite:"
 _TIMEOUT_S = 30
+_LOOPBACK = "127.0.0.1"
+_LIBPQ_DEFAULTS = {
+    "sslmode": "prefer",
+    "gssencmode": "prefer",
+    "channel_binding": "prefer",
+    "target_session_attrs": "any",
+    "client_encoding": "UTF8",
+    "options": "",
+}
 _ENVIRONMENT = re.compile(r"\{env:([A-Za-z_][A-Za-z0-9_]*)\}")
 
 
@@ -28,6 +37,16 @@ def address(url: str) -> str:
     if missing is not None:
         raise BadInput(f"{{env:{missing}}}: this environment variable is not set")
     return _ENVIRONMENT.sub(lambda found: os.environ[found[1]], url)
+
+
+def libpq(url: str) -> dict[str, Any]:
+    """Return the settings of a connection to PostgreSQL by a JDBC URL that names no variable.
+
+    libpq takes what a URL lacks from variables such as PGSSLMODE. They are not meant for a run's own server on
+    loopback, so there its defaults hold.
+    """
+    given: dict[str, Any] = import_module("psycopg.conninfo").conninfo_to_dict(url.removeprefix("jdbc:"))
+    return {**_LIBPQ_DEFAULTS, "hostaddr": _LOOPBACK, **given} if given.get("host") == _LOOPBACK else given
 
 
 @contextmanager
@@ -42,7 +61,7 @@ def transaction(url: str) -> Iterator[Any]:
         if url.startswith(SQLITE_URL):
             connection = driver.connect(url.removeprefix(SQLITE_URL), timeout=_TIMEOUT_S)
         else:
-            connection = driver.connect(url.removeprefix("jdbc:"), connect_timeout=_TIMEOUT_S)
+            connection = driver.connect(**libpq(url) | {"connect_timeout": _TIMEOUT_S})
     except driver.Error as error:
         allowed = "a database that answers, and a URL with the parameters that libpq knows"
         raise HarnessError(f"no connection to the database ({type(error).__name__}); allowed: {allowed}") from None

@@ -142,3 +142,11 @@ def test_nothing_is_left_behind(tmp_path, chaos_clusters, how):
         subprocess.run([*ONCEPROOF, "clean"], env=environment, check=True, timeout=120)
     assert psutil.wait_procs(started, timeout=20)[1] == [] and naming(home) == []
     assert how != "Ctrl-C" or list((home / "clusters").iterdir()) == []
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+def test_variables_for_another_postgresql_do_not_reach_that_of_a_run(chaos, monkeypatch):
+    monkeypatch.setenv("PGSSLMODE", "require")
+    monkeypatch.setenv("PGOPTIONS", "-c default_transaction_read_only=on")
+    assert chaos.check(load_scenario("database-killed")).verdict == "valid"

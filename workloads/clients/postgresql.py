@@ -14,6 +14,7 @@ from typing import Any, ClassVar
 import psycopg
 
 from onceproof.harness.base.deadlines import overdue, until
+from onceproof.harness.model.databases import libpq
 
 _WAIT_S = 20.0
 _CONNECT_S = 40.0
@@ -34,7 +35,7 @@ class Postgresql:
         options = " ".join(f"-c {name}={value}" for name, value in limits.items())
         self._connection = until(
             "PostgreSQL to accept a connection",
-            partial(psycopg.connect, url.removeprefix("jdbc:"), autocommit=True, connect_timeout=5, options=options),
+            partial(psycopg.connect, **libpq(url) | {"connect_timeout": 5, "options": options}, autocommit=True),
             deadline_s=_CONNECT_S,
         )
 
