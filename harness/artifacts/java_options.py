@@ -6,7 +6,7 @@ ours: a JVM that is given two garbage collectors ends its process. Applications 
 
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 _VARIABLES = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
@@ -14,9 +14,9 @@ _OPTION = re.compile(r"""(?:[^\s"']|"[^"]*"|'[^']*')+""")
 _PROPERTY = re.compile(r"""["']?-D(?!spark\.|user\.(?:timezone|language|country)|file\.encoding|java\.io\.tmpdir)""")
 
 
-def only_properties(given: Mapping[str, str] = os.environ) -> dict[str, str]:
+def only_properties() -> dict[str, str]:
     """Return the variables for a JVM of our own."""
-    variables = dict(given)
+    variables = dict(os.environ)
     for name in _VARIABLES:
         if properties := [each for each in _OPTION.findall(variables.pop(name, "")) if _PROPERTY.match(each)]:
             variables[name] = " ".join(properties)

@@ -10,6 +10,7 @@ from typing import get_args
 import pytest
 
 from onceproof.harness.model.scenario import FindingClass
+from tests import gate
 from tests.mutants import damage
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.run import MODULES, Packs, survivors
@@ -48,9 +49,7 @@ def judged(request, spark, tmp_path_factory):
     return lambda name: (places[name][1], survived(places[name][0]).get(name))
 
 
-@pytest.mark.parametrize(
-    "name", [pytest.param(name, marks=() if name in COVERING else pytest.mark.long) for name in sorted(MUTANTS)]
-)
+@pytest.mark.parametrize("name", gate.only(COVERING, sorted(MUTANTS)))
 def test_mutant(judged, name):
     mutant, (expected, wrong) = MUTANTS[name], judged(name)
     assert wrong is None, f"expected {expected} {mutant.unknown}; found {wrong.findings} {wrong.reasons}"
