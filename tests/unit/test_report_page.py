@@ -21,7 +21,6 @@ from onceproof.report import embedded, report, trace
 from onceproof.report.explained import ANOMALIES
 from onceproof.report.folder import Folder
 from onceproof.verifiers.judge import judge
-from tests import gate
 from tests.mutants import of_records
 from tests.mutants.catalogue import MUTANTS, RUNS
 from tests.unit.good_run import PREFIX, GoodRun
@@ -138,10 +137,7 @@ def test_the_chart_zooms_and_moves(browser: Chrome, tmp_path: Path) -> None:
 
 
 @in_a_browser
-@pytest.mark.parametrize(
-    "run",
-    gate.only(("chain", "totals", "zombie"), sorted(path.name for path in RUNS.iterdir())),
-)
+@pytest.mark.parametrize("run", sorted(path.name for path in RUNS.iterdir()))
 @pytest.mark.long
 def test_the_page_tells_the_stories_that_the_tables_tell(browser: Chrome, tmp_path: Path, run: str) -> None:
     folder = opened(browser, run_of(tmp_path, run))
