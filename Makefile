@@ -15,6 +15,9 @@ BASE ?= HEAD
 WITH_JAVA := bash $(CI)/java.sh
 WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/releases
 WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
+# Runs and tests start hundreds of Python processes, and each takes three times as long to start without bytecode.
+unexport PYTHONDONTWRITEBYTECODE
+export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
 .PHONY: chaos test browser covering-mutants test-all workflows frameworks clients mutants conditions check format unit docs setup tools lock hashes package clean
 
