@@ -88,6 +88,7 @@ nav:
       - Explore: explore.md
       - Lints: lints.md
       - Writing a scenario: writing-a-scenario.md
+      - Aged clusters and power failures: aged-clusters.md
       - Running scenarios: running.md
       - pytest: pytest.md
       - CI: ci.md

@@ -124,6 +124,7 @@ def audit(
     topics: Sequence[str] = (),
     since_ms: int = 0,
     bytes_per_s: int = 0,
+    leaders_only: bool = False,
     spark_master: str = _MASTER,
 ) -> Audit:
     """Judge copied log directories, those in the folder `run`, or the cluster `bootstrap`, as `onceproof audit` does.
@@ -145,6 +146,7 @@ def audit(
         topics=topics,
         since_ms=since_ms,
         bytes_per_s=bytes_per_s,
+        leaders_only=leaders_only,
     )
 
 

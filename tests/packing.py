@@ -44,6 +44,8 @@ TABLES = (
     "partitions",
     "open_transactions",
     "other_positions",
+    "at_rest",
+    "compacted",
 )
 Place = tuple[str, int, int]
 

@@ -17,6 +17,7 @@ from onceproof.harness.model import declaration, scenario
 from onceproof.harness.record import manifest
 from onceproof.harness.record.events import kinds
 from onceproof.harness.record.tables import (
+    AT_REST,
     BATCHES,
     COMMITS,
     CONTENTS,
@@ -66,6 +67,8 @@ class RunData:
         self.other_positions: list[Row] = []
         self.numbered = False
         self.load: list[Row] = []
+        self.at_rest: list[Row] = []
+        self.compacted: list[Row] = []
         self.plan_json = ""
 
     @classmethod
@@ -133,6 +136,9 @@ class RunData:
             ]
             + self.other_positions,
         }
+        if self.compacted:
+            facts["compacted"] = self.compacted
+            pq.write_table(pa.Table.from_pylist(self.at_rest, AT_REST.arrow), folder / "tables" / "at_rest.parquet")
         (folder / "tables" / "collect.json").write_text(json.dumps(facts))
         manifest.seal(folder)
         return folder

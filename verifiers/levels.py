@@ -33,6 +33,7 @@ FOUND_BY: Mapping[str, tuple[str, ...]] = {
     "offset-divergence": ("offsets",),
     "hung-transaction": ("transactions", "coordinator"),
     "replica-divergence": ("replicas",),
+    "returned-key": ("replicas",),
     "wrong-aggregate": ("aggregate", "model"),
     "unprotected": ("protection",),
 }

@@ -26,7 +26,7 @@ from onceproof.harness.cluster.local_services import LocalServices
 from onceproof.harness.cluster.properties import properties
 from onceproof.harness.cluster.protocols import Cluster, Database, Nodes, OnEvent, Services
 from onceproof.harness.cluster.request_proxy import Wire
-from onceproof.harness.model import capabilities
+from onceproof.harness.model import ageing, capabilities
 from onceproof.harness.model.spec import ClusterSpec
 
 _UP_DEADLINE_S = 90
@@ -80,8 +80,9 @@ class StartedCluster(Cluster, Nodes, Database):
             (self.folder / "data" / node).mkdir(parents=True, exist_ok=True)
             if self.spec.disk_mb is not None and node in self.log_dirs():
                 disks.mount(self.folder / "data" / node, self.spec.disk_mb)
+            settings = {**(ageing.settings(self.spec.aged) if node in self.log_dirs() else {}), **self.spec.settings}
             # A file, since no value of a scenario may become a part of Compose's environment.
-            (self.folder / "data" / node / "settings.properties").write_text(properties(self.spec.settings))
+            (self.folder / "data" / node / "settings.properties").write_text(properties(settings))
         formatted.use(self.spec, self.folder / "data")
         self._services.write_files()
         described = {

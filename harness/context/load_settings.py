@@ -26,7 +26,8 @@ class Replay:
 def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[str, Any]]:
     """Return the configuration of each source's load (`workloads/load.py`), in the order of the sources.
 
-    `records` is 0 for a source that is preloaded with all of a file.
+    `records` is 0 for a source that is preloaded with all of a file. `renews` says that the brokers may lose what they
+    have acknowledged, so that the producer may have to be replaced.
     """
     found = []
     for source in pipeline.sources:
@@ -38,6 +39,7 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
                 **asdict(source),
                 "input": source.location,
                 "seed": seed,
+                "renews": any(each.name == "power-failure" for each in scenario.faults),
                 "where": f"inputs.{source.name}" if scenario.inputs else "load",
                 **({"records": spec.records or 0} if source.preloaded else {}),
                 **({"records_per_s": spec.records_per_s} if spec.records_per_s else {}),

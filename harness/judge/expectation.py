@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from onceproof.harness.model.bug import Result
 from onceproof.harness.model.scenario import Expect, Scenario
 from onceproof.harness.record.history import Events
-from onceproof.harness.record.results import Finding, Reason, Verdict
+from onceproof.harness.record.results import Finding, Reason, Verdict, is_limit
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,9 +38,12 @@ class RunOutcome:
 def judge(scenario: Scenario, came: RunOutcome) -> Met:
     """Return whether the run is as its scenario expects.
 
-    A scenario about a bug expects the bug in the versions in which it is not fixed, and a valid run in the others.
+    A scenario about a bug expects the bug in the versions in which it is not fixed, and a valid run in the others. One
+    that states no expectation accepts findings that are a documented limit of Kafka.
     """
     wanted, bug = _met(scenario.expect, came), scenario.bug
+    if bug is None and is_limit(came.findings) and not (scenario.expect.verdict or scenario.expect.findings):
+        return _met(Expect(verdict="invalid"), came)
     if bug is None:
         return wanted
     refuted = _refuted(scenario.expect, came)

@@ -3,7 +3,8 @@
 Each fault that is not `optional` must have been injected, must have had its effect (`Witness`), and must have been
 healed. A transaction must have been committed between injection and heal, if the fault lasts long enough, and another
 one after the heal. The scenario may require a number of transactions that are open at each injection, and it requires a
-number of acknowledged inputs. (`verifiers/checks/readers.py` checks that the live observer read records.)
+number of acknowledged inputs. An aged cluster must have been seen to age.
+(`verifiers/checks/readers.py` checks that the live observer read records.)
 
 An application decides itself how soon it recovers, so it need not commit before the heal. If it hangs or crashes for
 good, the run is `stalled` or a `workload-error`, and its missing commits are not reported again here.
@@ -13,6 +14,7 @@ from onceproof.harness.context.fault import SelfTimed, Witness, fault
 from onceproof.harness.model.plan import Plan, PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import (
+    AgeingAwaited,
     Began,
     Exited,
     FaultBegins,
@@ -57,6 +59,10 @@ def vacuous(plan: Plan, events: Events) -> list[Reason]:
     found = [problem for planned in plan.faults for problem in _problems(planned, plan, events)]
     if events.first(Outcome, type="ok") is None and not _halted(plan, events):
         found.append("no worker ever committed")
+    if plan.scenario.cluster.aged and not _halted(plan, events):
+        awaited = events.first(AgeingAwaited)
+        unseen = plan.scenario.cluster.aged if awaited is None else awaited.unseen
+        found += [f"the cluster was not seen to age: no {each}" for each in unseen]
     least = plan.scenario.workload.records
     for each in events.of(Finished, source="generator"):
         if (each.acknowledged or 0) < least:

@@ -39,7 +39,13 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
     fixed = app is not None and app.names_are == "fixed"
 
     def topic(name: str) -> dict[str, Any]:
-        return {"name": name, "location": name if fixed else generated(name), "partitions": partitions}
+        config = {"cleanup.policy": "compact"} if name in workload.compacted else {}
+        return {
+            "name": name,
+            "location": name if fixed else generated(name),
+            "partitions": partitions,
+            "config": config,
+        }
 
     made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",)}
     topics = (Sink(**topic(name), compared=name != middle, **made) for name in workload.topics)

@@ -69,6 +69,7 @@ FindingClass = Literal[
     "replica-divergence",
     "wrong-aggregate",
     "unprotected",
+    "returned-key",
 ]
 
 

@@ -3,10 +3,11 @@
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, Literal, get_args
 
-from pydantic import BaseModel, ConfigDict, Field, model_validator
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
 from onceproof.harness.artifacts.clients import CLIENT, DEFAULT_KAFKA
 from onceproof.harness.base import redaction
+from onceproof.harness.model import ageing
 from onceproof.harness.model.databases import SQLITE
 from onceproof.harness.model.pipeline import Pipeline
 
@@ -44,6 +45,8 @@ class ClusterSpec(Strict):
       What is written or printed has the names, and the values only of settings that are known to contain no secret.
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
       they share the machine's. It is in memory, and needs root and the runtime `docker`.
+    - `aged`: whether days pass in seconds, or a list of what ages: `segments`, `compaction`, `retention`, `expiry`. A
+      run counts only if each part was seen to happen, and has a cluster of its own.
     - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
@@ -57,11 +60,14 @@ class ClusterSpec(Strict):
     settings: dict[str, str | int | float | bool] = Field(default={}, repr=False)  # the values may be secrets
     disk_mb: Annotated[int, Field(ge=100, le=100_000)] | None = None
     runtime: Runtime = "auto"
+    aged: Annotated[tuple[ageing.Part, ...], BeforeValidator(ageing.parts)] = ()
 
     @model_validator(mode="after")
     def _own_or_existing(self) -> "ClusterSpec":
         if self.bootstrap and (self.features or self.settings or self.disk_mb or self.system != "kafka"):
             raise ValueError("bootstrap: not with system, features, settings and disk_mb, which are for a new cluster")
+        if self.aged and (self.bootstrap or self.system != "kafka"):
+            raise ValueError("aged: allowed with a cluster of Kafka that the run starts")
         if self.command_config and not self.bootstrap:
             raise ValueError("command_config: allowed with bootstrap")
         return self

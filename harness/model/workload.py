@@ -37,7 +37,7 @@ class Output:
     topic: str
     partition: int
     key: bytes
-    value: bytes
+    value: bytes | None
 
 
 class State(Protocol):
@@ -150,6 +150,7 @@ class Declaration:
     `changelog`           the topic that holds the state, in the partition of the input; empty for a stateless workload
     `aggregate`           the expected totals; None for a workload without totals
     `tables`              tables of a database that have the outputs, in place of topics
+    `compacted`           the topics with `cleanup.policy=compact`. Only their outputs may be tombstones
     `contract`            what the outputs of an application are compared with; None for a workload with a name
 
     In a chain, workers with even numbers read the input and write the intermediate topic, and workers with odd numbers
@@ -170,6 +171,7 @@ class Declaration:
     aggregate: Aggregate | None = None
     contract: Contract | None = None
     tables: tuple[str, ...] = ()
+    compacted: tuple[str, ...] = ()
 
     def problem(self) -> str:
         """Return the first attribute that cannot be used, as `attribute: problem`; empty if there is none."""
@@ -181,6 +183,8 @@ class Declaration:
                 return f"topics: {topic!r:.80}; allowed: different names of a-z and -, other than input"
         if not self.topics and not self.tables:
             return "topics: (); allowed: at least one name, or tables"
+        if not set(self.compacted) <= set(self.topics):
+            return f"compacted: {self.compacted!r:.80}; allowed: {', '.join(self.topics)}"
         for name in ("intermediate_topic", "changelog"):
             if getattr(self, name) not in ("", *self.topics):
                 return f"{name}: {getattr(self, name)!r:.80}; allowed: {', '.join(self.topics)}"

@@ -30,6 +30,7 @@ from onceproof.harness.record import documents
 SCHEMA_VERSION = 4
 SAMPLES_MAX = 10
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
+DOCUMENTED_LIMIT = "power-failure"  # the name of the cause of findings against which Kafka promises nothing
 Mode = Literal["full", "ledger"]
 Verdict = Literal["valid", "unknown", "invalid"]
 ReasonKind = Literal[
@@ -244,7 +245,7 @@ class Results:
 
         A valid run below level 2 is `valid at level 0` or 1. For a scenario about a bug, the line begins with the issue
         and whether it is proved or refuted. It ends with what the verdict rests on, in parentheses: a weaker
-        guarantee, a reference run, or ledger mode.
+        guarantee, a reference run, ledger mode, or a documented limit of Kafka.
         """
         word: str = self.verdict
         if word == "valid" and self.level < 2:
@@ -256,6 +257,7 @@ class Results:
         about = f"{self.issue} {self.result or 'neither proved nor refuted'}: " if self.issue else ""
         weaker = self.guarantee != "exactly-once"
         rests = {self.guarantee: weaker, "by a reference run": self.reference, "ledger mode": self.mode == "ledger"}
+        rests["a documented limit"] = is_limit(self.findings)
         said = ", ".join(what for what, applies in rests.items() if applies)
         return about + word + (f" ({said})" if said else "")
 
@@ -279,6 +281,11 @@ class Results:
 
 
 _RESULTS = TypeAdapter(Results)
+
+
+def is_limit(findings: Sequence[Finding]) -> bool:
+    """Return whether there are findings, and Kafka promises nothing against any of them."""
+    return bool(findings) and all(each.cause and each.cause.name == DOCUMENTED_LIMIT for each in findings)
 
 
 def decide(findings: Sequence[Finding], reasons: Sequence[Reason]) -> Verdict:

@@ -16,6 +16,7 @@ from onceproof.harness.record.tables import READ_AS_THEY_ARE, SCHEMA_VERSION
 
 FILE = "tables/collect.json"
 COORDINATORS, OFFSETS = "__transaction_state", "__consumer_offsets"
+AS_WRITTEN = "as written"  # in the table `at_rest`, the broker of a log that nothing has cleaned
 _CONFIG = ConfigDict(extra="forbid")
 _Count = Annotated[int, Field(ge=0)]
 
@@ -90,6 +91,7 @@ class RowCounts:
     commits: _Count = 0
     states: _Count = 0
     requests: _Count = 0
+    at_rest: _Count = 0
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -98,6 +100,7 @@ class Snapshot:
 
     `partitions`         those of the run's topics
     `internal`           those of __consumer_offsets and __transaction_state that were read; None if no log was
+    `compacted`          those in the table `at_rest`; None unless the cluster has aged
     `open_transactions`  None if the system does not report them
     `moved`              the offsets that changed while the topics were read
     `migrated_from`      the version of tables that were migrated when they were opened; no stored file has it
@@ -112,6 +115,7 @@ class Snapshot:
     moved: Sequence[str]
     rows: RowCounts
     internal: Sequence[InternalSnapshot] | None = None
+    compacted: Sequence[PartitionSnapshot] | None = None
     migrated_from: int | None = None
 
     def of_internal(self, topic: str) -> list[InternalSnapshot]:
@@ -165,7 +169,8 @@ def read(folder: Path, *, missing: str = _NOT_COLLECTED) -> Snapshot:
         raise BadInput(f"{folder / FILE}: internal: missing, although the logs were read")
     inputs = ("tables/inputs.parquet",) if found.mode == "full" else ()
     logs = [name for name in _OF_LOGS if not (found.migrated_from and name == "tables/states.parquet")]
-    for name in (*_ALWAYS, *inputs, *(() if found.internal is None else logs)):
+    aged = () if found.compacted is None else ("tables/at_rest.parquet",)
+    for name in (*_ALWAYS, *inputs, *aged, *(() if found.internal is None else logs)):
         if not any(folder.glob(name)):
             raise BadInput(f"{folder / name}: no such file, although the tables were collected")
     return found

@@ -28,6 +28,7 @@ SCHEMA_VERSION = 9
 READ_AS_THEY_ARE = (7, 8, SCHEMA_VERSION)  # each version has further columns, which are null in older tables
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
+_CONTENTS = "array<struct<offset:bigint,key:binary,digest:bigint>>"
 _ARROW = {
     "string": pa.string(),
     "boolean": pa.bool_(),
@@ -37,6 +38,7 @@ _ARROW = {
     "double": pa.float64(),
     "array<string>": pa.list_(pa.string()),
     "binary": pa.binary(),
+    _CONTENTS: pa.list_(pa.struct([("offset", pa.int64()), ("key", pa.binary()), ("digest", pa.int64())])),
 }
 
 
@@ -148,7 +150,27 @@ STATES = _table(
     "partitions array<string>, version smallint",
     added="timestamp_ms bigint, timeout_ms int, broker string",
 )
+# The batches that the replicas of the compacted partitions of an aged cluster have at rest, and those of the logs as
+# they were written (`snapshot.AS_WRITTEN`). `contents` has a hash of each value, which is null for a tombstone.
+AT_REST = _table(
+    "at_rest",
+    "topic string, partition int, broker string, first bigint, last bigint, records int, producer_id bigint, "
+    "producer_epoch smallint, transactional boolean, control string, timestamp_ms bigint, intact boolean, "
+    f"contents {_CONTENTS}",
+)
+# The keys and transactional batches (`kind`) on which the replicas of a compacted partition differ below the offset
+# `high`, with a row for each replica. `offset` is that of the batch, or of the newest record of the key that a replica
+# serves; `batch` is the first offset of its batch. From `transactional` to `incomplete`, the columns are null if the
+# replica lacks that batch. `certain` says that no offset is missing between the batch and its marker, and `incomplete`
+# that one is missing behind the batch. `served` is the offset of the replica's last committed record of the key.
+DIFFERENCES = _table(
+    "differences",
+    "topic string, partition int, high bigint, kind string, offset bigint, batch bigint, producer_id bigint, "
+    "producer_epoch smallint, timestamp_ms bigint, broker string, transactional boolean, records int, fate string, "
+    "marker bigint, certain boolean, incomplete boolean, served bigint, tombstone boolean",
+)
 # What an audit could not read of a segment: it ends in `rest` bytes that are no batch, or a record cannot be decoded.
+# `rest` is -1 for a replica whose broker stopped answering.
 DAMAGE = _table("damage", "topic string, partition int, broker string, segment string, rest bigint, damage string")
 # The requests that the workers' clients sent, as the request proxy saw them. `at` and `answered` are the times of the
 # request and of its response, which is null if none came. `request` and `response` are JSON, by the names of Kafka's

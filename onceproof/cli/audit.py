@@ -47,6 +47,8 @@ def add(subcommands: Any) -> None:
         metavar="BYTES",
         help="with --bootstrap: read at most so much a second, such as 20M (default: no limit)",
     )
+    leaders = "with --bootstrap: read no follower, and so compare no replicas"
+    audit.add_argument("--leaders-only", action="store_true", help=leaders)
     audit.add_argument("--kafka", metavar="VERSION", help=argparse.SUPPRESS)  # it has no effect
     audit.add_argument("--runs", type=Path, help="parent of the folder with tables and report (default: runs)")
     machine.add_json(audit, "findings, reasons and transactional ids")
@@ -78,6 +80,7 @@ def command(options: argparse.Namespace) -> int:
             topics=options.topics,
             since_ms=options.since,
             bytes_per_s=options.rate,
+            leaders_only=options.leaders_only,
             say=progress.far,
             folder=folder,
         )
@@ -95,7 +98,7 @@ def command(options: argparse.Namespace) -> int:
 def _check(options: argparse.Namespace) -> None:
     if sum(map(bool, (options.paths, options.run, options.bootstrap))) != 1:
         raise BadInput("audit: expected either log directories or --run RUN, or --bootstrap HOST:PORT")
-    for name in ("command_config", "since", "rate"):
+    for name in ("command_config", "since", "rate", "leaders_only"):
         if getattr(options, name) and not options.bootstrap:
             raise BadInput(f"audit: --{name.replace('_', '-')}: allowed with --bootstrap")
     if options.topics and options.run:

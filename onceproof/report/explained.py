@@ -123,6 +123,11 @@ ANOMALIES: Mapping[str, Anomaly] = {
         "same inputs",
         try_next="Look at the request that wrote the record or the offset, and at the transaction that was open then.",
     ),
+    "returned-key": Anomaly(
+        right="A key that a tombstone has deleted stays deleted, on every replica.",
+        resembles="the class phantom, where a record was never written at all",
+        try_next="Find out how long that replica was out of the ISR, and compare it with delete.retention.ms.",
+    ),
     "wrong-aggregate": Anomaly(
         right="Each total is the one before it of its key, plus its own input's amount.",
         resembles="the class corrupted, where an output depends on its own input only",
@@ -130,8 +135,16 @@ ANOMALIES: Mapping[str, Anomaly] = {
         "before it.",
     ),
 }
+_REPLICATE_ANEW = (
+    "This is a bug of Kafka. Remove the replica from that broker and let it be replicated anew. Keep "
+    "delete.retention.ms above the longest outage of a broker, and empty the log directory of one that was down longer."
+)
 # What to change, by the name of a cause.
 FIXES: Mapping[str, str] = {
+    "cleaned-marker": _REPLICATE_ANEW,
+    "cleaned-tombstone": _REPLICATE_ANEW,
+    "power-failure": "Give the brokers separate power supplies, and use eligible leader replicas (KIP-966, the default "
+    "since Kafka 4.1). flush.messages=1 makes a broker flush each write, at a high cost.",
     "offset-too-low": "Commit the offset of the last processed record plus one.",
     "offset-too-high": "Add one to the offset of the last processed record once only; a consumer's position has it.",
     "transaction-spans-revocation": "End the open transaction when partitions are revoked or lost, drop their buffered "

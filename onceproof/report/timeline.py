@@ -11,7 +11,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from onceproof.harness.cluster import topology
+from onceproof.harness.model.ageing import PARTS
 from onceproof.harness.record.events import (
+    Aged,
     Assigned,
     Began,
     ClientFailed,
@@ -223,6 +225,8 @@ def ticks(events: Events) -> Iterator[Json]:
             partitions = ", ".join(map(str, event.partitions)) or "none"
             says = f"{event.source}.{event.incarnation} was assigned partitions {partitions}"
             yield {"at": at, "lane": event.source, "kind": "rebalance", "says": says}
+        elif isinstance(event, Aged):
+            yield {"at": at, "lane": "", "kind": "aged", "level": PARTS.index(event.part), "says": event.says}
         elif isinstance(event, ReplicasChanged):
             before = known.get((event.topic, event.partition))
             known[event.topic, event.partition] = event

@@ -25,6 +25,7 @@ from onceproof.harness.record.events import (
     FaultOutcome,
     FaultTarget,
     NodeExited,
+    PowerLost,
     RecordsDeleted,
     ReplicasChanged,
     Stalled,
@@ -116,6 +117,9 @@ class Monitor:
                 return f"fault {event.fault}: its target {event.role} is {hit}"
             case RecordsDeleted():
                 return f"fault {event.fault}: deleted records of {event.topic} ({event.to} the committed offset)"
+            case PowerLost():
+                offsets = sum(each.last - each.first + 1 for each in event.lost)
+                return f"fault {event.fault}: {len(event.lost)} replicas lost {offsets:,} offsets that were not flushed"
             case FaultOutcome():
                 return f"fault {event.fault}: {event.says}: {event.summary}"
             case FaultHealed():

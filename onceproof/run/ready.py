@@ -13,6 +13,7 @@ from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin import Admin, AdminError
+from onceproof.harness.context import aged_topics
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
@@ -28,7 +29,7 @@ _TOPIC_CONFIG = {
     "retention.bytes": "-1",
     "message.timestamp.type": "CreateTime",
 }
-# The cleaner would remove records of a compacted topic that are yet to be judged.
+# Unless the segments are kept, the cleaner would remove records that are yet to be judged.
 _COMPACTION_HELD_OFF = {"min.compaction.lag.ms": str(2**62)}
 _AS_SENT = {"compression.type": "producer"}  # whatever the default of an existing cluster is
 DEADLINE_S = 60.0
@@ -79,7 +80,9 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
     for topic, each in pipeline.on_cluster.items():
         config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas)), **each.config}
         config = _AS_SENT | config if shared else config
-        config |= _COMPACTION_HELD_OFF if "compact" in config["cleanup.policy"] else {}
+        if each.name in aged_topics.compacted(context.plan, pipeline):
+            config |= {"cleanup.policy": each.config.get("cleanup.policy", "compact")}
+            config |= {} if "compaction" in context.plan.scenario.cluster.aged else _COMPACTION_HELD_OFF
         alike.setdefault((each.partitions, tuple(config.items())), []).append(topic)
     for (count, settings), topics in alike.items():
         context.created.add(topics)

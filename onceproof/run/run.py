@@ -43,6 +43,7 @@ from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied
 from onceproof.harness.record.history import History
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import failed, quiesce, ready, reference, wire
+from onceproof.run.ageing import Ageing
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
 from onceproof.run.room import Room, keep, new_folder
@@ -99,6 +100,7 @@ class Run:
         )
         self._nemesis = Nemesis(self.context)
         self._monitor = Monitor(self.context, self.progress)
+        self._ageing = Ageing(self.context)
         self._exits: Watch | None = None
         self._started_wall = time.time()
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
@@ -207,6 +209,7 @@ class Run:
         if databases.of_cluster(self.plan):
             protocols.database(self.cluster).put_database()
         wire.start(self.context)
+        self._ageing.prepare()
         ready.make_topics(self.context)
         self.workers.processes.schema_registry = self._schema_registry()
         self.workers.processes.preload(self.context.created)
@@ -222,11 +225,13 @@ class Run:
             deadline_s=ready.DEADLINE_S,
             abort=self.workers.failures.check_started,
         )
+        self._ageing.start()
         if self._faults:
             self._nemesis.start()
             self._nemesis.wait(self.plan.lasts_s + _WORK_MARGIN_S)
         else:
             self._nemesis.leave_out()
+        self._ageing.wait()
         self.workers.processes.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
 
     def _schema_registry(self) -> str:
@@ -272,6 +277,8 @@ class Run:
             self.history.append("harness", HarnessFailed(reason=crash))
         for witnessed in vacuity.witnessed(self.plan, self.history.events()):
             self.history.append("harness", witnessed)
+        self._ageing.stop()
+        self._ageing.link()
         self.history.forget()  # it may take as much memory as all else of the harness
         self.cluster.collect_logs(self.folder / "cluster", since_s=self._started_wall)
         from onceproof.verifiers.collect import collect
@@ -345,6 +352,7 @@ class Run:
         self._on_cluster = False
         self._nemesis.give_up()
         self._monitor.stop()
+        self._ageing.stop()
         if self._exits is not None:
             self._exits.close()
         self.workers.close()

@@ -4,7 +4,7 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.cluster import protocols, standalone, topology
-from onceproof.harness.context import databases
+from onceproof.harness.context import aged_topics, databases
 from onceproof.harness.context.context import FaultContext
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
 
@@ -20,6 +20,8 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
             fetched=shared,
             release=scenario.newest_release,
             starts=context.created.log_starts,
+            aged=bool(scenario.cluster.aged),
+            cut=list(map(context.names.topic, aged_topics.cut(context.plan, context.names.pipeline))),
         )
 
     def on_hung() -> None:

@@ -18,7 +18,7 @@ from onceproof.run.room import new_folder
 from onceproof.verifiers import examining, judge
 from onceproof.verifiers.audit import clusters, copies
 from onceproof.verifiers.audit import folder as audit_folder
-from onceproof.verifiers.audit.audit import Audit, audit
+from onceproof.verifiers.audit.audit import Audit, audit, recorded
 from onceproof.verifiers.audit.copies import LogCopies
 from onceproof.verifiers.spark import executors
 from onceproof.verifiers.spark import master as masters
@@ -92,6 +92,7 @@ def execute(
     bytes_per_s: int = 0,
     say: Callable[[str], None] | None = None,
     folder: AuditFolder | None = None,
+    leaders_only: bool = False,
 ) -> Audit:
     """Audit the cluster of `connection`, or the logs in the folder `run`, or else copied log directories.
 
@@ -107,17 +108,20 @@ def execute(
         return spark
 
     if connection:
-        read = clusters.of_cluster(connection, start, topics=topics, since_ms=since_ms, bytes_per_s=bytes_per_s)
+        read = clusters.of_cluster(
+            connection, start, topics=topics, since_ms=since_ms, bytes_per_s=bytes_per_s, leaders_only=leaders_only
+        )
     elif run:
         read = copies.of_run(run, start)
     else:
         read = copies.of_directories(paths, start, stopped=stopped, topics=topics)
-    limit = limit_s(0, read_bytes=read.size) + (1_000 * read.size / bytes_per_s if bytes_per_s else 0)
+    size = read.size * (2 if read.read_keys else 1)  # what a cleaner has been at is read again
+    limit = limit_s(0, read_bytes=size) + (1_000 * size / bytes_per_s if bytes_per_s else 0)
     spark, secured = read.batches.sparkSession, [connection] if connection else []
 
     def in_spark(work: Callable[[], T]) -> T:
         return examining.in_spark("audit", work, spark, *secured, limit_s=limit, say=say)
 
-    logs, batches = in_spark(lambda: (copies.with_reasons_of_topics(read), read.batches.count()))
+    logs, batches = in_spark(lambda: (recorded(read), read.batches.count()))
     done = folder.judge(logs, batches, master, say) if folder else None
     return done or in_spark(partial(audit, logs))

@@ -24,13 +24,19 @@ from onceproof.harness.record.events import FaultInjected, Outcome
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Lint
 from onceproof.report.table import Link, Table, markdown_text
-from onceproof.suite.battery_plans import PLANS, unfit
+from onceproof.suite.battery_plans import AGED, AGEING, PLANS, unfit
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.runner import Runner
 
 _BROUGHT = ("faults", "random", "expect", "bug")
 _UNFIT = "These plans do not fit what the application sent without faults; `--only PLAN` runs one:"
 _NAME = re.compile(r"^name\s*=.*$", re.MULTILINE)
+_NOT_AGED = re.compile(r"^[ \t]*(cluster\.)?aged\s*=\s*(false|\[\s*\]).*$", re.MULTILINE)
+_CLUSTER_FORMS = [
+    (re.compile(r"^[ \t]*\[\s*cluster\s*\].*$", re.MULTILINE), rf"\g<0>\n{AGEING}"),
+    (re.compile(r"^[ \t]*cluster\s*=\s*\{(?=\s*[^\s}])", re.MULTILINE), rf"\g<0> {AGEING},"),
+    (re.compile(r"^[ \t]*cluster\.", re.MULTILINE), rf"cluster.{AGEING}\n\g<0>"),
+]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -148,6 +154,8 @@ def text(file: Path, plan: str) -> str:
     tables = tables.replace("{input}", next(iter(loaded.pipeline.input_topics), ""))
     without_faults(file, brought_by="a battery")
     named = _NAME.sub(f'name = "{loaded.name}-{_plain(plan)}"', decoded(file.read_bytes()), count=1)
+    if plan == AGED and not loaded.cluster.aged:
+        named = _aged(named)
     made = f"{named.rstrip()}\n\n{_recorded(loaded)}{tables}".rstrip() + "\n"
     scenario.parse(tomllib.loads(made), where=f"{file}, with the plan {plan}")
     return made
@@ -160,6 +168,15 @@ def without_faults(file: Path, *, brought_by: str) -> dict[str, Any]:
         if key in own:
             raise BadInput(f"{file}: {key}: {brought_by} brings its own faults and expectations; leave this table out")
     return own
+
+
+def _aged(own: str) -> str:
+    """Return a scenario with the key that ages its cluster, in whichever form it has the table `cluster`."""
+    own = _NOT_AGED.sub("", own)
+    for form, with_key in _CLUSTER_FORMS:
+        if form.search(own):
+            return form.sub(with_key, own, count=1)
+    return f"{own.rstrip()}\n\n[cluster]\n{AGEING}"
 
 
 def _plain(plan: str) -> str:

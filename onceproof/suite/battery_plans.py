@@ -30,6 +30,8 @@ def _zombie(phase: str, *past: str) -> str:
     return _fault("zombie", _at(phase), f"past = [{', '.join(past)}]", "{fenced}")
 
 
+_KILLED = _fault("kill-worker", 'target = "worker-0"', "at_s = 5", "lasts_s = 2")
+AGED, AGEING = "aged", 'aged = ["compaction", "retention"]'  # the plan that has this key in its table [cluster]
 # The name of a plan → its tables. What a plan with @ does begins at that phase of a transaction of the first worker.
 # {input} and {output} are the first input and the first output topic of the pipeline. {fenced} is what our own workers
 # must meet as zombies; an application may deal with that in any way.
@@ -37,7 +39,7 @@ PLANS: Mapping[str, str] = MappingProxyType(
     {
         "no-faults": "",
         **{f"kill-worker@{phase}": _killed(phase) for phase in SEEN_PHASES},
-        "kill-worker": _fault("kill-worker", 'target = "worker-0"', "at_s = 5", "lasts_s = 2"),
+        "kill-worker": _KILLED,
         "pause-worker": _fault(
             "pause-worker", 'target = "worker-0"', "at_s = 5", "lasts_s = 10", "past_session = true"
         ),
@@ -66,6 +68,8 @@ PLANS: Mapping[str, str] = MappingProxyType(
         "delete-records": _fault("delete-records", 'to = "behind"', 'topic = "{input}"', "at_s = 5"),
         "drawn-1": "[random]\nperiods = 1\nperiod_s = 20",
         "drawn-2": "[random]\nperiods = 1\nperiod_s = 20",
+        "power-failure": _fault("power-failure", 'target = "leader:{input}/0"', "at_s = 3", "lasts_s = 4"),
+        AGED: _KILLED,
     }
 )
 
@@ -84,7 +88,7 @@ def suited(loaded: Scenario) -> list[str]:
         *(["refuse-writes"] if not (work.topics and work.claim.transactional) else []),
         *(plan for plan in PLANS if plan.endswith("@produced") and not work.topics),
         *(["delete-records"] if not work.sources[0].tracked else []),
-        *(["kill-leader"] if not work.input_topics else []),
+        *(["kill-leader", "power-failure"] if not work.input_topics else []),
     }
     return [plan for plan in PLANS if plan not in without]
 
@@ -94,7 +98,9 @@ def impossible(loaded: Scenario) -> dict[str, str]:
     system, reasons = capabilities.system_of(loaded.cluster), {}
     for plan in PLANS:
         absent = [each for fault in _faults(plan) for each in capabilities.missing(system, fault)]
-        if loaded.cluster.bootstrap and "nodes" in absent:
+        if plan == AGED and (loaded.cluster.bootstrap or loaded.cluster.system != "kafka"):
+            reasons[plan] = "only a cluster of Kafka that onceproof starts can age"
+        elif loaded.cluster.bootstrap and "nodes" in absent:
             reasons[plan] = "it acts on a node, and onceproof has not started the cluster"
         elif absent:
             reasons[plan] = f"it {capabilities.refusal(system, absent)}"

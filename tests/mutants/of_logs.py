@@ -188,6 +188,14 @@ def observer_late(run: RunData) -> Expected:
 
 
 @mutant(ZOMBIE)
+def observer_skipped_a_record(run: RunData) -> Expected:
+    """The live observer went past a committed record."""
+    row = pick(run)
+    run.observed.remove(run.seen(row))
+    return {"inconsistent-read": {place_of(row)}}
+
+
+@mutant(ZOMBIE)
 def observer_started_again(run: RunData) -> Expected:
     """Harmless: the live observer saw some records twice, the same ones."""
     run.observed += run.observed[:100]

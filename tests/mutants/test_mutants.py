@@ -27,7 +27,7 @@ COVERING = (
     *("position-one-back-of-the-second-service", "ledger-mode-one-of-two-lost", "input-unread", "position-still-open"),
     *("info-committed", "offset-not-told", "replica-below-the-log-start"),
     *("wrong-number-field", "level-2-output-lost", "level-2-bait-read", "level-2-zombie-commits"),
-    *("last-value-wrong", "last-value-missing", "step-wrong", "steps-swapped"),
+    *("last-value-wrong", "last-value-missing", "step-wrong", "steps-swapped", "tombstone-missed"),
 )
 
 

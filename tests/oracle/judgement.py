@@ -1,6 +1,6 @@
 """The verdict on a run: each rule in its turn, the more telling ones first, since one cause has one class."""
 
-from tests.oracle import contents, coordinators, effects, order, protection, totals, wholeness, witnesses
+from tests.oracle import contents, coordinators, effects, order, protection, served, totals, wholeness, witnesses
 from tests.oracle.case import Case, Verdict
 from tests.oracle.counting import Counting
 from tests.oracle.inputs import Inputs
@@ -29,6 +29,7 @@ def judge(run: RunData) -> Verdict:
     totals.judge(case)
     contents.judge(case, counting)
     witnesses.replicas(case)
+    served.judge(case)
     witnesses.open_transactions(case)
     witnesses.history(case, services)
     return case.verdict

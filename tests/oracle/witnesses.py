@@ -9,7 +9,7 @@ from tests.rundata import worker_of
 
 
 def readers(case: Case) -> None:
-    """The observer saw what is there at rest."""
+    """The observer saw what is there at rest, and all of it as far as it came."""
     observed, rows = list(case.seen()), []
     for row in observed:
         place, there = place_of(row), case.at_rest.get(place_of(row))
@@ -23,6 +23,12 @@ def readers(case: Case) -> None:
             case.add("inconsistent-read", *place)
             rows += [row] if there is None else [row, there]
     case.explain(rows)
+    seen, reached = {place_of(row) for row in observed}, defaultdict(int)
+    for topic, partition, offset in seen:
+        reached[topic, partition] = max(offset, reached[topic, partition])
+    for place in set(case.at_rest) - seen - set(case.found("aborted-read")):
+        if place[2] < reached[place[:2]] and case.whole(*place[:2]):
+            case.add("inconsistent-read", *place)
     if case.pipeline.observer:
         for topic in case.pipeline.judged:
             outputs = any(row["topic"] == topic for row in case.run.outputs)

@@ -173,3 +173,20 @@ def test_the_plans_that_fit_an_application() -> None:
         "confluent-kafka/assigned.toml": {"delete-records", "kill-worker", "pause-worker"},
         "postgresql/rows.toml": {"refuse-writes", *(plan for plan in PLANS if "@" in plan)},
     }
+
+
+@pytest.mark.parametrize(
+    "cluster",
+    [
+        "",
+        '[cluster]  # ours\nversion = "4.1.2"\naged = false',
+        'cluster = { version = "4.1.2" }',
+        'cluster.version = "4.1.2"',
+        '[cluster.settings]\n"num.io.threads" = 2',
+    ],
+)
+def test_the_aged_plan_keeps_the_table_of_the_cluster(tmp_path, cluster):
+    file = tmp_path / "mine.toml"
+    file.write_text(f'name = "mine"\nabout = "a copy"\n{cluster}\n[workload]\nname = "copy"\n')
+    made = scenario.parse(tomllib.loads(battery.text(file, "aged")), where="aged").cluster
+    assert made == scenario.load(file).cluster.model_copy(update={"aged": ("segments", "compaction", "retention")})

@@ -46,6 +46,7 @@ _SAYS = {
     "not-assigned": "committed offsets without having reported an assignment",
     "undecided": "transactions cannot be judged: compaction removed",
     "compacted": "the group's log was compacted",
+    "not-kept": "{about}: segments were removed before they were kept",
     "position": "the last one in its log is",
     "group-not-stable": "below the high watermark",
 }

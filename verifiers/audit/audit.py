@@ -5,6 +5,8 @@
     zombie-write          a marker or a batch of an older epoch was accepted
     lost, duplicate       the sequence numbers of a producer have a gap, or repeat
     replica-divergence    replicas hold different batches, or bytes that do not have their CRC, below the high watermark
+    aborted-read, lost, returned-key, hung-transaction
+                          a replica of a compacted partition serves something else than the others (`last_values`)
 
 `verifiers/markers` has the rules. Neither history nor ledger is used, so nothing is said about the records' content,
 nor about commits that the client never asked for (KAFKA-17754): the log is consistent then.
@@ -23,16 +25,16 @@ from pyspark.sql import functions as F
 from onceproof.harness.record.examination import OffsetRange, Window, iso
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason, Verdict, decide
 from onceproof.harness.record.snapshot import COORDINATORS
-from onceproof.verifiers.audit import coordinators, logs, sequences
+from onceproof.verifiers.audit import coordinators, last_values, logs, sequences
 from onceproof.verifiers.audit.checkpoints import Place
-from onceproof.verifiers.audit.copies import LogCopies, with_reasons_of_topics
+from onceproof.verifiers.audit.copies import LEADERS_ONLY, LogCopies, with_reasons_of_topics
 from onceproof.verifiers.audit.logs import Log
 from onceproof.verifiers.evidence import replica_divergence
 from onceproof.verifiers.markers import findings as markers
 from onceproof.verifiers.markers import matching
 from onceproof.verifiers.markers.findings import first_of, unknown
 from onceproof.verifiers.markers.logs import PRODUCER, DataLog, TransactionLogs
-from onceproof.verifiers.spark.frames import rows, small
+from onceproof.verifiers.spark.frames import among, rows, small
 from onceproof.verifiers.spark.session import SMALL, adapt
 
 CLAIM = "each marker is that of a decision, each decision has its markers, and no batch is missing or repeated"
@@ -65,9 +67,31 @@ def audit(copies: LogCopies) -> Audit:
     try:
         count = copies.batches.count()
         adapt(spark, rows=count // _ROWS_EACH, few=count <= SMALL)
-        return _audit(with_reasons_of_topics(copies), count)
+        return _audit(recorded(copies), count)
     finally:
         spark.catalog.clearCache()
+
+
+def recorded(copies: LogCopies) -> LogCopies:
+    """Return the copies with all that takes the cluster or the log directories, so that frames and data are left."""
+    return last_values.with_differences(_without_unread(with_reasons_of_topics(copies)))
+
+
+def _without_unread(copies: LogCopies) -> LogCopies:
+    """Leave out the replicas whose brokers have stopped answering, and say so."""
+    if not copies.bootstrap or copies.damage is None or not (found := rows(copies.damage.where("rest < 0"))):
+        return copies
+    unread = {((row["topic"], row["partition"]), row["broker"]) for row in found}
+    names = sorted(f"{topic}/{number} on {broker}" for (topic, number), broker in unread)
+    says = f"{len(names):,} replicas were not read ({first_of(names)}): {found[0]['damage']}; {LEADERS_ONLY}"
+    others = ~among("concat(topic, '/', partition, ' on ', broker)", names)
+    return replace(
+        copies,
+        batches=copies.batches.where(others),
+        damage=copies.damage.where(others),
+        noted={replica: each for replica, each in copies.noted.items() if replica not in unread},
+        reasons=[*copies.reasons, unknown(says)],
+    )
 
 
 def _audit(copies: LogCopies, count: int) -> Audit:
@@ -109,8 +133,11 @@ def _audit(copies: LogCopies, count: int) -> Audit:
     differ, first = logs.divergence(copies, ranges, SAMPLES_MAX)
     if differ:
         findings.append(Finding(cls="replica-divergence", count=differ, says=replica_divergence.SAYS, samples=first))
+    served, undecided, unkeyed = last_values.judge(copies, held, coordinators.whole(states, of_states))
+    findings += served
     reasons = [
         *copies.reasons,
+        *undecided,
         *found.reasons,
         *logs.reasons(held, with_losses),
         *logs.uncompared(copies, held, ranges),
@@ -125,9 +152,10 @@ def _audit(copies: LogCopies, count: int) -> Audit:
             "partitions": len(judged),
             "replicas": len({(each.place, broker) for each in ranges for broker in each.brokers}),
             "batches": count,
+            "keys": copies.keys,
         },
         ids=[{key: value for key, value in each.items() if key != "log"} for each in ids],
-        limits=[*found.limits, *_compacted(judged), *copies.limits, *_ids_left_out(ids)],
+        limits=[*found.limits, *_compacted(judged), *unkeyed, *copies.limits, *_ids_left_out(ids)],
         window=_window(judged, tally),
     )
 
@@ -179,7 +207,9 @@ def _with_open(copies: LogCopies, whole: DataFrame, chosen: Mapping[Place, tuple
 
 def _compacted(judged: Mapping[Place, Log]) -> Iterator[Limit]:
     if holed := [f"{topic}/{partition}" for (topic, partition), log in sorted(judged.items()) if log.holed]:
-        says = "are judged behind their last missing offset, since compaction removes batches and markers"
+        says = (
+            "have their markers judged behind their last missing offset, since compaction removes batches and markers"
+        )
         yield Limit(says=f"{len(holed):,} partitions {says}: {first_of(holed)}")
 
 

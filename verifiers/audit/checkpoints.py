@@ -2,17 +2,22 @@
 
     replication-offset-checkpoint      the high watermark of each replica, below which its log cannot change
     cleaner-offset-checkpoint          the first offset of each compacted log that its cleaner has not reached
+    log-start-offset-checkpoint        the log start offset of each replica, if it is inside of its first segment
     leader-epoch-checkpoint            in the folder of a replica: leader epochs, each with its first offset (KIP-101)
 
-A broker writes the first one every five seconds and at its shutdown, and the others when they change.
+A broker writes the first one every five seconds and at its shutdown, the log start offsets every minute, and the
+others when they change.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from onceproof.harness.record import checkpoint_file
+
 Place = tuple[str, int]
 _MARKS, _CLEANED, _EPOCHS = "replication-offset-checkpoint", "cleaner-offset-checkpoint", "leader-epoch-checkpoint"
+_STARTS = "log-start-offset-checkpoint"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -20,14 +25,17 @@ class Checkpoints:
     """What is known of a replica besides its batches.
 
     `hw` is its high watermark, and `cleaned` the offset below which its cleaner has removed and rewritten batches; None
-    if that is not known. `base` is the base offset of its last segment, and `epochs` the leader epochs with their first
-    offsets. No transaction is open below `stable`.
+    if that is not known. `start` is its log start offset, `bases` are the base offsets of its segments, and `base` is
+    that of the last one. `epochs` are the leader epochs with their first offsets. No transaction is open below
+    `stable`.
     """
 
     hw: int | None = None
     cleaned: int | None = None
     base: int = 0
     stable: int = 0
+    start: int = 0
+    bases: Sequence[int] = ()
     epochs: Sequence[tuple[int, int]] = ()
 
     def epoch(self, last: int) -> int:
@@ -39,32 +47,18 @@ class DirectoryCheckpoints:
     """The checkpoints of a log directory."""
 
     def __init__(self, directory: Path) -> None:
-        self._marks, self._cleaned = (dict(_of_partitions(directory / name)) for name in (_MARKS, _CLEANED))
+        self._marks, self._cleaned, self._starts = (
+            checkpoint_file.offsets(directory / name) for name in (_MARKS, _CLEANED, _STARTS)
+        )
 
     def of(self, place: Place, folder: Path) -> Checkpoints:
         """Return what is noted of a replica, whose segments are in `folder`."""
-        bases = [int(segment.stem) for segment in folder.glob("*.log") if segment.stem.isdigit()]
+        bases = sorted(int(segment.stem) for segment in folder.glob("*.log") if segment.stem.isdigit())
         return Checkpoints(
             hw=self._marks.get(place),
             cleaned=self._cleaned.get(place),
             base=max(bases, default=0),
-            epochs=list(_numbers(folder / _EPOCHS)),
+            start=max(self._starts.get(place, 0), min(bases, default=0)),
+            bases=bases,
+            epochs=checkpoint_file.epochs(folder / _EPOCHS),
         )
-
-
-def _of_partitions(path: Path) -> Iterator[tuple[Place, int]]:
-    for topic, number, offset in _entries(path, 3):
-        if number.isdigit() and offset.isdigit():
-            yield (topic, int(number)), int(offset)
-
-
-def _numbers(path: Path) -> Iterator[tuple[int, int]]:
-    return ((int(one), int(other)) for one, other in _entries(path, 2) if one.isdigit() and other.isdigit())
-
-
-def _entries(path: Path, fields: int) -> Iterator[list[str]]:
-    """Yield the entries of a checkpoint file: a version, the number of entries, and a line for each."""
-    if path.is_file():
-        for line in path.read_text(errors="replace").splitlines()[2:]:
-            if len(entry := line.rsplit(" ", fields - 1)) == fields:
-                yield entry

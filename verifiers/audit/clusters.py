@@ -5,34 +5,46 @@ The ends of the logs are taken in three steps, so that they fit together althoug
     1. __transaction_state   a transaction that is complete here has all its markers below the ends of step 2
     2. the other partitions  are read up to here
     3. __transaction_state   is read up to here, so that each marker of step 2 has its decision
+
+Every replica in the ISR is read, since followers answer the fetches of consumers too (KIP-392).
 """
 
 import time
 from collections.abc import Iterator, Mapping, Sequence, Set
 from contextlib import closing
+from dataclasses import replace
 from functools import partial
+
+from pyspark.sql import SparkSession
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster import access
 from onceproof.harness.cluster.admin import Admin
-from onceproof.harness.cluster.described import Topic
+from onceproof.harness.cluster.described import PartitionState, Topic
 from onceproof.harness.cluster.permissions import acl, readable
 from onceproof.harness.record.results import Limit, Reason
 from onceproof.harness.record.snapshot import COORDINATORS, OFFSETS
 from onceproof.verifiers.audit import directories
-from onceproof.verifiers.audit.checkpoints import Checkpoints
-from onceproof.verifiers.audit.copies import LogCopies, Start, frames
-from onceproof.verifiers.collect import fetched
+from onceproof.verifiers.audit.checkpoints import Checkpoints, Place
+from onceproof.verifiers.audit.copies import LEADERS_ONLY, LogCopies, Reading, Start, frames
+from onceproof.verifiers.collect import fetched, segments
 from onceproof.verifiers.markers.findings import first_of, unknown
 
 _RECORD_BYTES = 1_000  # for the time limit
+_OF_REPLICAS = ["replica-divergence", "returned-key"]
 
 
 def of_cluster(
-    connection: Connection, start: Start, *, topics: Sequence[str] = (), since_ms: int = 0, bytes_per_s: int = 0
+    connection: Connection,
+    start: Start,
+    *,
+    topics: Sequence[str] = (),
+    since_ms: int = 0,
+    bytes_per_s: int = 0,
+    leaders_only: bool = False,
 ) -> LogCopies:
-    """Read the leaders' logs of the topics that fit the patterns `topics`, or of all that may be read.
+    """Read the logs of the topics that fit the patterns `topics`, or of all that may be read.
 
     Raises BadInput when the cluster cannot be reached, or has nothing that may be read, and AdminError when it stops
     answering.
@@ -53,6 +65,7 @@ def of_cluster(
         starts, ends = (admin.offsets([*judged, *logs], which, "read_uncommitted") for which in ("earliest", "latest"))
         records = sum(ends.values()) - sum(starts.values())
         spark = start(records=records)
+        placed = {} if leaders_only else _placed(admin, {topic for topic, _ in (*judged, *logs)})
         done_below = admin.offsets(logs, "latest", "read_uncommitted")
         stable = admin.offsets(judged, "latest", "read_committed")
         if since_ms:  # an open transaction is read from its beginning, however old it is
@@ -60,24 +73,69 @@ def of_cluster(
             starts |= {place: min(end, later.get(place, end)) for place, end in stable.items()}
         ends = admin.offsets(judged, "latest", "read_uncommitted")
         ends = admin.offsets(logs, "latest", "read_uncommitted") | ends
-    ranges = [fetched.Range(topic=t, partition=p, start=starts[t, p], end=end) for (t, p), end in ends.items()]
+    ranges = [
+        fetched.Range(topic=topic, partition=number, start=starts[topic, number], end=end, replica=replica)
+        for (topic, number), end in ends.items()
+        for replica in _in_sync(placed.get((topic, number)))
+    ]
     copies = LogCopies(
         **frames(spark, fetched.options(spark, connection, ranges, bytes_per_s=bytes_per_s)),
-        size=records * _RECORD_BYTES,
+        read_keys=partial(_read_keys, spark, connection, ranges, bytes_per_s),
+        size=sum(each.end - each.start for each in ranges) * _RECORD_BYTES,
         noted={
-            (place, fetched.BROKER): Checkpoints(hw=end, base=end, cleaned=0, stable=stable.get(place, 0))
-            for place, end in ends.items()
+            (each.place, each.broker): Checkpoints(
+                hw=each.end, base=each.end, cleaned=0, stable=stable.get(each.place, 0), start=each.start
+            )
+            for each in ranges
         },
         stopped=True,
         done_below={number: end for (_, number), end in done_below.items()},
         bootstrap=connection.bootstrap,
         now_ms=round(time.time() * 1000),
-        limits=[Limit(classes=["replica-divergence"], says="only the leaders were read, so no replicas were compared")],
+        limits=[Limit(classes=_OF_REPLICAS, says="only the leaders were read, so no replicas were compared")]
+        * leaders_only,
+        reasons=list(_out_of_sync(placed)),
     )
     if not topics:
         copies.of_topics = partial(_hidden, connection, described.keys())
     _say_what_is_missing(copies, wanted, coordinators, None if topics else offsets)
     return copies
+
+
+def _placed(admin: Admin, topics: Set[str]) -> dict[Place, PartitionState]:
+    return {(topic, number): state for topic in sorted(topics) for number, state in admin.partitions(topic).items()}
+
+
+def _in_sync(state: PartitionState | None) -> Sequence[int]:
+    """Return the ids of the brokers to read. A single one is asked for as the leader, which may move."""
+    return sorted(state.isr) if state is not None and len(state.isr) > 1 else [fetched.LEADER]
+
+
+def _out_of_sync(placed: Mapping[Place, PartitionState]) -> Iterator[Reason]:
+    names = [
+        f"{topic}/{number} on broker {replica}"
+        for (topic, number), state in placed.items()
+        for replica in sorted(set(state.replicas) - set(state.isr))
+    ]
+    if names:
+        yield unknown(
+            f"{len(names):,} replicas are not in the ISR, and were not compared: {first_of(names)}; {LEADERS_ONLY}"
+        )
+
+
+def _read_keys(
+    spark: SparkSession,
+    connection: Connection,
+    ranges: Sequence[fetched.Range],
+    bytes_per_s: int,
+    wanted: Mapping[Place, Sequence[str]],
+) -> Reading:
+    """Fetch some of the ranges again, up to the high watermarks of this moment."""
+    with closing(Admin(connection, name="onceproof", patient=True)) as admin:
+        ends = admin.offsets(list(wanted), "latest", "read_uncommitted")
+    again = [replace(each, end=ends[each.place]) for each in ranges if each.broker in wanted.get(each.place, ())]
+    options = fetched.options(spark, connection, again, bytes_per_s=bytes_per_s)
+    return Reading(log=segments.with_contents(spark, options), ends=ends)
 
 
 def _hidden(connection: Connection, listed: Set[str], names: Set[str]) -> Iterator[Reason]:

@@ -33,6 +33,14 @@ def states(copies: LogCopies, replicas: Mapping[int, tuple[str, Log]]) -> DataFr
     return with_next(copies.state_rows.join(judged, ["log", "broker"])).persist()
 
 
+def whole(records: DataFrame, replicas: Mapping[int, tuple[str, Log]]) -> DataFrame:
+    """Return those of the `states` behind which none is missing."""
+    starts = [(number, log.whole_from) for number, (_, log) in replicas.items()]
+    return records.join(F.broadcast(small(records.sparkSession, starts, "log int, start bigint")), "log").where(
+        "offset >= start"
+    )
+
+
 def logs(copies: LogCopies, replicas: Mapping[int, tuple[str, Log]]) -> dict[int, CoordinatorLog]:
     """Return how far these replicas reach."""
     below = copies.done_below or {}

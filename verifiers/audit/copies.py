@@ -24,8 +24,17 @@ from onceproof.verifiers.audit.checkpoints import Checkpoints, Place
 from onceproof.verifiers.collect import commits, segments
 from onceproof.verifiers.spark.frames import rows
 
+LEADERS_ONLY = "--leaders-only judges without the followers"
 _BATCH_BYTES = 200  # there may be as many batches as the logs have of these, rarely more
 _UNKNOWN = {"marker": "cast(NULL AS bigint) AS marker", "fate": "cast(NULL AS string) AS fate"}
+
+
+@dataclass(frozen=True, kw_only=True)
+class Reading:
+    """Replicas as `segments.with_contents` gives them, and the `ends` up to which they were fetched, if they were."""
+
+    log: DataFrame
+    ends: Mapping[Place, int] = field(default_factory=dict)
 
 
 @dataclass(kw_only=True)
@@ -46,6 +55,8 @@ class LogCopies:
     `bootstrap`  the address of the cluster, if it is known
     `now_ms`     the time at which the logs end, if it is known
     `of_topics`  gives the reasons that follow from the names of the topics in transactions, if there can be any
+    `read_keys`  reads the replicas of partitions on these brokers again. `last_values.with_differences` replaces it by
+                 `differences` (None if there are none), `keys` and `overwritten`, as in its `Comparison`
     """
 
     batches: DataFrame
@@ -62,6 +73,10 @@ class LogCopies:
     bootstrap: str = ""
     now_ms: int = 0
     of_topics: Callable[[Set[str]], Iterable[Reason]] | None = None
+    read_keys: Callable[[Mapping[Place, Sequence[str]]], Reading] | None = None
+    differences: DataFrame | None = None
+    keys: int = 0
+    overwritten: int = 0
     reasons: list[Reason] = field(default_factory=list)
     limits: list[Limit] = field(default_factory=list)
 
@@ -136,8 +151,15 @@ def of_directories(
     says = (
         "were deleted and made again; the replicas of the other incarnation, and the ends of the logs, are not judged"
     )
+    spark = start(records=found.size // _BATCH_BYTES)
+
+    def read_keys(wanted: Mapping[Place, Sequence[str]]) -> Reading:
+        replicas = (each for each in found.replicas if (each.topic, each.partition) in wanted)
+        return Reading(log=segments.with_contents(spark, segments.options(replicas)))
+
     return LogCopies(
-        **frames(start(records=found.size // _BATCH_BYTES), segments.options(found.replicas)),
+        **frames(spark, segments.options(found.replicas)),
+        read_keys=read_keys,
         size=found.size,
         noted=found.noted,
         stopped=stopped,

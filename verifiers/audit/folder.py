@@ -1,6 +1,7 @@
 """Keep what an audit has read in its folder, so that it is judged as a run's folder is, and can be judged again.
 
-tables/batches.parquet, states.parquet, damage.parquet     no key and no value of any record is in them
+tables/batches.parquet, states.parquet, damage.parquet     no key and no value of any record is in them,
+tables/differences.parquet                                 nor in this one, which is there if replicas differ
 tables/logs.json                                           `LogSnapshot`
 manifest.json
 """
@@ -15,19 +16,19 @@ from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.record import documents, manifest
 from onceproof.harness.record.results import Limit, Reason
-from onceproof.harness.record.tables import BATCHES, DAMAGE, SCHEMA_VERSION, STATES
+from onceproof.harness.record.tables import BATCHES, DAMAGE, DIFFERENCES, SCHEMA_VERSION, STATES
 from onceproof.verifiers.audit.checkpoints import Checkpoints
 from onceproof.verifiers.audit.copies import LogCopies, Start
 from onceproof.verifiers.collect import parquet
 
-_TABLES = {"batches": BATCHES, "state_rows": STATES, "damage": DAMAGE}
+_TABLES = {"batches": BATCHES, "state_rows": STATES, "damage": DAMAGE, "differences": DIFFERENCES}
 
 
 @dataclass(frozen=True, kw_only=True)
 class LogSnapshot:
     """The content of logs.json: what was audited, by which command, and the fields of `LogCopies` that are no frames.
 
-    `replicas` has topic, partition, broker and checkpoints of each.
+    `replicas` has topic, partition, broker and checkpoints of each. `differ` says that there is a table `differences`.
     """
 
     __pydantic_config__ = ConfigDict(extra="forbid")
@@ -46,6 +47,9 @@ class LogSnapshot:
     now_ms: int
     reasons: list[Reason]
     limits: list[Limit]
+    keys: int = 0
+    overwritten: int = 0
+    differ: bool = False
 
 
 _SHARED = {each.name for each in fields(LogSnapshot)} & {each.name for each in fields(LogCopies)}
@@ -58,7 +62,9 @@ def write(copies: LogCopies, folder: Path, *, subject: str, command: str) -> Non
             parquet.write(frame.select(*table.columns), folder.absolute() / "tables" / f"{table.name}.parquet")
     replicas = [(*place, broker, checkpoints) for (place, broker), checkpoints in copies.noted.items()]
     own = {name: getattr(copies, name) for name in _SHARED}
-    found = LogSnapshot(subject=subject, command=command, replicas=replicas, **own)
+    found = LogSnapshot(
+        subject=subject, command=command, replicas=replicas, differ=copies.differences is not None, **own
+    )
     (folder / manifest.AUDIT).write_text(json.dumps(asdict(found)) + "\n")
     manifest.seal(folder)
 
@@ -71,7 +77,8 @@ def snapshot(folder: Path) -> LogSnapshot:
 
 def read(folder: Path, found: LogSnapshot, start: Start, *, at: str) -> LogCopies:
     """Return the logs in a folder, which Spark reads below the URI `at`. Raises BadInput when a table is damaged."""
-    tables = {name: table for name, table in _TABLES.items() if table is not DAMAGE or not found.own}
+    absent = {"damage": found.own, "differences": not found.differ}
+    tables = {name: table for name, table in _TABLES.items() if not absent.get(name)}
     footers = {name: table.check([folder / "tables" / f"{table.name}.parquet"]) for name, table in tables.items()}
     spark = start(records=sum(each.num_rows for each in footers["batches"].values()))
     frames: dict[str, Any] = {

@@ -22,6 +22,7 @@ from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.fingerprints import NOTHING, Fingerprint
 from onceproof.verifiers.evidence.tables import over_earlier
 from onceproof.verifiers.markers.findings import first_of, unknown
+from onceproof.verifiers.served.differences import Range, ranges_frame
 from onceproof.verifiers.spark.frames import rows, small
 
 
@@ -126,34 +127,29 @@ def chosen(held: Mapping[str, Log]) -> str:
     return ranked(held)[0]
 
 
-@dataclass(frozen=True, kw_only=True)
-class Range:
-    """Offsets, the end not included, in which these replicas of a partition must have the same batches."""
-
-    place: Place
-    start: int
-    end: int
-    brokers: tuple[str, ...]
-
-
 def compared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]]) -> Iterator[Range]:
     """Yield what can be compared: each replica below the high watermark that its broker noted.
 
-    Each broker cleans a compacted log by itself, so replicas are compared from where no cleaner has been.
+    Each broker cleans a compacted log by itself, so batches are compared from where no cleaner has been.
     """
     for place, of in held.items():
-        limits = {broker: _limit(copies, place, broker, log) for broker, log in of.items()}
-        known = {broker: limit for broker, limit in limits.items() if limit is not None}
         before = 0
-        for end in sorted(set(known.values())):
-            among = tuple(broker for broker, limit in known.items() if limit >= end)
+        for end, among in levels({broker: limit(copies, place, broker, log) for broker, log in of.items()}):
             begins = [max(of[each].untouched_from, noted_of(copies, place, each).cleaned or 0) for each in among]
-            if len(among) > 1 and max(before, *begins) < end:
+            if max(before, *begins) < end:
                 yield Range(place=place, start=max(before, *begins), end=end, brokers=among)
             before = end
 
 
-def _limit(copies: LogCopies, place: Place, broker: str, log: Log) -> int | None:
+def levels(ends: Mapping[str, int | None]) -> Iterator[tuple[int, tuple[str, ...]]]:
+    """Yield each of the ends of replicas that at least two of them reach, in order, with the brokers of those."""
+    known = {broker: end for broker, end in ends.items() if end is not None}
+    for end in sorted(set(known.values())):
+        if len(among := tuple(broker for broker, own in known.items() if own >= end)) > 1:
+            yield end, among
+
+
+def limit(copies: LogCopies, place: Place, broker: str, log: Log) -> int | None:
     """Return the offset up to which a replica can be compared with others; None if that is not known."""
     noted = noted_of(copies, place, broker)
     if noted.hw is None and not copies.stopped:
@@ -165,13 +161,8 @@ def divergence(copies: LogCopies, ranges: Sequence[Range], most: int) -> tuple[i
     """Return the number of batches that not all replicas in a range hold, and the first of them, at `most`."""
     if not ranges:  # speed
         return 0, []
-    found = [
-        (*each.place, broker, each.start, each.end, len(each.brokers)) for each in ranges for broker in each.brokers
-    ]
-    columns = "topic string, partition int, broker string, start bigint, high bigint, replicas int"
     spark, lane = copies.batches.sparkSession, ["topic", "partition", "broker"]
-    wanted = F.broadcast(small(spark, found, columns))
-    inside = copies.batches.join(wanted, lane).where("first >= start AND last < high")
+    inside = copies.batches.join(ranges_frame(spark, ranges), lane).where("first >= start AND last < high")
     made = inside.groupBy(*lane, "start").agg(*fingerprints.aggregates(*fingerprints.fingerprint(fingerprints.BATCH)))
     by_range: dict[tuple[Place, int], dict[str, Fingerprint]] = defaultdict(dict)
     for row in rows(made):
@@ -193,7 +184,7 @@ def uncompared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]], range
     """Yield why replicas are not, or not wholly, compared: what is not known of them, or what they have lost."""
     silent = []
     for place, of in sorted(held.items()):
-        if len(of) > 1 and any(_limit(copies, place, broker, log) is None for broker, log in of.items()):
+        if len(of) > 1 and any(limit(copies, place, broker, log) is None for broker, log in of.items()):
             silent.append(f"{place[0]}/{place[1]}")
         for broker, log in sorted(of.items()):
             hw, where = noted_of(copies, place, broker).hw, f"{place[0]}/{place[1]} on {broker}"

@@ -13,6 +13,7 @@ from math import isfinite
 from typing import NamedTuple
 
 from onceproof.harness.base.errors import in_a_line
+from onceproof.harness.judge import power_failures
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
 from onceproof.verifiers.causes import symptoms
@@ -75,7 +76,9 @@ class Attribution:
 
     def of_finding(self, finding: Finding) -> Finding:
         """Return a finding with its cause."""
-        if finding.cls not in ("duplicate", "lost", *symptoms.BY_SAMPLE):
+        if finding.cause is None and (limit := power_failures.limit(self._facts.events)):
+            return replace(finding, cause=limit)
+        if finding.cause is not None or finding.cls not in ("duplicate", "lost", *symptoms.BY_SAMPLE):
             return finding
         return replace(finding, cause=self._guarded(finding.cls, lambda run: _of_finding(run, finding)))
 

@@ -1,14 +1,14 @@
 """Check that the live observer and collect read the same log.
 
     inconsistent-read    the live observer read another record at an offset than collect did, or it read a record that
-                         was missing later
+                         was missing later, or it skipped one
 
     observer, at 12 s: output/3 offset 41 = number 97      collect, at rest: offset 41 = number 98, or nothing
 
-The observer reads under read_committed with a client of the other family. A record that it did not read proves
-nothing, since the observer may have been late. If it read nothing of a topic that has outputs, the run is vacuous. A
-record of an aborted transaction that it read is `aborted-read`. A record is called missing only if its partition is
-complete, which it is not if its records were deleted.
+The observer reads under read_committed with a client of the other family. A record behind the last one that it read
+proves nothing, since the observer may have been late. If it read nothing of a topic that has outputs, the run is
+vacuous. A record of an aborted transaction that it read is `aborted-read`. A record is called missing or skipped only
+if its partition is complete, which it is not if its records were deleted.
 """
 
 from functools import partial
@@ -28,6 +28,9 @@ def _judge(tables: Tables) -> Judged:
     if wrong is not None:
         says = "records that the live observer read are different at rest, or missing"
         findings = finding(tables, "inconsistent-read", says, wrong, partial(_sample, tables))
+    if (skipped := inconsistent_reads.skipped(tables)) is not None:
+        says = "the live observer did not get committed records, although it got later ones of their partitions"
+        findings += finding(tables, "inconsistent-read", says, skipped, partial(_skipped, tables))
     return Judged(compared=tables.sizes("observed"), findings=findings, reasons=_unwatched(tables))
 
 
@@ -40,6 +43,10 @@ def _unwatched(tables: Tables) -> list[Reason]:
         Reason(kind="vacuous", says=f"the live observer saw nothing of {tables.topic(topic)}, which has outputs")
         for topic in sorted(there - seen - set(tables.pipeline.tables))
     ]
+
+
+def _skipped(tables: Tables, row: Any) -> Sample:
+    return {**place(tables, row), "number": row["number"], "read_up_to": row["reached"]}
 
 
 def _sample(tables: Tables, row: Any) -> Sample:

@@ -8,6 +8,10 @@
 The check compares the first and last offset, producer id and epoch, base sequence and CRC of each batch, from the log
 start up to the high watermark. A batch whose bytes do not have the CRC of its header is a different batch. A replica
 outside of the ISR may lag, so it is not compared, and the verdict is `unknown` at best.
+
+On an aged cluster these are the batches as they were written. What the cleaner has left of them on each replica must
+then give a read_committed consumer the last value of each key that was committed, and no record that was aborted:
+`verifiers/served` has the classes `aborted-read`, `lost`, `returned-key` and `hung-transaction` for that.
 """
 
 from collections.abc import Mapping
@@ -16,7 +20,7 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.snapshot import PartitionSnapshot
-from onceproof.verifiers.evidence import fingerprints, replica_divergence
+from onceproof.verifiers.evidence import fingerprints, replica_divergence, served_records
 from onceproof.verifiers.evidence.check import LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import finding
 from onceproof.verifiers.evidence.fingerprints import Fingerprint
@@ -33,6 +37,18 @@ def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: Partition
 
 
 def _judge(tables: Tables) -> Judged:
+    judged = _of_batches(tables)
+    if tables.snapshot.compacted is None:
+        return judged
+    findings, reasons, keys = served_records.judge(tables)
+    return Judged(
+        compared={**judged.compared, "keys": keys},
+        findings=[*judged.findings, *findings],
+        reasons=[*judged.reasons, *reasons],
+    )
+
+
+def _of_batches(tables: Tables) -> Judged:
     compared, logs = tables.sizes("replicas", "batches"), fingerprints.logs(tables)
     reasons = [
         Reason(kind="stalled", says=f"the replica of {each.name} on {broker} is not in the ISR")

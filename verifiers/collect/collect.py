@@ -9,6 +9,7 @@
                                aggregate)
     tables/batches.parquet     batch headers of every replica, from the segments
     tables/hidden.parquet      outputs that a read_committed reader does not see; only if they are asked for
+    tables/at_rest.parquet     the replicas of the compacted partitions, with their keys; only of an aged cluster
     tables/commits.parquet     the offsets that the groups committed, in the order of the log
     tables/states.parquet      the states of the run's transactional ids, in the order of the coordinators' logs
     tables/requests.parquet    the requests of the workers' clients (`harness/context/journal.py`); only if the scenario
@@ -123,8 +124,9 @@ def _fill(
 
     def steps(of_logs: logs.LogTables) -> list[Step]:
         work, partitions = dict(of_logs.steps), of_logs.partitions
-        outputs = records.outputs(spark, pipeline, of_executors, partitions, "read_committed", folder / "ledger")
-        inputs = partial(records.inputs, spark, of_executors.connection, pipeline, partitions)
+        read = replace(of_executors, stored=of_logs.stored)
+        outputs = records.outputs(spark, pipeline, read, partitions, "read_committed", folder / "ledger")
+        inputs = partial(records.inputs, spark, read.connection, pipeline, partitions, read.stored)
         if source.tracker:
             counts["batches"] = work.pop("batches")()
             places = owners.places(spark, folder / "ledger", inputs)
@@ -148,7 +150,13 @@ def _fill(
             with ThreadPoolExecutor(len(work)) as threads, killed_when_interrupted():  # before threads are joined
                 for (name, _), count in zip(work, threads.map(lambda each: each[1](), work), strict=True):
                     counts[name] += count
-        return replace(found, partitions=of_logs.partitions, internal=of_logs.internal, rows=RowCounts(**counts))
+        return replace(
+            found,
+            partitions=of_logs.partitions,
+            internal=of_logs.internal,
+            compacted=of_logs.compacted,
+            rows=RowCounts(**counts),
+        )
 
     read = (each for each in found.partitions if full or pipeline.name_of(each.topic) in pipeline.topics)
     total, limit = sum(each.end - each.start for each in read), _limit_s(source, found.partitions)
@@ -158,14 +166,15 @@ def _fill(
 
 def write_hidden(pipeline: Pipeline, source: RunSource, folder: Path, *, master: str = "local[*]") -> None:
     """Add tables/hidden.parquet to a collected folder. If it raises, as `write_tables` does, nothing is added."""
-    whole = [
-        replace(each, end=each.high_watermark) for each in snapshot.read(folder, missing="collect first").partitions
-    ]
+    found = snapshot.read(folder, missing="collect first")
+    whole = [replace(each, end=each.high_watermark) for each in found.partitions]
     spark, target = session(master), folder.resolve() / "tables" / "hidden.parquet"
     place = ["topic", "partition", "offset"]
     seen = spark.read.schema(OUTPUTS.spark).parquet(str(target.with_name("outputs.parquet"))).select(*place)
     with source.connect(master) as connection:
-        of_executors = replace(source, connection=connection)
+        of_executors = replace(
+            source, connection=connection, stored=logs.stored(source.logs, found.partitions, found.compacted)
+        )
         frames = records.outputs(spark, pipeline, of_executors, whole, "read_uncommitted", folder / "ledger")
         named = (frame.withColumn("topic", F.lit(name)) for name, frame in frames.items())
         hidden = reduce(DataFrame.unionByName, named).join(seen, place, "left_anti")

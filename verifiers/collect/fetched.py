@@ -12,7 +12,7 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import HarnessError
 
 LEADER = -1
-BROKER = "the leader"  # the column `broker` of what LogSource.java fetches
+BROKER = "the leader"  # the column `broker` of what LogSource.java fetches from `LEADER`
 _DEADLINE_S = 60
 
 
@@ -25,6 +25,16 @@ class Range:
     start: int
     end: int
     replica: int = LEADER
+
+    @property
+    def place(self) -> tuple[str, int]:
+        """Its topic and its partition."""
+        return self.topic, self.partition
+
+    @property
+    def broker(self) -> str:
+        """The column `broker` of what LogSource.java fetches of it."""
+        return BROKER if self.replica == LEADER else f"broker {self.replica}"
 
     @property
     def line(self) -> str:

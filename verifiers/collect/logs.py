@@ -10,9 +10,18 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.record.snapshot import COORDINATORS, OFFSETS, InternalSnapshot, PartitionSnapshot
-from onceproof.harness.record.tables import COMMITS
-from onceproof.verifiers.collect import commits, copied_logs, internal, offset_snapshot, owners, segments, states
+from onceproof.harness.record.snapshot import AS_WRITTEN, COORDINATORS, OFFSETS, InternalSnapshot, PartitionSnapshot
+from onceproof.harness.record.tables import AT_REST, COMMITS
+from onceproof.verifiers.collect import (
+    commits,
+    copied_logs,
+    internal,
+    offset_snapshot,
+    owners,
+    restored_logs,
+    segments,
+    states,
+)
 from onceproof.verifiers.collect.parquet import write, write_rows
 from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
@@ -22,11 +31,16 @@ Step = tuple[str, Callable[[], int]]  # the name of a table, and what writes it 
 
 @dataclass(frozen=True, kw_only=True)
 class LogTables:
-    """What writes the tables, and the partitions as they are read."""
+    """What writes the tables, and the partitions as they are read.
+
+    Of an aged cluster, `compacted` has the partitions of the table `at_rest`, and `stored` is as in `RunSource`.
+    """
 
     steps: list[Step]
     partitions: Sequence[PartitionSnapshot]
     internal: Sequence[InternalSnapshot] | None = None
+    compacted: Sequence[PartitionSnapshot] | None = None
+    stored: Sequence[Replica] = ()
 
 
 def prepare(
@@ -48,6 +62,10 @@ def prepare(
     found, tables = offset_snapshot.take(source.admin, _internal(pipeline, source)), folder / "tables"
     if logs.fetched:
         partitions = copied_logs.copy(spark, source.connection, logs, partitions, found)
+    aged = LogTables(steps=[], partitions=partitions)
+    if logs.aged:
+        aged = _of_aged(spark, source, logs, partitions, found, tables)
+        logs, partitions = restored_logs.restored(logs), aged.partitions
     offsets, coordinators = ([each for each in found if each.topic == topic] for topic in (OFFSETS, COORDINATORS))
 
     def checked(each: PartitionSnapshot, broker: str) -> bool:
@@ -91,10 +109,55 @@ def prepare(
             ("batches", partial(write, batches, tables / "batches.parquet")),
             ("commits", commits_of),
             ("states", states_of),
+            *aged.steps,
         ],
         partitions=partitions,
         internal=[_with_compaction(logs, each) for each in found],
+        compacted=aged.compacted,
+        stored=aged.stored,
     )
+
+
+def _of_aged(
+    spark: SparkSession,
+    source: RunSource,
+    logs: BrokerLogs,
+    own: Sequence[PartitionSnapshot],
+    internal: Sequence[PartitionSnapshot],
+    tables: Path,
+) -> LogTables:
+    """Restore the logs, and return what writes `at_rest`, also of compacted topics that an application has created."""
+    declared = {each.topic for each in own}
+    topics = {
+        each
+        for each in declared | source.created_topics()
+        if "compact" in source.admin.topic_setting(each, "cleanup.policy")
+    }
+    described = source.admin.describe(topics - declared)
+    others = offset_snapshot.take(source.admin, [place for each in described.values() for place in each.partitions])
+    compacted = [*(each for each in own if each.topic in topics), *others, *internal]
+    restored_logs.restore(logs, [*own, *others, *internal], {each.topic for each in compacted})
+    whole = restored_logs.restored(logs)
+    at_rest = replace(logs, directories={name: restored_logs.at_rest(each) for name, each in logs.directories.items()})
+    replicas = [_replica(at_rest, each, broker) for each in compacted for broker in each.isr]
+    replicas += [replace(_replica(whole, each), broker=AS_WRITTEN) for each in compacted]
+    frame = segments.with_contents(spark, segments.options(replicas)).where("first IS NOT NULL")
+    return LogTables(
+        steps=[("at_rest", partial(write, frame.select(*AT_REST.columns), tables / "at_rest.parquet"))],
+        partitions=[replace(each, start=0) if each.topic in logs.cut else each for each in own],
+        compacted=compacted,
+        stored=stored(logs, own, compacted),
+    )
+
+
+def stored(
+    logs: BrokerLogs | None, own: Sequence[PartitionSnapshot], compacted: Sequence[PartitionSnapshot] | None
+) -> list[Replica]:
+    """Return the restored replicas that stand for the `own` partitions that ageing has cut or compacted."""
+    if logs is None or compacted is None:
+        return []
+    topics = {*logs.cut, *(each.topic for each in compacted)}
+    return [_replica(restored_logs.restored(logs), each) for each in own if each.topic in topics]
 
 
 def _internal(pipeline: Pipeline, source: RunSource) -> list[Partition]:

@@ -6,7 +6,7 @@ log of the inputs is not needed.
 """
 
 from collections.abc import Sequence
-from functools import reduce
+from functools import partial, reduce
 from pathlib import Path
 from typing import Any
 
@@ -23,16 +23,25 @@ from onceproof.harness.model.selector import PAYLOAD
 from onceproof.harness.model.workload import CONTENT
 from onceproof.harness.record.examination import OffsetRange
 from onceproof.harness.record.tables import INPUTS, LOAD
-from onceproof.verifiers.collect import database, schemas, selection, topics
+from onceproof.verifiers.collect import database, owners, schemas, selection, topics
+from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.collect.source import RunSource
 from onceproof.verifiers.spark.frames import rows
 
 
-def inputs(spark: SparkSession, connection: Connection, pipeline: Pipeline, ranges: Sequence[OffsetRange]) -> DataFrame:
+def inputs(
+    spark: SparkSession,
+    connection: Connection,
+    pipeline: Pipeline,
+    ranges: Sequence[OffsetRange],
+    stored: Sequence[Replica] = (),
+) -> DataFrame:
     """Return the inputs in these ranges, under read_committed, with the columns of tables/inputs.parquet."""
     key = ["xxhash64(key) AS grouping"] if pipeline.expectation.aggregate else []
     frames = [
-        topics.read(spark, connection, each.location, map(vars, ranges), "read_committed", named=NUMBER).selectExpr(
+        topics.read(
+            spark, connection, each.location, map(vars, ranges), "read_committed", named=NUMBER, stored=stored
+        ).selectExpr(
             f"partition + {each.first_index} AS partition",
             "offset",
             "try_cast(cast(header AS string) AS bigint) AS number" if each.load else "number",
@@ -61,8 +70,15 @@ def outputs(
     found = {}
     for sink in (each for each in pipeline.sinks if each.compared):
         if sink.kind == "topic":
-            options: dict[str, Any] = {"named": sink.header, "intermediate": bool(pipeline.traced)}
+            options: dict[str, Any] = {
+                "named": sink.header,
+                "intermediate": bool(pipeline.traced),
+                "stored": source.stored,
+            }
             frame = topics.read(spark, source.connection, sink.location, map(vars, ranges), isolation, **options)
+            if sink.input == PAYLOAD and "compact" in sink.config.get("cleanup.policy", ""):
+                read = partial(inputs, spark, source.connection, pipeline, ranges, source.stored)
+                frame = _with_tombstones(frame, owners.places(spark, ledger, read))
             found[sink.name] = _of_payloads(frame, pipeline, sink) if sink.input == PAYLOAD else frame
         elif sink.input == PAYLOAD:
             found[sink.name] = database.of_workers(spark, source.database, sink.location)
@@ -89,6 +105,12 @@ def _of_payloads(frame: DataFrame, pipeline: Pipeline, sink: Sink) -> DataFrame:
         total = right.state if right.state and sink.name == expected.changelog else right.total
         columns += [f"{total} AS total", "xxhash64(key) AS grouping"]
     return frame.selectExpr("partition", "offset", "number", *columns)
+
+
+def _with_tombstones(frame: DataFrame, places: DataFrame) -> DataFrame:
+    """Give tombstones the number of their input, which only their provenance header names."""
+    numbered = frame.join(places.withColumnRenamed("number", "named"), "told_0", "left")
+    return numbered.withColumn("number", F.expr("IF(value IS NULL, named, number)"))
 
 
 def _identified(frame: DataFrame, pipeline: Pipeline, source: RunSource, sink: Sink, ledger: Path) -> DataFrame:

@@ -21,7 +21,7 @@ from pathlib import Path
 from pyspark.sql import DataFrame, SparkSession
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.record.tables import BATCHES, STATES
+from onceproof.harness.record.tables import AT_REST, BATCHES, STATES
 
 _TASK_BYTES = 64 << 20  # a small run has one task then
 
@@ -52,6 +52,11 @@ def read(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
 def log_rows(spark: SparkSession, options: Mapping[str, str]) -> DataFrame:
     """Return the rows of `LogSource.java` for its options: batches, states of transactional ids, and damage."""
     return spark.read.format("onceproof.LogSource").options(**options).load()
+
+
+def with_contents(spark: SparkSession, options: Mapping[str, str]) -> DataFrame:
+    """Return `log_rows` with the keys of each batch, and without states."""
+    return log_rows(spark, {**options, "contents": "true"}).select(*AT_REST.columns, "log_start", "rest", "damage")
 
 
 def states(log: DataFrame) -> DataFrame:

@@ -1,6 +1,6 @@
 """Where the tables of a run come from: a cluster at rest, and what else the run has seen."""
 
-from collections.abc import Callable, Mapping, Set
+from collections.abc import Callable, Collection, Mapping, Sequence, Set
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -9,6 +9,7 @@ from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.record.transaction_tracker import TransactionTracker
+from onceproof.verifiers.collect.segments import Replica
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -18,6 +19,8 @@ class BrokerLogs:
     `fetched`  whether they are empty until the logs are fetched into them, over Kafka's protocol
     `release`  the newest Kafka release that wrote them
     `starts`   the ends of the internal topics when the run began; an earlier run may have had the same names
+    `aged`     whether the cluster has aged, so that their segments were kept (`restored_logs`)
+    `cut`      the topics of which that has deleted the oldest segments
     """
 
     folder: Path
@@ -25,6 +28,8 @@ class BrokerLogs:
     fetched: bool = False
     release: str = DEFAULT_KAFKA
     starts: Mapping[tuple[str, int], int] = field(default_factory=dict)
+    aged: bool = False
+    cut: Collection[str] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -41,6 +46,7 @@ class RunSource:
     `write_requests`   writes the table `requests` to a path and returns its size; None if the run has none
     `record_bytes`     the size of a record, for the time limit
     `named_inputs`     whether the scenario has `[inputs.NAME]` and not `[load]`, for messages
+    `stored`           replicas whose segments are read in the place of their topics, which have lost records
     """
 
     admin: Admin
@@ -57,3 +63,4 @@ class RunSource:
     write_requests: Callable[[Path], int] | None = None
     record_bytes: int = 0
     named_inputs: bool = False
+    stored: Sequence[Replica] = ()

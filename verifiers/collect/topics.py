@@ -7,7 +7,7 @@ the partition's first and last offset after each poll. Of a large topic it reads
 responses to Fetch (`FetchCursor.java`), since a consumer's objects take longer than all else that a verdict does.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from pyspark.sql import DataFrame, SparkSession
@@ -17,6 +17,8 @@ from onceproof.harness.cluster.described import Isolation
 from onceproof.harness.record import provenance
 from onceproof.harness.record.payload import NUMBER_DIGITS
 from onceproof.harness.record.provenance import HEADER
+from onceproof.verifiers.collect import segments
+from onceproof.verifiers.collect.segments import Replica
 
 BY_CONSUMER = 500_000  # offsets of a topic, up to which Kafka's own consumer reads it
 # Larger fetches outlive the young generation and are copied by the garbage collector. A fetch at the end of a partition
@@ -43,6 +45,7 @@ def read(
     named: str = "",
     expiring: bool = False,
     deadline_s: int = 60,
+    stored: Sequence[Replica] = (),
 ) -> DataFrame:
     """Return the records of a topic in each partition's range, from `start` up to but not including `end`.
 
@@ -53,7 +56,8 @@ def read(
     under read_committed, aborted records have none either.
 
     A query over the frame fails if the log no longer holds the start of a range, unless it is `expiring`, or if no
-    record arrives for `deadline_s` seconds before the end of the range is reached.
+    record arrives for `deadline_s` seconds before the end of the range is reached. If `stored` has a replica of each
+    partition of the topic, its segments are read in the place of the brokers.
     """
     mine = [each for each in pinned if each["topic"] == topic]
     ranges = (f"{each['partition']}:{each['start']}:{each['end']}" for each in mine)
@@ -68,6 +72,8 @@ def read(
         "expiring": str(expiring).lower(),
         "widths": ",".join(map(str, provenance.widths(intermediate=intermediate))),
     }
+    if replicas := [each for each in stored if each.topic == topic]:
+        options["replicas"] = segments.options(replicas)["replicas"]
     settings = {**_SETTINGS, **Connection.of(bootstrap).java(), "isolation.level": isolation}
     options |= {f"kafka.{name}": value for name, value in settings.items()}
     return spark.read.format("onceproof.TopicSource").options(**options).load()

@@ -14,7 +14,7 @@ from onceproof.harness.record import snapshot, undecodable
 from onceproof.harness.record.events import DeletedTo, Event, RecordsDeleted
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
-from onceproof.harness.record.tables import BATCHES, COMMITS, LEDGER, OBSERVED, STATES, Table
+from onceproof.harness.record.tables import AT_REST, BATCHES, COMMITS, LEDGER, OBSERVED, STATES, Table
 from onceproof.verifiers.evidence.cached import cached
 
 _UNITS = {"commits": "committed offsets", "observed": "observed records"}
@@ -30,7 +30,7 @@ class Facts:
         self.folder = folder.resolve()
         self.plan, self.events = planned, events
         self.snapshot = snapshot.read(folder)
-        for table, name in ((BATCHES, "batches"), (COMMITS, "commits"), (STATES, "states")):
+        for table, name in ((BATCHES, "batches"), (COMMITS, "commits"), (STATES, "states"), (AT_REST, "at_rest")):
             table.check(folder.glob(f"tables/{name}.parquet"))
         self.results: dict[Any, Any] = {}
         self.locks: dict[Any, RLock] = {}

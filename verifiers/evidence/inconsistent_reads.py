@@ -3,7 +3,7 @@
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.evidence import fingerprints, incomplete_partitions, visibility
+from onceproof.verifiers.evidence import fingerprints, incomplete_partitions, served_records, visibility
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, Tables
 
@@ -30,3 +30,24 @@ def inconsistent(tables: Tables) -> DataFrame | None:
     if hidden is not None:
         differ = differ.join(hidden, PLACE, "left_anti")
     return tables.unless_empty(differ.drop("hole", "at").dropDuplicates())
+
+
+def skipped(tables: Tables) -> DataFrame | None:
+    """Return the outputs that the observer did not get, although it got later ones; None if there are none.
+
+    Of a compacted partition, these are only those that every replica still has at rest.
+    """
+    if tables.observed is None or "auto.offset.reset" in tables.plan.scenario.client_config:
+        return None
+    if fingerprints.same(tables, "observed", "at rest"):  # speed: what follows finds nothing then
+        return None
+    lane = ["topic", "partition"]
+    reached = tables.observed.groupBy(*lane).agg(F.max("offset").alias("reached"))
+    passed = tables.outputs.select(*PLACE, "number").join(F.broadcast(reached), lane).where("offset < reached")
+    unseen = passed.join(tables.observed.select(*PLACE), PLACE, "left_anti")
+    unseen = unseen.join(F.broadcast(incomplete_partitions.frame(tables)), lane, "left_anti")
+    if (hidden := visibility.aborted(tables)) is not None:
+        unseen = unseen.join(hidden, PLACE, "left_anti")
+    if tables.snapshot.compacted:
+        unseen = unseen.join(served_records.cleaned(tables), PLACE, "left_anti")
+    return tables.unless_empty(unseen)

@@ -24,10 +24,6 @@ KINDS = {
         "hung-transaction",
         "decisions have no marker in a partition, or batches belong to no transaction of a coordinator",
     ),
-    "aborted": (
-        "hung-transaction",
-        "transactions were hung, and were aborted without a decision, as `kafka-transactions.sh abort` does",
-    ),
     "zombie": ("zombie-write", "markers of an older coordinator, or batches of an older producer epoch, were accepted"),
 }
 UNALIGNED = "their partition has too many transactions that do not fit the coordinators' decisions"
@@ -146,6 +142,11 @@ def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int
         yield Limit(says=f"{before:,} transactions ended before the window: {why}")
     if after := tally.after + recent:
         yield Limit(says=f"{after:,} transactions end after the window: they were in flight when the logs were read")
+    if tally.aborted:
+        first = matched.where("kind = 'aborted'").select(*_ORDER).orderBy(*_ORDER).limit(4)
+        places = [f"{topic}/{number} offset {offset}" for topic, number, offset in rows(first)]
+        how = "hung until an abort without a decision, as `kafka-transactions.sh abort` writes it"
+        yield Limit(says=f"{_transactions(tally.aborted)} {how}: {first_of(places)}")
     if undecided := tally.undecided + tally.by_clock * (not tally.clocks_agree):
         doubtful = matched.where(f"tally.undecided > 0 OR by_clock AND {not tally.clocks_agree}").select(*PARTITION)
         places = [f"{topic}/{number}" for topic, number in rows(doubtful.distinct().orderBy(*PARTITION).limit(4))]

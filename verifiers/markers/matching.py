@@ -23,7 +23,8 @@ _AGGREGATES = {
     "without_states": "sum(IF(tally.log < 0, tally.before, 0))",
     "decisions": "sum(IF(kind = 'producer', number, 0))",
     "by_clock": "count_if(by_clock)",
-    "anomalies": "count_if(kind IN ('torn', 'hung', 'aborted', 'zombie', 'open'))",
+    "anomalies": "count_if(kind IN ('torn', 'hung', 'zombie', 'open'))",
+    "aborted": "count_if(kind = 'aborted')",
     "coordinator_changes": "max(markers.epoch) - min(markers.epoch)",
     "from_ms": "min(tally.from_ms)",
     "to_ms": "max(tally.to_ms)",
@@ -41,6 +42,7 @@ class Tally:
     `unaligned`              transactions for which no matching was found in linear time
     `in_time`, `off_time`    markers that speak for the brokers' clocks, and against them
     `anomalies`, `by_clock`  rows that may be findings, and those of them that rest on the clocks
+    `aborted`                hung transactions that an operator has aborted
     `coordinator_changes`    how far the coordinator epochs of the markers are apart
     `from_ms`, `to_ms`       the times of the first and the last marker that was compared; 0 if they are not known
     """
@@ -59,6 +61,7 @@ class Tally:
     coordinator_changes: int
     from_ms: int
     to_ms: int
+    aborted: int = 0
 
     @property
     def clocks_agree(self) -> bool:

@@ -124,7 +124,7 @@ class Writer(Protocol):
         """Begin a transaction, and forget the acknowledgements of the previous one."""
         ...
 
-    def send(self, topic: str, partition: int, key: bytes, value: bytes, header: bytes) -> None:
+    def send(self, topic: str, partition: int, key: bytes, value: bytes | None, header: bytes) -> None:
         """Send a record with the provenance header `header`, without waiting for its acknowledgement."""
         ...
 

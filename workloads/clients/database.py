@@ -111,7 +111,7 @@ class DatabaseWriter:
         with self._errors("begin"):
             self._database.execute("BEGIN")
 
-    def send(self, topic: str, partition: int, key: bytes, value: bytes, header: bytes) -> None:
+    def send(self, topic: str, partition: int, key: bytes, value: bytes | None, header: bytes) -> None:
         """Take an output for the table `topic`, which `flush` inserts."""
         self._rows[topic].append((partition, key, value, header))
 

@@ -14,6 +14,7 @@ from confluent_kafka import KafkaError, Producer
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.databases import SQLITE_URL, address, transaction
 from onceproof.workloads.load import Record
+from onceproof.workloads.processes.renewed_producer import RenewedProducer
 
 Stored = Callable[[int, int | None, bool], None]  # is told partition, offset (None: not known) and whether acknowledged
 _KEYS_REMEMBERED = 100_000
@@ -32,7 +33,7 @@ class Destination(Protocol):
         ...
 
 
-def destination(source: Mapping[str, Any], producer: Producer) -> Destination:
+def destination(source: Mapping[str, Any], producer: Producer | RenewedProducer) -> Destination:
     """Return the destination of a source's configuration."""
     kind = source["kind"]
     return _Topic(source, producer) if kind == "topic" else _File(source) if kind == "file" else _Table(source)
@@ -54,7 +55,7 @@ def murmur2(data: bytes) -> int:
 class _Topic:
     """A topic. An application's keys are where the Java producer puts them, as joins after a repartition assume."""
 
-    def __init__(self, source: Mapping[str, Any], producer: Producer) -> None:
+    def __init__(self, source: Mapping[str, Any], producer: Producer | RenewedProducer) -> None:
         self._topic, self._producer = source["input"], producer
         self._partitions: int = source["partitions"]
         self._hash: Callable[[bytes], int] = lru_cache(_KEYS_REMEMBERED)(

@@ -31,6 +31,7 @@ from onceproof.workloads.processes.bait import Bait
 from onceproof.workloads.processes.child import Child
 from onceproof.workloads.processes.destinations import destination
 from onceproof.workloads.processes.parts import Parts
+from onceproof.workloads.processes.renewed_producer import RenewedProducer
 
 _PART_BYTES = 8 << 20
 _PRELOADED_AT_ONCE = 1_000
@@ -71,7 +72,9 @@ class _Stream:
     - `ended`: whether its file has no more.
     """
 
-    def __init__(self, source: Mapping[str, Any], producer: Producer, ledger: Ledger, contents: Parts | None) -> None:
+    def __init__(
+        self, source: Mapping[str, Any], producer: Producer | RenewedProducer, ledger: Ledger, contents: Parts | None
+    ) -> None:
         self._source, self._ledger, self._contents = source, ledger, contents
         self._load, self._destination = load.load(source), destination(source, producer)
         self._bytes = 0
@@ -118,7 +121,8 @@ class Generator:
         self._ledger = Ledger(folder, f"sent{suffix}")
         sources = [{**config, **each} for each in config["sources"]]
         self._contents = Parts(folder, f"load{suffix}", LOAD.arrow, most=_PART_RECORDS) if sources[0]["load"] else None
-        self._producer = Producer(producer_config(sources[0]))
+        kind = RenewedProducer if sources[0].get("renews") else Producer
+        self._producer = kind(producer_config(sources[0]))
         self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
         self._streams = [_Stream(each, self._producer, self._ledger, self._contents) for each in self._sources]
 

@@ -43,10 +43,12 @@ from onceproof.harness.record.events.of_faults import (
     Noted,
     NotInitialised,
     OutOfSync,
+    PowerLost,
     Prepared,
     Reassigned,
     RecordsDeleted,
     ToxiproxyRestarted,
+    Unflushed,
     WorkerSentAway,
     ZombieLate,
 )
@@ -80,6 +82,8 @@ from onceproof.harness.record.events.of_requests import (
     RequestMatched,
 )
 from onceproof.harness.record.events.of_the_run import (
+    Aged,
+    AgeingAwaited,
     Behind,
     ClusterSample,
     HarnessFailed,
@@ -95,6 +99,8 @@ from onceproof.harness.record.events.of_the_run import (
 )
 
 __all__ = [
+    "Aged",
+    "AgeingAwaited",
     "Assigned",
     "AtPhase",
     "Began",
@@ -139,6 +145,7 @@ __all__ = [
     "OutOfSync",
     "Outcome",
     "PositionReset",
+    "PowerLost",
     "Prepared",
     "ProcessEvent",
     "Quiesced",
@@ -159,6 +166,7 @@ __all__ = [
     "Stalled",
     "Started",
     "ToxiproxyRestarted",
+    "Unflushed",
     "WentOn",
     "WorkerEvent",
     "WorkerSentAway",

@@ -134,6 +134,32 @@ class NodeState(FaultEvent):
     exit_code: int = 0
 
 
+class Unflushed(BaseModel):
+    """A replica lost the offsets from `first` to `last`, since its active segment was cut to `bytes_left`."""
+
+    model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
+    node: str
+    topic: str
+    partition: int
+    segment: str
+    bytes_left: int
+    first: int
+    last: int
+
+
+class PowerLost(FaultEvent):
+    """Brokers lost what they had not flushed.
+
+    Kafka promises nothing of the partitions in `unprotected`. `eligible_leaders` says whether KIP-966 was in force.
+    """
+
+    kind: ClassVar = "power-lost"
+    brokers: list[int]
+    lost: list[Unflushed]
+    unprotected: list[str]
+    eligible_leaders: bool
+
+
 class NodeReplaced(FaultEvent):
     """A node was restarted from another image."""
 

@@ -1,6 +1,6 @@
 """The events of a run as a whole: its beginning, its cluster, and how it ended."""
 
-from typing import ClassVar
+from typing import ClassVar, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
@@ -97,6 +97,22 @@ class ClusterSample(Event):
     output_hw: int
     output_lso: int
     behind: dict[str, int] = Field(default_factory=dict)
+
+
+class Aged(Event):
+    """A `part` of the ageing has got further with its `subject`, such as a topic."""
+
+    kind: ClassVar = "aged"
+    part: Literal["segments", "compaction", "retention", "expiry"]
+    subject: str
+    says: str
+
+
+class AgeingAwaited(Event):
+    """The load has gone on until the cluster had aged, except for what is `unseen`."""
+
+    kind: ClassVar = "ageing-awaited"
+    unseen: list[str]
 
 
 class ReplicasChanged(Event):

@@ -1,4 +1,4 @@
-// The lanes: faults as bands, a bar for each transaction, ticks for requests, rebalances and moves of leaders.
+// The lanes: faults as bands, a bar for each transaction, ticks for requests, rebalances, moves of leaders and ageing.
 "use strict";
 
 const LANE = 22, FAULT = 18, AXIS = 22;
@@ -139,6 +139,8 @@ class Lanes {
         pen.moveTo(x - 4, top); pen.lineTo(x + 4, top); pen.lineTo(x, top + 6);
       } else if (tick.kind === "leader") { // a diamond
         pen.moveTo(x, top + 3); pen.lineTo(x + 4, top + 8); pen.lineTo(x, top + 13); pen.lineTo(x - 4, top + 8);
+      } else if (tick.kind === "aged") { // a dot, at a height of its own for each part
+        pen.arc(x, top + 2 + 3.5 * tick.level, 1.6, 0, 2 * Math.PI);
       } else {
         pen.rect(x - 1, top, 2, row === undefined ? 14 : LANE);
       }

@@ -52,7 +52,7 @@ class Writer:
         if self._transactional:
             call("begin", self._producer.beginTransaction)
 
-    def send(self, topic: str, partition: int, key: bytes, value: bytes, header: bytes) -> None:
+    def send(self, topic: str, partition: int, key: bytes, value: bytes | None, header: bytes) -> None:
         """Send a record without waiting for its acknowledgement."""
         headers = jpype.java.util.ArrayList()
         headers.add(self._header(HEADER, _array(header)))
@@ -89,5 +89,5 @@ class Writer:
         return [len(offsets), offsets[0], offsets[-1]]
 
 
-def _array(data: bytes) -> Any:
-    return jpype.JArray(jpype.JByte)(data)
+def _array(data: bytes | None) -> Any:
+    return None if data is None else jpype.JArray(jpype.JByte)(data)

@@ -58,7 +58,7 @@ class Writer:
         if self._transactional:
             call("begin", self._producer.begin_transaction)
 
-    def send(self, topic: str, partition: int, key: bytes, value: bytes, header: bytes) -> None:
+    def send(self, topic: str, partition: int, key: bytes, value: bytes | None, header: bytes) -> None:
         """Send a record without waiting for its acknowledgement; waits while the client's queue is full."""
         deadline = time.monotonic() + self._patience_s
         while True:

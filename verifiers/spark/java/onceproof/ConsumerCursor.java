@@ -13,7 +13,6 @@ import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteBufferDeserializer;
 
 /**
@@ -62,17 +61,9 @@ final class ConsumerCursor extends Cursor {
         record = polled.next();
         offset = record.offset();
         timestamp = record.timestamp();
-        set(key, record.key());
-        set(value, record.value());
+        key.set(record.key());
+        value.set(record.value());
         return offset < end;
-    }
-
-    private static void set(Slice slice, ByteBuffer bytes) {
-        if (bytes == null) {
-            slice.bytes = null;
-        } else {
-            slice.set(bytes.array(), bytes.arrayOffset() + bytes.position(), bytes.remaining());
-        }
     }
 
     /** Polls the next records; false if there are none before the end of the range. */
@@ -98,16 +89,7 @@ final class ConsumerCursor extends Cursor {
 
     @Override
     int headers(Name name, Slice last) {
-        int found = 0;
-        last.bytes = null;
-        for (Header each : record.headers()) {
-            if (each.key().equals(name.text())) {
-                byte[] bytes = each.value();
-                last.set(bytes, 0, bytes == null ? 0 : bytes.length);
-                found++;
-            }
-        }
-        return found;
+        return among(record.headers(), name, last);
     }
 
     @Override

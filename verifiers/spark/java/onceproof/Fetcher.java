@@ -32,6 +32,7 @@ import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsPartition;
 import org.apache.kafka.common.message.ListOffsetsRequestData.ListOffsetsTopic;
 import org.apache.kafka.common.metrics.Metrics;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.requests.AbstractRequest;
@@ -69,6 +70,8 @@ public final class Fetcher implements Closeable {
     private Range range;
     private long position;
     private Node broker;
+    /** The highest log start offset that the broker has told since `begin`. */
+    long logStart;
 
     Fetcher(Map<String, String> options) {
         AdminClientConfig config = new AdminClientConfig(settings(options));
@@ -111,7 +114,7 @@ public final class Fetcher implements Closeable {
 
     void begin(Range wanted) {
         range = wanted;
-        position = wanted.start();
+        position = logStart = wanted.start();
         broker = null;
     }
 
@@ -168,10 +171,12 @@ public final class Fetcher implements Closeable {
     private ByteBuffer fetch() throws IOException {
         FetchResponseData.PartitionData data = answer(position, IsolationLevel.READ_UNCOMMITTED);
         if (data.errorCode() == Errors.OFFSET_OUT_OF_RANGE.code()) {
-            position = Math.max(position, logStart());
+            logStart = Math.max(logStart, earliest());
+            position = Math.max(position, logStart);
             throw new IOException(Errors.OFFSET_OUT_OF_RANGE.name());
         }
         Errors.forCode(data.errorCode()).maybeThrow();
+        logStart = Math.max(logStart, data.logStartOffset());
         ByteBuffer batches = ((MemoryRecords) FetchResponse.recordsOrFail(data)).buffer();
         bytes += batches.remaining();
         return complete(batches);
@@ -188,12 +193,14 @@ public final class Fetcher implements Closeable {
         return batches.limit(batches.limit() - (int) rest);
     }
 
-    private long logStart() throws IOException {
+    /** Each replica applies the retention by itself, and a follower tells its start only to the debugging replica id. */
+    private long earliest() throws IOException {
         var partition = new ListOffsetsPartition().setPartitionIndex(range.partition())
             .setTimestamp(ListOffsetsRequest.EARLIEST_TIMESTAMP);
-        var request = ListOffsetsRequest.Builder.forConsumer(false, IsolationLevel.READ_UNCOMMITTED)
-            .setTargetTimes(List.of(new ListOffsetsTopic().setName(range.topic()).setPartitions(List.of(partition))));
-        var answer = ((ListOffsetsResponse) send(metadata().leaderFor(range.place()), request)).topics().get(0).partitions().get(0);
+        var request = range.replica() < 0 ? ListOffsetsRequest.Builder.forConsumer(false, IsolationLevel.READ_UNCOMMITTED)
+            : ListOffsetsRequest.Builder.forReplica(ApiKeys.LIST_OFFSETS.latestVersion(false), ListOffsetsRequest.DEBUGGING_REPLICA_ID);
+        request.setTargetTimes(List.of(new ListOffsetsTopic().setName(range.topic()).setPartitions(List.of(partition))));
+        var answer = ((ListOffsetsResponse) send(find(), request)).topics().get(0).partitions().get(0);
         Errors.forCode(answer.errorCode()).maybeThrow();
         return answer.offset();
     }

@@ -58,13 +58,20 @@ final class TopicReader implements PartitionReader<InternalRow> {
         named = name(options.get("named"));
         headerAsked = Arrays.stream(toldFields).anyMatch(field -> field >= 0);
         row = new UnsafeRowWriter(columns.length, ROW_BYTES);
-        record = "true".equals(options.get("in_place"))
+        record = options.containsKey("replicas") ? stored() : "true".equals(options.get("in_place"))
             ? new FetchCursor(options, new Fetcher.Range(options.get("topic"), range.partition(), -1, range.start(), range.end()))
             : consumer(range.start());
     }
 
     private static Name name(String text) {
         return new Name(text, text.getBytes(StandardCharsets.UTF_8));
+    }
+
+    private Cursor stored() {
+        String mine = options.get("topic") + "\t" + range.partition() + "\t";
+        String line = options.get("replicas").lines().filter(each -> each.startsWith(mine)).findFirst().orElseThrow();
+        boolean committedOnly = "read_committed".equals(options.get("kafka.isolation.level"));
+        return new SegmentCursor(SegmentSource.Replica.of(line), committedOnly, range.start(), range.end());
     }
 
     private Cursor consumer(long start) {

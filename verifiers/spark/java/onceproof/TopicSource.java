@@ -21,6 +21,7 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
  *     named      the name of the header whose value is the column `header`; null if a record has none
  *     expiring   true: records that the brokers have deleted meanwhile are skipped
  *     in_place   true: records are read without Kafka's consumer as long as all goes well (FetchCursor)
+ *     replicas   as for SegmentSource, one for each partition: the records are read from these, and not from a broker
  *     deadline_s the number of seconds without a record, before the end of a range, after which the query fails
  *     kafka.*    the consumer's settings
  * </pre>

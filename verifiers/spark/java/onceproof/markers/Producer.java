@@ -30,7 +30,8 @@ final class Producer {
 
     private final Extent extent;
     private Extent.Coordinator coordinator;
-    private boolean fromItsFirstState;
+    private boolean fromItsFirstState, inTransaction;
+    private long begunAt; // of the present transaction; 0 if its first state is gone
 
     Producer(long id, Extent extent) {
         this.id = id;
@@ -54,12 +55,16 @@ final class Producer {
             return;
         }
         knownEpoch = Math.min(knownEpoch, epoch);
+        if (!inTransaction) {
+            begunAt = knownFrom == Extent.NEVER ? 0 : at;
+        }
+        inTransaction = OPEN.contains(state);
         knownFrom = Math.min(knownFrom, at);
         fromItsFirstState |= epoch == 0 && state.equals("Empty");
         if (state.equals("PrepareCommit") || state.equals("PrepareAbort")) {
             boolean done = next != null && !OPEN.contains(next) && details.getLong(6) < coordinator.doneBelow();
             Decision decision = new Decision(offset, epoch, state.equals("PrepareCommit"), details.getShort(3), done, at,
-                next == null ? Extent.NEVER : details.getLong(7));
+                next == null ? Extent.NEVER : details.getLong(7), begunAt);
             Set.copyOf(details.<String>getList(2))
                 .forEach(place -> decisions.computeIfAbsent(place, any -> new ArrayList<>()).add(decision));
             decided++;

@@ -84,6 +84,13 @@ final class ProducerLog {
         return decision.commit && decision.dataEpoch() >= firstEpoch && decision.doneAt > partition.firstMarkerAt() - NEAR_MS;
     }
 
+    /** Whether the batches of a span may be the first ones of a transaction that was committed later. */
+    boolean committedLater(Span span, int next) {
+        Decision decision = next < decisions.size() ? decisions.get(next) : null;
+        return decision != null && decision.commit && decision.dataEpoch() == span.highest
+            && (span.at <= 0 || decision.begunAt - NEAR_MS <= span.at);
+    }
+
     /** Whether the order alone leaves open which marker is whose: before transaction version 2, many are alike. */
     boolean alike() {
         return decisions.stream().anyMatch(each -> each.version < 2);
@@ -91,9 +98,9 @@ final class ProducerLog {
 
     /**
      * A record PrepareCommit or PrepareAbort. `done` says that its markers were written when the partition was read, and
-     * `doneAt` is when the coordinator recorded that they are.
+     * `doneAt` is when the coordinator recorded that they are. `begunAt` is the time of the transaction's first state.
      */
-    record Decision(long offset, short epoch, boolean commit, short version, boolean done, long at, long doneAt) {
+    record Decision(long offset, short epoch, boolean commit, short version, boolean done, long at, long doneAt, long begunAt) {
         /** The epoch of the batches of a committed transaction (KIP-890). */
         int dataEpoch() {
             return version >= 2 ? epoch - 1 : epoch;

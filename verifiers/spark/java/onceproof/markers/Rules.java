@@ -18,7 +18,8 @@ import onceproof.markers.ProducerLog.Span;
  * Says what is wrong in a producer's log, and how much of it was judged. The `kind` of a row is one of these:
  *
  * <pre>
- *     torn, hung, aborted, zombie   something that is wrong at `offset`, with its details as JSON in `sample`
+ *     torn, hung, zombie            something that is wrong at `offset`, with its details as JSON in `sample`
+ *     aborted                       a hung transaction that an operator has aborted, in the same form
  *     open                          batches without a marker that no known transaction explains; `sample` has `producer`
  *     markers                       markers from `offset` on with one coordinator epoch; `sample` is that of `last`, which
  *                                   is the last of them that was not sent again
@@ -99,7 +100,8 @@ final class Rules {
                 strange.add(fault.span());
                 // A late marker repeats an earlier one. `kafka-transactions.sh abort` writes a new one.
                 boolean manual = !log.extent.ofRun() && fault.kind() == Path.Kind.STRANGE && !span.commit()
-                    && !(fault.span() > 0 && span.repeats(spans.get(fault.span() - 1)));
+                    && !(fault.span() > 0 && span.repeats(spans.get(fault.span() - 1)))
+                    && !log.committedLater(span, fault.decision());
                 ObjectNode sample = fault.kind() == Path.Kind.STRANGE ? placed(sample(span)) : sample(span);
                 add(manual ? "aborted" : "torn", manual ? span.first() : span.marker(), byClock, sample, null, null);
             }

@@ -1,0 +1,148 @@
+"""Kill brokers so that they also lose what Kafka had not flushed, and start them again after `lasts_s`.
+
+    [[faults]]
+    name = "power-failure"
+    target = "leader:output/0"
+    brokers = 1                      # 2: the next broker too; 3: all of them
+    at_s = 4
+    lasts_s = 4
+
+The active segment of each replica is cut at a byte that is drawn from the seed (`harness/cluster/page_cache.py`). A
+topic with `flush.messages` or `flush.ms` loses nothing. The controllers keep their power.
+
+Kafka promises to lose no committed record while a replica that was in sync survives; with eligible leader replicas
+(KIP-966) also if the ISR had shrunk below `min.insync.replicas`. Where it promises nothing, the findings are still
+reported, with the cause `power-failure`, as a documented limit.
+"""
+
+import random
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from functools import partial
+from typing import Annotated, ClassVar
+
+from pydantic import Field as Key
+
+from onceproof.faults._node import BrokerSpec, not_in_state, strike_node
+from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.cluster import page_cache, topology
+from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.cluster.described import Partition, PartitionState
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.fault import Undo
+from onceproof.harness.context.settled import await_in_sync
+from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.record.events import PowerLost, Unflushed
+from onceproof.harness.record.history import Events
+
+_NEVER = str((1 << 63) - 1)  # the default of both settings that make a broker flush
+_DEADLINE_S = 20.0
+_BACK_DEADLINE_S = 60.0
+_RECONNECT_S = 3.0
+
+
+class PowerFailureSpec(BrokerSpec):
+    """The keys of `power-failure`.
+
+    - `target`: a broker by its number or role, as for `kill`.
+    - `brokers`: how many brokers lose power at once: the target, and those with the next numbers.
+    - `loses`: the share of its unflushed bytes that each replica loses; by default the seed draws one for each.
+    """
+
+    brokers: Annotated[int, Key(ge=1, le=3)] = 1
+    loses: Annotated[float, Key(gt=0, le=1)] | None = None
+
+
+class PowerFailure:
+    """Brokers lose power."""
+
+    name: ClassVar = "power-failure"
+    about: ClassVar = "Kills one broker, two or all, and takes away what they had not flushed."
+    params: ClassVar = PowerFailureSpec
+    needs: ClassVar = frozenset({"nodes", "log-access"})
+
+    def inject(self, context: FaultContext, fault: PlannedFault[PowerFailureSpec]) -> Undo:
+        """Kill the brokers and cut their segments; the returned function starts them again.
+
+        Raises DeadlineError when the cluster does not describe its topics within 20 s.
+        """
+        admin, numbers = context.cluster.admin, topology.BROKERS
+        [(states, eligible)] = until(
+            "the cluster to describe its topics", lambda: [_described(admin)], deadline_s=_DEADLINE_S
+        )
+        at = numbers.index(int(context.node(fault.spec.target).removeprefix("broker")))
+        failed = [numbers[(at + step) % len(numbers)] for step in range(fault.spec.brokers)]
+        nodes = list(map(topology.broker, failed))
+        with ThreadPoolExecutor(len(nodes)) as threads:
+            list(threads.map(partial(strike_node, context, fault, act=context.nodes.kill), nodes))
+        lost = [each for node in nodes for each in _cut(context, fault, node, states)]
+        harmed = {(each.topic, each.partition) for each in lost}
+        unprotected = [
+            f"{topic}/{number}"
+            for (topic, number), (state, least) in sorted(states.items())
+            if (topic, number) in harmed and not promised(state, failed, least=least, eligible=eligible)
+        ]
+        context.cluster.used_up |= bool(unprotected)
+        context.note(
+            PowerLost(fault=fault.id, brokers=failed, lost=lost, unprotected=unprotected, eligible_leaders=eligible)
+        )
+
+        def undo() -> None:
+            for node in nodes:
+                context.nodes.start(node)
+            if unprotected:  # the load must outlast the fatal errors with which producers meet the loss
+                with suppress(DeadlineError):  # quiesce reports it
+                    await_in_sync(context, "replicas in sync after the power failure", deadline_s=_BACK_DEADLINE_S)
+                context.aborted.wait(_RECONNECT_S)
+
+        return undo
+
+    def missing(self, fault: PlannedFault[PowerFailureSpec], events: Events) -> str | None:
+        """Return a message unless the runtime reported each broker as exited."""
+        return not_in_state("exited", fault, events, times=fault.spec.brokers)
+
+
+def promised(state: PartitionState, failed: Sequence[int], *, least: int, eligible: bool) -> bool:
+    """Return whether Kafka keeps the committed records of a partition whose `min.insync.replicas` is `least`."""
+    survivors = set(state.replicas) - set(failed)
+    if survivors & set(state.isr):
+        return True
+    # The last replicas that left an ISR below the minimum are eligible. Which ones these are is not known here.
+    return eligible and len(state.isr) < least and len(failed) < least and bool(survivors)
+
+
+def _described(admin: Admin) -> tuple[dict[Partition, tuple[PartitionState, int]], bool]:
+    """Return the partitions that nothing flushes, each with its `min.insync.replicas`, and whether KIP-966 is on."""
+    found: dict[Partition, tuple[PartitionState, int]] = {}
+    for topic in sorted(admin.topics()):
+        if all(admin.topic_setting(topic, name) == _NEVER for name in ("flush.messages", "flush.ms")):
+            least = int(admin.topic_setting(topic, "min.insync.replicas"))
+            found |= {(topic, number): (state, least) for number, state in admin.partitions(topic).items()}
+    return found, admin.features().get("eligible.leader.replicas.version", 0) > 0
+
+
+def _cut(
+    context: FaultContext, fault: PlannedFault[PowerFailureSpec], node: str, places: Mapping[Partition, object]
+) -> Iterator[Unflushed]:
+    """Cut the active segments of a broker. What an earlier power failure has left is on the disk."""
+    earlier = [each for event in context.history.events().of(PowerLost) for each in event.lost if each.node == node]
+    for topic, number in places:
+        if (found := page_cache.unflushed(context.cluster.log_dirs()[node], topic, number)) is None:
+            continue
+        segment, sizes = found
+        same = (
+            each.bytes_left
+            for each in earlier
+            if (each.topic, each.partition, each.segment) == (topic, number, segment.name)
+        )
+        least = min(max(sizes[0], max(same, default=0)), sizes[-1])
+        dice = random.Random(f"{context.plan.seed} {fault.id} {node} {context.names.pipeline.name_of(topic)} {number}")
+        size = least + round((1 - (fault.spec.loses or dice.random())) * (sizes[-1] - least))
+        if offsets := page_cache.cut(segment, size):
+            place = {"node": node, "topic": topic, "partition": number, "segment": segment.name}
+            yield Unflushed.model_validate({**place, "bytes_left": size, "first": offsets[0], "last": offsets[-1]})
+
+
+FAULT = PowerFailure()

@@ -1,0 +1,40 @@
+"""Which topics of a run an aged cluster compacts, and which ones it cuts."""
+
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.plan import Plan
+from onceproof.harness.record.snapshot import COORDINATORS, OFFSETS
+
+_DELETING_FAULTS = ("delete-records", "retention")
+
+
+def compacted(plan: Plan, pipeline: Pipeline) -> list[str]:
+    """Return the names of the topics that the run creates as compacted ones. An aged cluster compacts a changelog."""
+    changelog = pipeline.expectation.changelog if "compaction" in plan.scenario.cluster.aged else ""
+    topics = pipeline.on_cluster.values()
+    return [
+        each.name for each in topics if "compact" in each.config.get("cleanup.policy", "") or each.name == changelog
+    ]
+
+
+def cleaned(context: FaultContext) -> list[str]:
+    """Return the topics on the cluster at which the cleaner must have been, if the run is to count as compacted."""
+    pipeline, claim = context.names.pipeline, context.names.pipeline.claim
+    return [
+        *map(pipeline.location, compacted(context.plan, pipeline)),
+        *[OFFSETS] * (claim.position not in ("database", "none")),
+        *[COORDINATORS] * (claim.transactional and bool(pipeline.topics)),
+    ]
+
+
+def cut(plan: Plan, pipeline: Pipeline) -> list[str]:
+    """Return the names of the topics that lose their oldest segments: those whose readers commit offsets.
+
+    A compacted one is left out, and so is one whose records a fault deletes.
+    """
+    if "retention" not in plan.scenario.cluster.aged or pipeline.claim.position in ("database", "none"):
+        return []
+    deleted = {getattr(each.spec, "topic", "") for each in plan.faults if each.name in _DELETING_FAULTS}
+    spared = {*deleted, *compacted(plan, pipeline), *(each.name for each in pipeline.sources if not each.tracked)}
+    topics = {each.name for each in pipeline.on_cluster.values()}
+    return [name for name in dict.fromkeys(pipeline.read_topics) if name in topics and name not in spared]

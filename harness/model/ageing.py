@@ -1,0 +1,40 @@
+"""The parts of an aged cluster (`cluster.aged`), and the brokers' settings for each. A day takes 30 seconds."""
+
+from collections.abc import Iterable, Mapping
+from typing import Literal, get_args
+
+Part = Literal["segments", "compaction", "retention", "expiry"]
+PARTS: tuple[Part, ...] = get_args(Part)
+_DAY_MS = 30_000
+_SETTINGS: Mapping[Part, Mapping[str, int | float]] = {
+    "segments": {"log.roll.ms": 1_000, "log.index.size.max.bytes": 1 << 18},
+    "compaction": {
+        "log.cleaner.backoff.ms": 500,
+        "log.cleaner.min.cleanable.ratio": 0.01,
+        "log.cleaner.delete.retention.ms": _DAY_MS,
+    },
+    "retention": {},  # `run/ageing.py` deletes the segments, since no time limit would stay behind a stalled reader
+    "expiry": {
+        "producer.id.expiration.ms": _DAY_MS,
+        "producer.id.expiration.check.interval.ms": 1_000,
+        "transactional.id.expiration.ms": 2 * _DAY_MS,
+        "transaction.remove.expired.transaction.cleanup.interval.ms": 1_000,
+        "offsets.retention.minutes": 1,  # the least that Kafka allows
+        "offsets.retention.check.interval.ms": 1_000,
+    },
+}
+
+
+def parts(given: object) -> object:
+    """Return the value of the key as parts, in their order. Compaction and retention need segments that roll."""
+    if isinstance(given, bool):
+        return PARTS if given else ()
+    if not isinstance(given, list | tuple) or any(each not in PARTS for each in given):
+        raise ValueError(f"allowed: true, false, or a list of {', '.join(PARTS)}")
+    rolls = "compaction" in given or "retention" in given
+    return tuple(each for each in PARTS if each in given or (each == "segments" and rolls))
+
+
+def settings(aged: Iterable[Part]) -> dict[str, int | float]:
+    """Return the brokers' settings for these parts."""
+    return {name: value for part in aged for name, value in _SETTINGS[part].items()}

@@ -1,0 +1,36 @@
+"""The headers of the batches in a segment file, for what runs without Spark. It reads message format 2."""
+
+import os
+import struct
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+# Base offset, length, leader epoch, attributes, last offset delta, and the number of records.
+_HEADER = struct.Struct(">qii5xhi30xi")
+_PREFIX, _DELETE_HORIZON = 12, 0x40
+
+
+class StoredBatch(NamedTuple):
+    """A batch of `size` bytes, `at` a place in its file. It is `as_written` unless a cleaner has changed it."""
+
+    first: int
+    last: int
+    leader_epoch: int
+    as_written: bool
+    path: Path
+    at: int
+    size: int
+
+
+def batches(path: Path) -> Iterator[StoredBatch]:
+    """Yield the complete batches of a segment. Raises OSError."""
+    with path.open("rb") as file:
+        size, at = os.fstat(file.fileno()).st_size, 0
+        while at + _HEADER.size <= size:
+            first, length, epoch, attributes, delta, records = _HEADER.unpack(os.pread(file.fileno(), _HEADER.size, at))
+            if _PREFIX + length < _HEADER.size or at + _PREFIX + length > size:
+                return
+            as_written = records == delta + 1 and not attributes & _DELETE_HORIZON
+            yield StoredBatch(first, first + delta, epoch, as_written, path, at, _PREFIX + length)
+            at += _PREFIX + length

@@ -1,0 +1,182 @@
+"""Let the cluster of a run age, keep its segments, and record what was seen to happen.
+
+    {"event": "aged", "part": "compaction", "subject": "changelog", "says": "the cleaner has reached …"}
+
+The brokers do most of it by their settings (`harness/model/ageing.py`). Retention is done here: whole segments are
+deleted below the offsets that their readers have committed. So that something expires although the workers are busy, a
+bystander commits one transaction with an offset before the run, and nothing afterwards.
+"""
+
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+
+from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.errors import DeadlineError, HarnessError
+from onceproof.harness.cluster import topology
+from onceproof.harness.cluster.admin import AdminError
+from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.segment_archive import SegmentArchive
+from onceproof.harness.context import aged_topics
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.record import checkpoint_file
+from onceproof.harness.record.events import Aged, AgeingAwaited, HarnessFailed
+from onceproof.run import ready
+
+_EVERY_S = 1.0
+_DEADLINE_S = 90.0
+_BYSTANDER = "onceproof-bystander"  # its topic, group and transactional id
+_CLEANER_CHECKPOINT = "cleaner-offset-checkpoint"
+Seen = Iterator[tuple[str, int, str]]  # what ages, how far it has got, and that in words
+
+
+class Ageing:
+    """Two threads: one links segments, and one deletes them and watches. On a young cluster it does nothing."""
+
+    def __init__(self, context: FaultContext) -> None:
+        self._context, self._parts = context, context.plan.scenario.cluster.aged
+        self._stopped, self._lock = threading.Event(), threading.Lock()
+        self._threads: list[threading.Thread] = []
+        self._archive: SegmentArchive | None = None
+        self._reached: dict[tuple[str, str], int] = {}
+        self._cut: dict[Partition, int] = {}
+        self._looked: set[str] = set()  # the parts whose subjects are known
+        self._producer_id = -1
+
+    def prepare(self) -> None:
+        """Begin to keep segments, before anything is written. Raises HarnessError when the bystander cannot commit."""
+        if not self._parts:
+            return
+        self._context.cluster.used_up = True  # the next run would not find the beginning of the internal topics
+        self._archive = SegmentArchive(self._context.cluster.log_dirs())
+        self._begin(self._keep)
+        if self._context.workers.processes.replay is not None:  # a reference run needs only its segments
+            self._parts = ()
+        if "expiry" in self._parts:
+            self._commit_as_bystander()
+
+    def start(self) -> None:
+        """Begin to delete and to watch, when the run's topics are there."""
+        if self._parts:
+            self._begin(self._watch)
+
+    def wait(self) -> None:
+        """Wait, while the load goes on, until each part was seen to happen, and record those that were not."""
+        if not self._parts:
+            return
+        abort = self._context.workers.failures.check
+        with suppress(DeadlineError):
+            until_none("the cluster to age", lambda: ", ".join(self._unseen()), deadline_s=_DEADLINE_S, abort=abort)
+        self._context.history.append("harness", AgeingAwaited(unseen=self._unseen()))
+
+    def stop(self) -> None:
+        """End the threads. It may be called more than once."""
+        self._stopped.set()
+        for each in self._threads:
+            each.join(_DEADLINE_S)
+
+    def link(self) -> None:
+        """Keep the segments that are new. Raises OSError when that is not possible."""
+        with self._lock:
+            if self._archive is not None:
+                self._archive.link()
+
+    def _begin(self, work: Callable[[], None]) -> None:
+        self._threads.append(threading.Thread(target=work, name="ageing", daemon=True))
+        self._threads[-1].start()
+
+    def _keep(self) -> None:
+        try:
+            while not self._stopped.wait(_EVERY_S):
+                self.link()
+        except OSError as error:
+            self._context.history.append("harness", HarnessFailed(reason=f"segments could not be kept: {error}"))
+
+    def _watch(self) -> None:
+        steps = {
+            "segments": self._rolled,
+            "compaction": self._cleaned,
+            "retention": self._delete,
+            "expiry": self._expired,
+        }
+        while not self._stopped.wait(_EVERY_S):
+            for part in self._parts:
+                try:
+                    for subject, amount, says in steps[part]():
+                        if amount > self._reached.setdefault((part, subject), 0):
+                            self._reached[part, subject] = amount
+                            self._context.history.append("harness", Aged(part=part, subject=subject, says=says))
+                    self._looked.add(part)
+                except (AdminError, OSError):
+                    continue  # a fault is in the way
+
+    def _unseen(self) -> list[str]:
+        unseen = [f"{part} of {subject}" for (part, subject), amount in dict(self._reached).items() if not amount]
+        return unseen + [part for part in self._parts if part not in self._looked]
+
+    def _bases(self, place: Partition) -> list[int]:
+        """Return the base offsets of the segments of a partition, on any broker."""
+        folders = (each / f"{place[0]}-{place[1]}" for each in self._context.cluster.log_dirs().values())
+        return [int(segment.stem) for folder in folders for segment in folder.glob("*.log")]
+
+    def _rolled(self) -> Seen:
+        pipeline = self._context.names.pipeline
+        places = pipeline.partitions(*pipeline.endpoints)
+        if places:
+            yield "the run's topics", any(any(self._bases(each)) for each in places), "segments have begun to roll"
+
+    def _cleaned(self) -> Seen:
+        reached: dict[Partition, int] = {}
+        for directory in self._context.cluster.log_dirs().values():
+            for place, offset in checkpoint_file.offsets(directory / _CLEANER_CHECKPOINT).items():
+                reached[place] = max(offset, reached.get(place, 0))
+        pipeline = self._context.names.pipeline
+        for topic in sorted({*aged_topics.cleaned(self._context), *(topic for topic, _ in reached)}):
+            offsets, name = sum(end for (each, _), end in reached.items() if each == topic), pipeline.name_of(topic)
+            yield name, offsets, f"the cleaner has been at {offsets:,} offsets of {name}"
+
+    def _delete(self) -> Seen:
+        admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
+        for name in aged_topics.cut(self._context.plan, pipeline):
+            places = pipeline.partitions(name)
+            committed = [admin.group_offsets(stage.group) for stage in pipeline.stages if name in stage.reads]
+            read = {each: min(offsets.get(each, (0, ""))[0] for offsets in committed) for each in places}
+            below = {each: max((at for at in self._bases(each) if at <= read[each]), default=0) for each in places}
+            if due := {each: at for each, at in below.items() if at > self._cut.get(each, 0)}:
+                self.link()
+                self._cut |= admin.delete_records(due)
+            offsets = sum(self._cut.get(each, 0) for each in places)
+            yield name, offsets, f"the first {offsets:,} offsets of {name} are deleted"
+
+    def _expired(self) -> Seen:
+        admin = self._context.cluster.admin
+        gone: dict[str, Callable[[], bool]] = {
+            "a producer id": lambda: self._producer_id not in admin.producer_ids([(_BYSTANDER, 0)]),
+            "a transactional id": lambda: _BYSTANDER not in admin.transactional_ids(_BYSTANDER),
+            "a committed offset": lambda: not admin.group_offsets(_BYSTANDER),
+        }
+        for what, ask in gone.items():
+            yield what, self._reached.get(("expiry", what)) or ask(), f"{what} has expired"
+
+    def _commit_as_bystander(self) -> None:
+        cluster, replicas = self._context.cluster, len(self._context.cluster.brokers)
+        cluster.patient_admin.create_topics([_BYSTANDER], partitions=1, replicas=replicas, config={})
+        ready.await_leaders(cluster.patient_admin, [_BYSTANDER], partitions=1, replicas=replicas)
+        settings = {**cluster.connection(topology.OBSERVER_LANE).librdkafka(), "log_level": 0}
+        producer = Producer({**settings, "transactional.id": _BYSTANDER})
+        consumer = Consumer({**settings, "group.id": _BYSTANDER})
+        try:
+            producer.init_transactions(ready.DEADLINE_S)
+            producer.begin_transaction()
+            producer.produce(_BYSTANDER, b"", partition=0)
+            offsets = [TopicPartition(_BYSTANDER, 0, 1)]
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), ready.DEADLINE_S)
+            producer.commit_transaction(ready.DEADLINE_S)
+        except KafkaException as error:
+            raise HarnessError(f"the transaction whose ids are to expire was not committed: {error}") from None
+        finally:
+            consumer.close()
+        self._producer_id = cluster.patient_admin.transaction(_BYSTANDER).producer_id
+        until("the bystander's offset", lambda: cluster.admin.group_offsets(_BYSTANDER), deadline_s=ready.DEADLINE_S)

@@ -1,0 +1,104 @@
+"""Clusters that age and lose power: what is found on them, by a run and by an audit, and what is not."""
+
+import os
+import shutil
+import subprocess
+import time
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Producer
+
+import onceproof
+from onceproof.harness.base import paths
+from onceproof.harness.cluster import page_cache, topology
+from onceproof.harness.model import scenario
+from onceproof.harness.record.events import Aged
+from onceproof.report.folder import Folder
+from tests.chaos import their_cluster
+
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
+YOUNG = sorted(path for folder in ("pipelines", "controls") for path in (paths.scenarios_dir() / folder).glob("*.toml"))
+
+
+def changed(path, *faults, **cluster):
+    raw = scenario.tables(path)
+    raw["faults"] = [*raw.get("faults", ()), *faults]
+    return scenario.parse({**raw, "cluster": {**raw.get("cluster", {}), **cluster}}, where=str(path))
+
+
+def replicas(findings):
+    return {(each.cls, it["replica"].replace(" ", "")) for each in findings for it in each.samples}
+
+
+def test_a_cleaned_marker_is_proved_by_the_run_and_by_an_audit_of_its_cluster(chaos):
+    run, audits = chaos.start(changed(paths.scenarios_dir() / "bugs/cleaned-marker.toml", version="4.4.0")), []
+    address = run.cluster.bootstrap(topology.OBSERVER_LANE)
+    results = run.all(
+        lambda _: audits.extend(onceproof.audit(bootstrap=address, leaders_only=each) for each in (False, True))
+    )
+    (found, of_leaders), [(_, follower), *_] = audits, replicas(results.findings)
+    assert results.result == "proved", chaos.explain(results)
+    assert replicas(results.findings) == {("aborted-read", follower), ("returned-key", follower)}
+    assert {each.cause.name for each in results.findings} == {"cleaned-marker", "cleaned-tombstone"}
+    assert {broker for _, broker in replicas(found.findings)} == {follower} and found.compared["keys"] > 200
+    assert (of_leaders.findings, of_leaders.compared["replicas"]) == ([], 0)
+
+
+@pytest.mark.parametrize(("version", "result"), [("3.9.2", "proved"), ("4.4.0", "refuted")])
+def test_the_last_replica_standing(chaos, version, result):
+    results = chaos.check(changed(paths.scenarios_dir() / "bugs/last-replica-standing.toml", version=version))
+    assert results.result == result
+    assert all("KIP-966" in each.cause.says for each in results.findings)
+
+
+@pytest.mark.parametrize("path", YOUNG, ids=lambda path: path.stem)
+def test_a_scenario_has_the_same_result_on_an_aged_cluster(chaos, path):
+    chaos.check(changed(path, aged=["compaction", "retention"]))
+
+
+def test_kafka_streams_on_a_cluster_of_which_everything_ages(chaos, monkeypatch):
+    monkeypatch.chdir(paths.applications_dir() / "kafka-streams")
+    run = chaos.start(changed(Path("count.toml"), {"name": "kill-worker", "target": "worker-0", "at_s": 20}, aged=True))
+    results = run.all()
+    assert results.headline == "valid", chaos.explain(results)
+    aged = Folder(run.folder).events.of(Aged)
+    assert {each.part for each in aged} == {"segments", "compaction", "retention", "expiry"}
+    assert any(each.subject.endswith("-changelog") for each in aged)
+
+
+@contextmanager
+def mounted(image, folder):
+    folder.mkdir()
+    subprocess.run(["mount", "-o", "loop,commit=600", image, folder], check=True, timeout=60)
+    try:
+        yield folder
+    finally:
+        subprocess.run(["umount", folder], check=True, timeout=60)
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not Path("/dev/loop-control").exists(), reason="it mounts a loop device")
+def test_what_a_real_file_system_loses_is_an_outcome_of_the_fault(tmp_path):
+    """The file behind a loop device has what a disk would have at that moment, and nothing of the page cache."""
+    disk, after = tmp_path / "disk", tmp_path / "after"
+    subprocess.run(["mkfs.ext4", "-q", disk, "200M"], check=True, timeout=60)
+    with mounted(disk, tmp_path / "live") as live:
+        with their_cluster.started(live, ids=(0,)) as theirs:
+            theirs.create("t", partitions=1, segment_bytes=str(1 << 20))
+            producer = Producer({"bootstrap.servers": theirs.bootstrap("INSIDE"), "linger.ms": 0})
+            for number in range(250):
+                producer.produce("t", os.urandom(10_000))
+                assert producer.flush(30) == 0
+                if number == 220:
+                    time.sleep(2)  # the broker flushes the segments that it has rolled
+        shutil.copyfile(disk, after)
+        [replica] = live.rglob("t-0")
+        active, sizes = page_cache.unflushed(replica.parent, "t", 0)
+        written = {each.name: each.read_bytes() for each in replica.glob("*.log")}
+        place = replica.relative_to(live)
+    with mounted(after, tmp_path / "restarted") as restarted:
+        left = {each.name: each.read_bytes() for each in (restarted / place).glob("*.log")}
+    kept = left.pop(active.name, b"")
+    assert len(written) == 3 and left == {name: each for name, each in written.items() if name != active.name}
+    assert len(kept) in sizes and len(kept) < sizes[-1] and written[active.name].startswith(kept)
