@@ -18,6 +18,7 @@ def write(workload: Declaration, folder: Path) -> None:
     """Write workload.json into a run folder; the code of the workload stays out."""
     declared = Declaration(**{each.name: getattr(workload, each.name) for each in fields(Declaration)})
     document = {"schema_version": SCHEMA_VERSION, **asdict(declared)}
+    del document["compacted"]  # the format has no such key
     (folder / FILE).write_text(json.dumps(document, indent=1, sort_keys=True) + "\n")
 
 

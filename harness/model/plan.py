@@ -91,7 +91,7 @@ class Plan:
         """The first eight hexadecimal digits of the plan's SHA-256; topics, groups and transactional ids contain it."""
         return hashlib.sha256(self.to_json().encode()).hexdigest()[:8]
 
-    def to_json(self) -> str:
+    def to_json(self, schema_version: int = SCHEMA_VERSION) -> str:
         """Return the plan as JSON with sorted keys and without secrets; equal plans give equal bytes.
 
         The values of settings are shown as `redaction.shown` does. So a plan is enough to verify a run; to repeat the
@@ -101,7 +101,7 @@ class Plan:
         scenario["client"] = {"config": redaction.shown(self.scenario.client_config)}
         scenario["cluster"] = self.scenario.cluster.described()
         document = {
-            "schema_version": SCHEMA_VERSION,
+            "schema_version": schema_version,
             "seed": self.seed,
             "scenario": scenario,
             "faults": [{"id": fault.id, **fault.spec.model_dump(mode="json")} for fault in self.faults],

@@ -45,8 +45,8 @@ class ClusterSpec(Strict):
       What is written or printed has the names, and the values only of settings that are known to contain no secret.
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
       they share the machine's. It is in memory, and needs root and the runtime `docker`.
-    - `aged`: whether days pass in seconds, or a list of what ages: `segments`, `compaction`, `retention`, `expiry`. A
-      run counts only if each part was seen to happen, and has a cluster of its own.
+    - `aged`: `true` lets days pass in seconds; or a list of what ages: `segments`, `compaction`, `retention`, `expiry`,
+      `epochs`. A run counts only if each part was seen to happen, and has a cluster of its own.
     - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
@@ -67,14 +67,15 @@ class ClusterSpec(Strict):
         if self.bootstrap and (self.features or self.settings or self.disk_mb or self.system != "kafka"):
             raise ValueError("bootstrap: not with system, features, settings and disk_mb, which are for a new cluster")
         if self.aged and (self.bootstrap or self.system != "kafka"):
-            raise ValueError("aged: allowed with a cluster of Kafka that the run starts")
+            raise ValueError("aged: not with bootstrap or system; allowed with a cluster of Kafka that the run starts")
         if self.command_config and not self.bootstrap:
             raise ValueError("command_config: allowed with bootstrap")
         return self
 
     def described(self) -> dict[str, Any]:
         """Return the table as a run stores it: without the runtime, and the values of settings that may be secrets."""
-        return {**self.model_dump(mode="json", exclude={"runtime"}), "settings": redaction.shown(self.settings)}
+        left_out = {"runtime"} if self.aged else {"runtime", "aged"}  # explorations are resumed by a digest of this
+        return {**self.model_dump(mode="json", exclude=left_out), "settings": redaction.shown(self.settings)}
 
     @property
     def release(self) -> str:

@@ -11,6 +11,8 @@ from onceproof.harness.record.exploration import Exploration
 from onceproof.suite import battery
 from onceproof.suite.runner import Runner
 
+_DIGESTED_VERSION = 4  # of the plans whose digests stored explorations have
+
 
 def checked_state(runner: Runner, file: Path, loaded: Scenario, *, seed: int | None, resume: bool) -> Exploration:
     """Return a new exploration of `file`, which is `loaded`, or with `resume` the one in the runner's folder, if any.
@@ -22,7 +24,7 @@ def checked_state(runner: Runner, file: Path, loaded: Scenario, *, seed: int | N
     battery.without_faults(file, brought_by="explore")
     runner.check({str(file): loaded})
     folder = runner.folder
-    digest = hashlib.sha256(plan.make(loaded, 0).to_json().encode()).hexdigest()[:16]
+    digest = hashlib.sha256(plan.make(loaded, 0).to_json(_DIGESTED_VERSION).encode()).hexdigest()[:16]
     if not (resume and (folder / exploration.FILE).exists()):
         return Exploration(name=loaded.name, about=loaded.about, seed=1 if seed is None else seed, digest=digest)
     state = exploration.read(folder)
