@@ -19,6 +19,7 @@ SQLITE, POSTGRESQL = "sqlite", "postgresql"  # the databases that a run has by i
 OF_THE_RUN = "{database}"  # the database of a run, in the description of an application
 SQLITE_URL = "jdbc:sqlite:"
 _TIMEOUT_S = 30
+_OF_A_CLUSTER = re.compile(r"jdbc:postgresql://127\.0\.0\.1:\d{4}5/postgres\?user=postgres")  # `topology.database`
 _LOOPBACK = "127.0.0.1"
 _LIBPQ_DEFAULTS = {
     "sslmode": "prefer",
@@ -42,11 +43,11 @@ def address(url: str) -> str:
 def libpq(url: str) -> dict[str, Any]:
     """Return the settings of a connection to PostgreSQL by a JDBC URL that names no variable.
 
-    libpq takes what a URL lacks from variables such as PGSSLMODE. They are not meant for a run's own server on
-    loopback, so there its defaults hold.
+    libpq takes what a URL lacks from variables such as PGSSLMODE. They are not meant for a run's own server, so
+    there its defaults hold.
     """
     given: dict[str, Any] = import_module("psycopg.conninfo").conninfo_to_dict(url.removeprefix("jdbc:"))
-    return {**_LIBPQ_DEFAULTS, "hostaddr": _LOOPBACK, **given} if given.get("host") == _LOOPBACK else given
+    return {**_LIBPQ_DEFAULTS, "hostaddr": _LOOPBACK, **given} if _OF_A_CLUSTER.fullmatch(url) else given
 
 
 @contextmanager
