@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, fields
+from functools import cache
 from typing import Any, Literal, Protocol
 
 from onceproof.harness.model.contract import Contract
@@ -196,12 +197,19 @@ class Declaration:
         return self.claim.position == "database"
 
 
+@cache
+def _adapter(kind: Any) -> Any:
+    from pydantic import TypeAdapter
+
+    return TypeAdapter(kind)
+
+
 def _wrong_type(part: Any) -> str:
     """Return the first field of a dataclass whose value is not of its type, as `field: problem`, or an empty string."""
-    from pydantic import TypeAdapter, ValidationError
+    from pydantic import ValidationError
 
     try:
-        TypeAdapter(type(part)).validate_python({each.name: getattr(part, each.name) for each in fields(part)})
+        _adapter(part.__class__).validate_python({each.name: getattr(part, each.name) for each in fields(part)})
     except ValidationError as error:
         first = error.errors(include_url=False)[0]
         return f"{'.'.join(map(str, first['loc']))}: {first['msg']} (got {first['input']!r:.60})"
