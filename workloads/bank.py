@@ -7,7 +7,7 @@ Each input partition has eight accounts, which begin with a balance of 0; balanc
 the amount are functions of the transfer's number. Each balance must be the previous balance of the account, over both
 topics, minus or plus the amount. So the sum of all balances stays 0, and a balance that was lost or counted twice is
 found as `wrong-aggregate`. A record of the changelog must have the accounts and balances of the two outputs of its
-transfer.
+transfer. Its key has both accounts, so that compaction keeps the last balance of each.
 """
 
 from collections.abc import Iterable, Iterator
@@ -50,25 +50,26 @@ class Bank:
         paid = balances[payer] = balances.get(payer, 0) - moved
         received = balances[payee] = balances.get(payee, 0) + moved
         head = f"{number:012d} {payload.digest(source.key, source.value)}"
-        for topic, account, rest in (
+        for topic, key, rest in (
             ("debits", payer, str(paid)),
             ("credits", payee, str(received)),
-            ("balances", payer, f"{payer} {paid} {payee} {received}"),
+            ("balances", f"{payer} {payee}", f"{payer} {paid} {payee} {received}"),
         ):
-            yield Output(topic=topic, partition=source.partition, key=account.encode(), value=f"{head} {rest}".encode())
+            yield Output(topic=topic, partition=source.partition, key=key.encode(), value=f"{head} {rest}".encode())
 
 
 def _expected() -> str:
-    """Return the expected outputs as Spark SQL: one record on each topic, whose key is an account.
+    """Return the expected outputs as Spark SQL: one record on each topic, whose key is an account or both.
 
     A record is identified by the digest of its input together with that key.
     """
     payer = f"number % {ACCOUNTS}"
     payee = f"({payer} + 1 + number div {ACCOUNTS} % {ACCOUNTS - 1}) % {ACCOUNTS}"
+    payer, payee = (f"'a', partition, '-', {each}" for each in (payer, payee))
     return " UNION ALL ".join(
         f"SELECT '{topic}' AS topic, partition, number, "
-        f"xxhash64(cast(concat('a', partition, '-', {account}) AS binary), digest) AS digest, input FROM inputs"
-        for topic, account in (("debits", payer), ("credits", payee), ("balances", payer))
+        f"xxhash64(cast(concat({key}) AS binary), digest) AS digest, input FROM inputs"
+        for topic, key in (("debits", payer), ("credits", payee), ("balances", f"{payer}, ' ', {payee}"))
     )
 
 

@@ -3,7 +3,7 @@
 copy, chain, produce   a copy in the partition of its input
 fan-out                the same on two topics
 sums                   a record on two topics, identified by the hash of its key and the digest of its input
-bank                   a record on three topics, identified by the hash of an account and the digest of its input
+bank                   a record on three topics, identified by the hash of its key and the digest of its input
 anywhere, unnamed      a copy in any partition; of which the second one does not say of which input it is
 twice, spread          two copies on one topic; for a pair of inputs the second one is in another partition
 an application         as many outputs as `each` or its model says, whatever they contain; at level 0, none is due
@@ -143,8 +143,8 @@ def accounts(partition: int, number: int) -> tuple[bytes, bytes]:
 
 def _bank(row: Row) -> Expected:
     payer, payee = accounts(row["partition"], row["number"])
-    for topic, account in (("debits", payer), ("credits", payee), ("balances", payer)):
-        yield topic, row["partition"], hash_of(account, row["digest"])
+    for topic, key in (("debits", payer), ("credits", payee), ("balances", payer + b" " + payee)):
+        yield topic, row["partition"], hash_of(key, row["digest"])
 
 
 def _twice(row: Row) -> Expected:
