@@ -43,8 +43,8 @@ def test_healthy_histories_that_are_cut_and_compacted_anywhere(tmp_path, seed, l
     done = judged(aged_logs.cluster(tmp_path / "b1", seed, live=live, timed=timed, skewed=skewed), stopped=not live)
     assert done.findings == []
     assert done.compared["spans"] > 2_000
-    assert live or done.reasons == []
-    assert any("undecided" in each.says for each in done.limits) == (skewed or not timed)
+    undecided = [each for each in done.reasons if "undecided" in each.says]
+    assert bool(undecided) == (skewed or not timed) and (live or done.reasons == undecided)
 
 
 def history(topic, version=0, *, late=None, transactions=6):
@@ -61,6 +61,7 @@ def written(path, cut, *, timed=True):
     return aged_logs.write(path, logs | {(made.topic, 0): made.partitions[0][lost:] for made, lost in cut}, timed=timed)
 
 
+@pytest.mark.long
 def test_a_late_marker_behind_the_cut_is_found_by_times_or_by_epochs(tmp_path):
     cut = [(history("old", late=3)[0], 4), (history("new", 2, late=3)[0], 4), (history("well")[0], 3)]
     late = [("torn-transaction", "new", 7), ("torn-transaction", "old", 7)]
@@ -69,7 +70,22 @@ def test_a_late_marker_behind_the_cut_is_found_by_times_or_by_epochs(tmp_path):
     assert [(each.topic, each.start, each.end) for each in done.window.partitions][-1] == ("well", 3, 12)
     done = judged(written(tmp_path / "untimed", cut, timed=False))
     assert places(done) == late[:1]
-    assert "undecided whether a marker is surplus or missing among 9 transactions" in done.limits[0].says
+    assert "undecided whether a marker is surplus or missing among 9 transactions" in done.reasons[0].says
+
+
+def test_an_abort_by_hand_is_a_finding_only_in_a_transaction_that_was_committed(tmp_path):
+    (hung, *of_hung), (live, *of_live) = history("hung"), history("live")
+    hung.batch(0, *of_hung)
+    hung.marker(0, *of_hung, False)
+    hung.now += 600_000
+    hung.transaction("hung", *of_hung)
+    live.state("live", *of_live, aged_logs.ONGOING, [0])
+    live.batch(0, *of_live)
+    live.marker(0, *of_live, False)
+    live.transaction("live", *of_live)
+    done = judged(written(tmp_path / "b1", [(hung, 0), (live, 0)]))
+    assert places(done) == [("torn-transaction", "live", 13)]
+    assert [each.says.rpartition(": ")[2] for each in done.limits] == ["hung/0 offset 12"]
 
 
 def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
@@ -97,7 +113,8 @@ def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
     sample = finding["samples"][0]
     assert (sample["offset"], sample["age_s"], sample["abort"], sample["transactional_id"]) == (12, 79, command, "hung")
     told = capsys.readouterr().out
-    assert f"to abort it: {command}" in told and "were aborted without a decision" in told and "again/0" not in told
+    assert f"to abort it: {command}" in told and "again/0" not in told
+    assert finding["count"] == 1 and "as `kafka-transactions.sh abort` writes it: aborted/0 offset 12" in told
     [page] = (tmp_path / "runs").glob("*/report.html")
     assert command in page.read_text() and "invalid: hung-transaction" in page.read_text()
     first = {name: (page.parent / name).read_text() for name in ("results.json", "examination.json", "report.html")}
@@ -110,6 +127,7 @@ def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
     assert onceproof.verify(page.parent).headline == "unknown: harness-error"
 
 
+@pytest.mark.long
 def test_logs_that_do_not_fit_into_the_folder_are_judged_all_the_same(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(auditing, "_BATCHES_MAX", 10)
     path = written(tmp_path / "b1", [(history("old", late=3)[0], 0)])
@@ -149,6 +167,7 @@ def test_stale_replicas_and_those_of_an_earlier_topic(tmp_path):
     assert "the topics out were deleted and made again" in done.limits[0].says
 
 
+@pytest.mark.long
 def test_a_clock_that_is_a_little_ahead_and_what_the_cleaner_or_a_coordinator_hides(tmp_path):
     early, stuck, cleaned = History("early"), History("stuck"), History("cleaned")
     for number in range(6):
@@ -179,6 +198,7 @@ def skewed(topic, skews_ms, *, without_marker=None, late=None):
     return made
 
 
+@pytest.mark.long
 def test_a_clock_that_is_off_by_the_time_between_two_commits(tmp_path):
     steps = {"forth": [0] * 20 + [100] * 3 + [0] * 20, "back": [0] * 20 + [-100] * 3 + [0] * 20}
     healthy = [
@@ -188,7 +208,7 @@ def test_a_clock_that_is_off_by_the_time_between_two_commits(tmp_path):
     done = judged(written(tmp_path / "b1", [*healthy, (skewed("uncut", [100] * 40), 0), *wrong]))
     assert places(done) == [("hung-transaction", "missing", 59), ("torn-transaction", "late", 41)]
     assert [sample.get("or_earlier") for each in done.findings for sample in each.samples] == [True, None]
-    assert done.limits[0].says.endswith("in ahead/0, back/0, behind/0, …")
+    assert any("in ahead/0, back/0, behind/0, …; " in each.says for each in done.reasons)
 
 
 def test_a_topic_that_was_made_again_under_a_producer_that_begins_at_0(tmp_path):

@@ -100,6 +100,16 @@ def test_another_value_at_the_same_offset(tmp_path):
     assert places(done) == [("t", "replica-divergence", 0, f"broker {each}") for each in (1, 2)]
 
 
+@pytest.mark.long
+@pytest.mark.parametrize(("replicas", "verdict"), [(2, "valid"), (1, "unknown")])
+def test_a_cleaner_that_has_reached_the_end_leaves_only_the_keys_to_judge(tmp_path, replicas, verdict):
+    log = Log().send(-1, x="1").send(-1, y="1", z="1")
+    left = [log[0], replace(log[1], records=log[1].records[:1])]
+    done = judged(cleaned_logs.write(tmp_path, {"t": [left] * replicas}))
+    assert done.verdict == verdict
+    assert any("the cleaner has reached the end" in each.says for each in (*done.limits, *done.reasons))
+
+
 def some_cleaning(dice, log):
     for _ in range(dice.randint(0, 3)):
         active = dice.choice([(), (1,), (1, 2, 3)])
@@ -107,7 +117,8 @@ def some_cleaning(dice, log):
     return log
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in (2, 3))])
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [1, 2, 3])
 def test_replicas_differ_exactly_where_a_consumer_would_notice(tmp_path, seed):
     """Healthy replicas are cleaned to any points, and end anywhere. Others have been down while the leader cleaned."""
     dice, partitions, wrong = random.Random(seed), {}, {}

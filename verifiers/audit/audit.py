@@ -143,6 +143,13 @@ def _audit(copies: LogCopies, count: int) -> Audit:
         *logs.uncompared(copies, held, ranges),
     ]
     reasons += coordinators.overdue(transactions)
+    limits = [*found.limits, *_compacted(judged), *unkeyed, *copies.limits, *_ids_left_out(ids)]
+    if any(log.holed for log in judged.values()) and all(log.whole_from > log.last for log in judged.values()):
+        says = "no marker and no sequence number was judged, since the cleaner has reached the end of each partition"
+        if copies.keys:
+            limits.append(Limit(says=f"{says}; the last values of their keys were"))
+        else:
+            reasons.append(unknown(f"{says}; audit again after further writes"))
     return Audit(
         findings=sorted(findings, key=lambda each: each.cls),
         reasons=[*reasons, *(unknown(f"damaged: {each['segment']}: {each['damage']}") for each in damage)],
@@ -155,7 +162,7 @@ def _audit(copies: LogCopies, count: int) -> Audit:
             "keys": copies.keys,
         },
         ids=[{key: value for key, value in each.items() if key != "log"} for each in ids],
-        limits=[*found.limits, *_compacted(judged), *unkeyed, *copies.limits, *_ids_left_out(ids)],
+        limits=limits,
         window=_window(judged, tally),
     )
 

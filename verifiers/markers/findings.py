@@ -65,9 +65,12 @@ def judge(logs: TransactionLogs, matched: DataFrame, tally: Tally, *, samples_ma
         if each
     ]
     reasons = [unknown(each) for each in _reasons(logs, tally, fates)]
-    return MarkerOutcome(
-        findings=findings, reasons=reasons, limits=list(_limits(logs, matched, tally, len(fates["recent"])))
-    )
+    limits = list(_limits(logs, matched, tally, len(fates["recent"])))
+    if (alike := _alike(matched, tally)) and logs.of_run:  # whose history says how each transaction ended
+        limits.append(Limit(classes=("torn-transaction", "hung-transaction"), says=alike))
+    elif alike:
+        reasons.append(unknown(f"{alike}; clocks that agree decide that, and --topics leaves these out"))
+    return MarkerOutcome(findings=findings, reasons=reasons, limits=limits)
 
 
 def unknown(says: str) -> Reason:
@@ -147,12 +150,16 @@ def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int
         places = [f"{topic}/{number} offset {offset}" for topic, number, offset in rows(first)]
         how = "hung until an abort without a decision, as `kafka-transactions.sh abort` writes it"
         yield Limit(says=f"{_transactions(tally.aborted)} {how}: {first_of(places)}")
-    if undecided := tally.undecided + tally.by_clock * (not tally.clocks_agree):
-        doubtful = matched.where(f"tally.undecided > 0 OR by_clock AND {not tally.clocks_agree}").select(*PARTITION)
-        places = [f"{topic}/{number}" for topic, number in rows(doubtful.distinct().orderBy(*PARTITION).limit(4))]
-        yield Limit(
-            classes=("torn-transaction", "hung-transaction"),
-            says=f"it is undecided whether a marker is surplus or missing among {_transactions(undecided)}: without "
-            "transaction version 2 they are alike, a log may lack its beginning or its end, and no timestamps match "
-            f"markers and states, in {first_of(places)}",
-        )
+
+
+def _alike(matched: DataFrame, tally: Tally) -> str:
+    """Return how many transactions neither order nor timestamps decide, and where; empty if there are none."""
+    if not (undecided := tally.undecided + tally.by_clock * (not tally.clocks_agree)):
+        return ""
+    doubtful = matched.where(f"tally.undecided > 0 OR by_clock AND {not tally.clocks_agree}").select(*PARTITION)
+    places = [f"{topic}/{number}" for topic, number in rows(doubtful.distinct().orderBy(*PARTITION).limit(4))]
+    return (
+        f"it is undecided whether a marker is surplus or missing among {_transactions(undecided)}: without "
+        "transaction version 2 they are alike, a log may lack its beginning or its end, and no timestamps match "
+        f"markers and states, in {first_of(places)}"
+    )
