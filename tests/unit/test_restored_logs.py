@@ -77,6 +77,18 @@ def test_a_truncated_segment_stays_out_although_retention_has_taken_its_epochs(t
     assert brokers.restored(cut=["t"]) == [encoded(log)] * 2
 
 
+def test_a_replica_that_is_replicated_anew_does_not_move_the_start_of_an_epoch(tmp_path):
+    brokers = Brokers(tmp_path)
+    log = [*LOG[:4], *(replace(each, leader_epoch=2) for each in LOG[4:])]
+    for first, batches in ((4, log), (6, [*log[:4], *log[6:]])):
+        for each in BROKERS:
+            brokers.segment(each, 0, batches[:-2])
+            brokers.segment(each, log[-2].first, log[-2:])
+            brokers.put(each, "leader-epoch-checkpoint", f"0\n2\n0 0\n2 {log[first].first}\n".encode())
+        brokers.archive.link()
+    assert brokers.restored(compacted=["t"]) == [encoded(log)] * 2
+
+
 def test_what_neither_retention_nor_the_cleaner_explains_stays_missing(tmp_path):
     brokers = Brokers(tmp_path)
     for each in BROKERS:

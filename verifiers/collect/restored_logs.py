@@ -87,12 +87,16 @@ def _kept_batches(kept: Mapping[str, Path], replicas: Sequence[str]) -> dict[str
 
 
 def _epochs(folder: Path) -> Epochs:
-    """Return the last leader epochs of a replica, with those that it has dropped as its log start advanced."""
+    """Return the last leader epochs of a replica, with those that it has dropped as its log start advanced.
+
+    An epoch begins where the replica had it first. One that is replicated anew lacks what was cleaned by then.
+    """
     known: Epochs = {}
     for path in sorted(folder.glob(f"*-{segment_archive.EPOCHS}")):
         if new := dict(checkpoint_file.epochs(path)):
             oldest = min(new)
-            known = new | {epoch: first for epoch, first in known.items() if epoch <= oldest and first < new[oldest]}
+            dropped = {epoch: first for epoch, first in known.items() if epoch < oldest and first < new[oldest]}
+            known = dropped | {epoch: min(first, known.get(epoch, first)) for epoch, first in new.items()}
     return known
 
 
