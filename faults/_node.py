@@ -47,12 +47,14 @@ def strike(context: FaultContext, fault: PlannedFault[NodeSpec], act: Callable[[
     return node
 
 
-def strike_node(context: FaultContext, fault: PlannedFault[NodeSpec], node: str, act: Callable[[str], None]) -> None:
-    """Apply `act` to the named node, and record its state before and after.
+def strike_node(
+    context: FaultContext, fault: PlannedFault[NodeSpec], node: str, act: Callable[[str], None], role: str = ""
+) -> None:
+    """Apply `act` to the named node, and record its state before and after. `role` is by default the fault's target.
 
     The state after is read as soon as the node is no longer running, at the latest after five seconds.
     """
-    context.note(FaultTarget(fault=fault.id, role=fault.spec.target, node=node))
+    context.note(FaultTarget(fault=fault.id, role=role or fault.spec.target, node=node))
     before = context.nodes.state(node)
     act(node)
     with suppress(DeadlineError):  # the state that is recorded below then shows that the fault had no effect

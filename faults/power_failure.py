@@ -20,6 +20,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
+from itertools import repeat
 from typing import Annotated, ClassVar
 
 from pydantic import Field as Key
@@ -76,7 +77,8 @@ class PowerFailure:
         failed = [numbers[(at + step) % len(numbers)] for step in range(fault.spec.brokers)]
         nodes = list(map(topology.broker, failed))
         with ThreadPoolExecutor(len(nodes)) as threads:
-            list(threads.map(partial(strike_node, context, fault, act=context.nodes.kill), nodes))
+            roles = [fault.spec.target, *(f"broker-{each}" for each in failed[1:])]
+            list(threads.map(partial(strike_node, context, fault), nodes, repeat(context.nodes.kill), roles))
         lost = [each for node in nodes for each in _cut(context, fault, node, states)]
         harmed = {(each.topic, each.partition) for each in lost}
         unprotected = [

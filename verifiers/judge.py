@@ -113,6 +113,8 @@ def judge(
             # What is kept is known by the folder's files, and the workload of a migrated one is in none of them.
             checked = _check(tables, added, None if evidence.migrated else kept, say)
             summaries.forget(made)
+            if tables.recreated:
+                checked.results = list(map(tables.recreated.with_real_offsets, checked.results))
             causes = Attribution(tables)
             checked.results = list(map(causes.of_check, checked.results))
             troubles = list(map(causes.of_reason, troubles))

@@ -148,6 +148,11 @@ class Admin:
             if str(error) != _NO_SOURCE:
                 raise
 
+    def add_partitions(self, topic: str, count: int) -> None:
+        """Add partitions to a topic, so that it has `count`."""
+        wanted = jpype.java.util.Map.of(jpype.JString(topic), self._admin_package.NewPartitions.increaseTo(count))
+        self._get(self._client.createPartitions(wanted).all())
+
     def delete_topics(self, names: Iterable[str]) -> None:
         """Delete topics; one that does not exist raises AdminError."""
         self._get(self._client.deleteTopics(_strings(names)).all())
@@ -231,6 +236,13 @@ class Admin:
     def topic_setting(self, topic: str, name: str) -> str:
         """Return the value of a setting of a topic."""
         return self._setting("TOPIC", topic, name)
+
+    def topic_config(self, topic: str) -> dict[str, str]:
+        """Return the settings that a topic has of its own."""
+        resource = self._resource("TOPIC", topic)
+        entries = self._get(self._client.describeConfigs(jpype.java.util.List.of(resource)).all()).get(resource)
+        own = (each for each in entries.entries() if str(each.source().name()) == "DYNAMIC_TOPIC_CONFIG")
+        return {str(each.name()): str(each.value()) for each in own}
 
     def reassign(self, topic: str, replicas: Mapping[int, Sequence[int]]) -> None:
         """Begin to reassign partitions of a topic to these replicas, the preferred leader first (KIP-455)."""

@@ -23,7 +23,7 @@ def cleaned(context: FaultContext) -> list[str]:
     return [
         *map(pipeline.location, compacted(context.plan, pipeline)),
         *[OFFSETS] * (claim.position not in ("database", "none")),
-        *[COORDINATORS] * (claim.transactional and bool(pipeline.topics)),
+        *[COORDINATORS] * (claim.transactional and pipeline.wiring.transactional and bool(pipeline.topics)),
     ]
 
 

@@ -5,6 +5,7 @@ from typing import Any
 
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.model.topic_changes import ADD, RECREATE
 
 _OF_WORKLOAD = {"records", "records_per_s", "record_bytes", "compression", "keys", "key_skew"}
 _OF_LOAD = {"aborted", "layout", "key_field", "timestamp_field"}
@@ -26,8 +27,8 @@ class Replay:
 def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[str, Any]]:
     """Return the configuration of each source's load (`workloads/load.py`), in the order of the sources.
 
-    `records` is 0 for a source that is preloaded with all of a file. `renews` says that the brokers may lose what they
-    have acknowledged, so that the producer may have to be replaced.
+    `records` is 0 for a source that is preloaded with all of a file. `renews` says that the producer may have to be
+    replaced, since brokers lose what they have acknowledged, or topics change.
     """
     found = []
     for source in pipeline.sources:
@@ -39,7 +40,7 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
                 **asdict(source),
                 "input": source.location,
                 "seed": seed,
-                "renews": any(each.name == "power-failure" for each in scenario.faults),
+                "renews": any(each.name in ("power-failure", ADD, RECREATE) for each in scenario.faults),
                 "where": f"inputs.{source.name}" if scenario.inputs else "load",
                 **({"records": spec.records or 0} if source.preloaded else {}),
                 **({"records_per_s": spec.records_per_s} if spec.records_per_s else {}),

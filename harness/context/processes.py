@@ -13,7 +13,7 @@ from typing import Any
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.errors import HarnessError, WorkloadError
+from onceproof.harness.base.errors import DeadlineError, HarnessError, WorkloadError
 from onceproof.harness.cluster import cleanup, topology
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context import databases, load_settings
@@ -25,10 +25,11 @@ from onceproof.harness.model import app
 from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import TAIL_S, Plan
-from onceproof.harness.record.events import Event, Exited, Finished, KilledAtStop, Started, parse
+from onceproof.harness.record.events import Event, Exited, Finished, KilledAtStop, LoadHeld, Started, parse
 from onceproof.harness.record.history import History
 
 _PRELOAD_DEADLINE_S = 120.0  # without a further part of the ledger
+_HOLD_DEADLINE_S = 160.0  # longer than the generator waits for acknowledgements
 _OBSERVERS_DEADLINE_S = 75.0  # on a slow machine an observer may still wait for its first record
 
 
@@ -101,6 +102,27 @@ class Processes:
         """Let the generator send inputs, whose timestamps count from `began_ms`."""
         self.began_ms = self.replay.began_ms if self.replay else time.time_ns() // 1_000_000
         self.children["generator"].send("begin", began_ms=self.began_ms)
+
+    def hold_load(self, fault: str, partitions: Mapping[str, int]) -> dict[str, int]:
+        """Stop the load until `resume_load`, and return the number of the next input of each source.
+
+        All that was sent is then in the log. `partitions` has the sources that now have more partitions, and how many.
+        Raises DeadlineError when the load has ended, or does not stop.
+        """
+        generator = self.children["generator"]
+        generator.send("hold", fault=fault, partitions=dict(partitions))
+
+        def ended() -> None:
+            if not generator.running:
+                raise DeadlineError("the load had ended")
+
+        return self._history.wait(
+            "the load to stop", LoadHeld, lambda each: each.fault == fault, deadline_s=_HOLD_DEADLINE_S, abort=ended
+        ).next
+
+    def resume_load(self, fault: str) -> None:
+        """Let the load go on, with a new producer."""
+        self.children["generator"].send("go", fault=fault)
 
     def finish_generator(self, deadline_s: float, *, despite_failures: bool = False) -> None:
         """Ask the generator to send its last inputs, and wait for it to end.

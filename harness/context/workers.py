@@ -13,6 +13,7 @@ from onceproof.harness.context import databases
 from onceproof.harness.context.incarnations import Incarnations
 from onceproof.harness.context.processes import Processes, Programs, tail
 from onceproof.harness.context.worker_set import WorkerSet
+from onceproof.harness.model import topic_changes
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.model.plan import Plan
@@ -123,6 +124,7 @@ class Workers(WorkerSet):
             for moment, when in fault.spec.stops.items()
             if self._stops and fault.id + moment not in self._fired and when.worker == worker
         ]
+        added = sum(each.partitions for each in self._plan.scenario.faults if each.name == topic_changes.ADD)
         config = {
             **self.processes.client_settings(topology.lane_of_worker(worker)),
             "name": f"worker-{worker}",
@@ -143,12 +145,12 @@ class Workers(WorkerSet):
             "position": pipeline.wiring.position,
             "generation": pipeline.wiring.generation,
             "compression": work.compression,
+            "partitions": work.partitions + added,
             "database": databases.url(self._plan, self._cluster, self._folder, topology.lane_of_worker(worker)),
             "tables": {role: self._names.table(role) for role in (*pipeline.tables, "positions", "seen")},
             **work.model_dump(
                 include={
                     "client",
-                    "partitions",
                     "transaction_records",
                     "transaction_timeout_ms",
                     "message_timeout_ms",

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from onceproof.harness.model.bug import Result
 from onceproof.harness.model.scenario import Expect, Scenario
+from onceproof.harness.record.events import FaultNotDone
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason, Verdict, is_limit
 
@@ -66,11 +67,13 @@ def _met(expect: Expect, outcome: RunOutcome) -> Met:
     want, classes = expect.expected_verdict, expect.findings
     got = sorted({finding.cls for finding in outcome.findings})
     wish = want + (f" with exactly {', '.join(sorted(classes))}" if classes else "")
-    if outcome.word != want:
+    stalled = want == "stalled" and outcome.word == "unknown" and _stalled(outcome)
+    if outcome.word != want and not stalled:
         return Met(met=False, says=f"expected {wish}; the verdict is {outcome.word}")
     if classes and got != sorted(set(classes)):
         return Met(met=False, says=f"expected {wish}; found {', '.join(got)}")
     weak = [reason.kind for reason in outcome.reasons if reason.kind in _WEAK]
+    weak = [kind for kind in weak if not (stalled and kind == "vacuous")]  # nothing is committed after the faults
     if weak:
         return Met(met=False, says=f"expected {wish}; the findings match, but the run is not reliable: {weak[0]}")
     if expect.client_error is None:
@@ -78,6 +81,11 @@ def _met(expect: Expect, outcome: RunOutcome) -> Met:
     if not expect.client_error.seen(outcome.events):
         return Met(met=False, says=f"expected {wish} and the error {expect.client_error}, which no worker reported")
     return Met(met=True, says=f"as expected: {wish} and the error {expect.client_error}")
+
+
+def _stalled(outcome: RunOutcome) -> bool:
+    """Return whether every fault took its course, and the run did not come to rest."""
+    return outcome.events.first(FaultNotDone) is None and any(each.kind == "stalled" for each in outcome.reasons)
 
 
 def _refuted(expect: Expect, outcome: RunOutcome) -> Met:

@@ -1,9 +1,11 @@
 """The parts of an aged cluster (`cluster.aged`), and the brokers' settings for each. A day takes 30 seconds."""
 
 from collections.abc import Iterable, Mapping
-from typing import Literal, get_args
+from typing import Literal, Protocol, get_args
 
-Part = Literal["segments", "compaction", "retention", "expiry"]
+from onceproof.harness.model.pipeline import Pipeline
+
+Part = Literal["segments", "compaction", "retention", "expiry", "epochs"]
 PARTS: tuple[Part, ...] = get_args(Part)
 _DAY_MS = 30_000
 _SETTINGS: Mapping[Part, Mapping[str, int | float]] = {
@@ -22,7 +24,27 @@ _SETTINGS: Mapping[Part, Mapping[str, int | float]] = {
         "offsets.retention.minutes": 1,  # the least that Kafka allows
         "offsets.retention.check.interval.ms": 1_000,
     },
+    "epochs": {},  # `run/last_epochs.py` writes them
 }
+
+
+class _App(Protocol):
+    """What of the table `[app]` is asked here."""
+
+    @property
+    def transactional_id(self) -> str: ...
+    def names(self, placeholder: str, /) -> bool: ...
+
+
+def known_ids(pipeline: Pipeline, workers: int, app: _App | None) -> list[str]:
+    """Return the transactional ids that are known before the workers start, the first worker's first."""
+    scope, chosen = pipeline.wiring.transactional_id_scope, app is None or app.names("{transactional_id}")
+    if not (pipeline.claim.transactional and pipeline.wiring.transactional and pipeline.topics) or scope == "process":
+        return []
+    if scope == "partition":
+        return [f"{pipeline.prefix}-partition-{each}" for each in range(pipeline.sources[0].partitions)]
+    ids = (pipeline.stage_of(each).transactional_id.replace("{instance}", str(each)) for each in range(workers))
+    return list(dict.fromkeys(ids)) if chosen or (app and app.transactional_id) else []
 
 
 def parts(given: object) -> object:

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Protocol
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import capabilities, registry, targets, templates
+from onceproof.harness.model import ageing, capabilities, registry, targets, templates, topic_changes
 from onceproof.harness.model.app import PLAIN, AppSpec
 from onceproof.harness.model.databases import OF_THE_RUN, POSTGRESQL, SQLITE
 from onceproof.harness.model.description import Description
@@ -76,6 +76,10 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
         problem = str(error)
     if problem:
         raise BadInput(f"{where}: {problem}")
+    chosen = "epochs" in scenario.cluster.aged and scenario.cluster.aged != ageing.PARTS
+    if chosen and not ageing.known_ids(workload, work.workers, scenario.app):
+        says = "allowed if the run knows the transactional ids before they are used, as with {transactional_id}"
+        raise BadInput(f"{where}: cluster.aged: epochs; {says}")
     if work.message_timeout_ms > work.transaction_timeout_ms:
         says = f"{work.message_timeout_ms}; allowed: at most transaction_timeout_ms, {work.transaction_timeout_ms}"
         raise BadInput(f"{where}: workload.message_timeout_ms: {says}")
@@ -205,6 +209,10 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
     if problem := spec.unfit(scenario.pipeline, app=scenario.app is not None):
+        return problem
+    aged, bait = bool(scenario.cluster.aged), any(each.aborted for each in (scenario.load, *scenario.inputs.values()))
+    app = scenario.app is not None
+    if problem := topic_changes.problem(scenario.pipeline, spec, scenario.faults, app=app, aged=aged, bait=bait):
         return problem
     if scenario.app is not None and (problem := _wrong_phase(scenario.pipeline, spec)):
         return problem

@@ -76,8 +76,8 @@ class EndpointSpec(Strict):
     - `topic`: the name of the topic on the cluster, which may contain `{prefix}` and `{group}`. By default the run
       generates one, or takes the name of the table with `app.names = "fixed"`.
     - `partitions`: its number of partitions (default: `workload.partitions`).
-    - `config`: its settings, such as `{ "cleanup.policy" = "compact" }`. Retention and compaction are held off, since
-      every record is judged.
+    - `config`: its settings, such as `{ "cleanup.policy" = "compact" }`. Unless the cluster is aged, retention and
+      compaction are held off, since every record is judged.
     - `jdbc`: the JDBC URL of a PostgreSQL database, for rows of a table in the place of a topic. `{env:NAME}` in the
       URL, or in its place, is an environment variable, whose value is recorded nowhere; `{database}` is the database of
       the run (`workload.database`). The name of the table is `{table:NAME}` in `[app]`.

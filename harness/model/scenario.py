@@ -28,7 +28,7 @@ from onceproof.harness.artifacts import versions
 from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.model import agreement, compiler, problems, registry
+from onceproof.harness.model import agreement, compiler, problems, registry, topic_changes
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec
 from onceproof.harness.model.description import Description
@@ -76,7 +76,8 @@ FindingClass = Literal[
 class Expect(Strict):
     """The table `[expect]` of a scenario: the expected result of a run.
 
-    - `verdict`: the expected verdict (default: `invalid` if `findings` is set, otherwise `valid`).
+    - `verdict`: the expected verdict (default: `invalid` if `findings` is set, otherwise `valid`). `stalled` means
+      `unknown`, because the pipeline does not come to rest after all faults are healed.
     - `findings`: the exact set of anomaly classes; the expectation fails if a class is missing or additional.
     - `client_error`: an error that a worker's client must have reported. It concerns liveness and does not change the
       verdict.
@@ -86,7 +87,7 @@ class Expect(Strict):
       it to false if the cluster cannot commit during the fault.
     """
 
-    verdict: Literal["valid", "invalid"] | None = None
+    verdict: Literal["valid", "invalid", "stalled"] | None = None
     findings: tuple[FindingClass, ...] = Field(default=(), strict=False)
     client_error: ClientErrorSpec | None = None
     open_transactions_at_fault: Annotated[int, Field(ge=0, le=64)] = 0
@@ -94,8 +95,8 @@ class Expect(Strict):
 
     @model_validator(mode="after")
     def _agree(self) -> "Expect":
-        if self.verdict == "valid" and self.findings:
-            raise ValueError("a valid run has no findings: give verdict or findings")
+        if self.verdict in ("valid", "stalled") and self.findings:
+            raise ValueError(f"a {self.verdict} run has no findings: give verdict or findings")
         return self
 
     @property
@@ -185,10 +186,12 @@ class Scenario(Strict):
     def pipeline(self) -> Pipeline:
         """What the workers or the application must do. Raises BadInput for a workload or schema that is not there."""
         if described := self.description:
-            return compiler.of_application(described, self.workload)
-        work = self.workload
-        workload = registry.workload(work.name)
-        return compiler.of_workload(workload, partitions=work.partitions, key=work.name, app=self.app)
+            compiled = compiler.of_application(described, self.workload)
+        else:
+            work = self.workload
+            workload = registry.workload(work.name)
+            compiled = compiler.of_workload(workload, partitions=work.partitions, key=work.name, app=self.app)
+        return topic_changes.with_room(compiled, self.faults)
 
     @property
     def newest_release(self) -> str:

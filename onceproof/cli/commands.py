@@ -123,6 +123,8 @@ def print_results(results: Results) -> None:
         console.print(shown(f"  {finding.line}"), markup=False, soft_wrap=True)
         for sample in list(finding.samples)[:3]:
             where = f"{sample['topic']}/{sample['partition']} offset {sample['offset']}"
+            where += f" on {sample['replica']}" if sample.get("replica") else ""
+            where += f" (topic id {sample['topic_id']})" if sample.get("topic_id") else ""
             number = f", input number {sample['number']}" if sample.get("number") is not None else ""
             console.print(f"    {where}{number}", markup=False, soft_wrap=True)
             for name in (name for name in ("key", "model", "output", "problem") if name in sample):

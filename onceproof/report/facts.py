@@ -16,10 +16,11 @@ from typing import Any
 
 import pyarrow.dataset as ds
 
-from onceproof.harness.record.events import Invoked, Outcome, PositionReset, RecordsDeleted
+from onceproof.harness.record.events import Invoked, Outcome, PositionReset, RecordsDeleted, TopicRecreated
 from onceproof.report.folder import Folder, Row
 
 Place = tuple[str, int, int]  # the workload's own name of a topic, partition, offset
+_ANY_OFFSET = (1 << 53) - 1  # the largest integer that the page keeps exactly
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -55,7 +56,16 @@ def of(folder: Folder, place: Place | None = None, *, observed: bool = True) -> 
         *(_observed(folder, place) if observed else ()),
         *_covered(folder, place),
     ]
+    if recreated := folder.events.first(TopicRecreated):
+        told = [*(each for each in told if each.topic != recreated.topic), *_ambiguous(recreated)]
     return [each for each in told if place is None or each.tells_of(place)]
+
+
+def _ambiguous(event: TopicRecreated) -> Iterator[Fact]:
+    """Yield what stands for all facts about the offsets of a topic that was created again."""
+    says = f"{event.topic} was created again for input {event.first_number} and later ones, so no offset is followed"
+    for partition in range(len(event.ends)):
+        yield Fact(topic=event.topic, partition=partition, first=0, last=_ANY_OFFSET, witness="group", says=says)
 
 
 def producer(row: Row) -> str:

@@ -162,6 +162,8 @@ def input_place(folder: Folder, sample: Row) -> tuple[int | None, int | None]:
     """Return partition index and offset of the input that a sample of a finding is about, as far as it says so."""
     first = {each.location: each.first_index for each in folder.pipeline.sources}
     at = sample if sample["topic"] in first else sample.get("input") or {}
+    if "topic_id" in at:  # of a topic that was created again, where a place is that of two inputs
+        return None, None
     return None if at.get("partition") is None else first.get(at.get("topic", ""), 0) + at["partition"], at.get(
         "offset"
     )

@@ -17,17 +17,19 @@ from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
-from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.described import Partition, Transaction
 from onceproof.harness.cluster.segment_archive import SegmentArchive
 from onceproof.harness.context import aged_topics
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model import ageing
 from onceproof.harness.record import checkpoint_file
 from onceproof.harness.record.events import Aged, AgeingAwaited, HarnessFailed
-from onceproof.run import ready
+from onceproof.run import last_epochs, ready
 
 _EVERY_S = 1.0
 _DEADLINE_S = 90.0
 _BYSTANDER = "onceproof-bystander"  # its topic, group and transactional id
+_IDS = "the transactional ids"
 _CLEANER_CHECKPOINT = "cleaner-offset-checkpoint"
 Seen = Iterator[tuple[str, int, str]]  # what ages, how far it has got, and that in words
 
@@ -44,6 +46,7 @@ class Ageing:
         self._cut: dict[Partition, int] = {}
         self._looked: set[str] = set()  # the parts whose subjects are known
         self._producer_id = -1
+        self._old_ids: list[Transaction] = []
 
     def prepare(self) -> None:
         """Begin to keep segments, before anything is written. Raises HarnessError when the bystander cannot commit."""
@@ -56,6 +59,10 @@ class Ageing:
             self._parts = ()
         if "expiry" in self._parts:
             self._commit_as_bystander()
+        scenario = self._context.plan.scenario
+        ids = ageing.known_ids(self._context.names.pipeline, scenario.workload.workers, scenario.app)
+        if "epochs" in self._parts and ids:
+            self._old_ids = last_epochs.approach(self._context.cluster, ids)
 
     def start(self) -> None:
         """Begin to delete and to watch, when the run's topics are there."""
@@ -100,6 +107,7 @@ class Ageing:
             "compaction": self._cleaned,
             "retention": self._delete,
             "expiry": self._expired,
+            "epochs": self._epochs,
         }
         while not self._stopped.wait(_EVERY_S):
             for part in self._parts:
@@ -159,6 +167,17 @@ class Ageing:
         }
         for what, ask in gone.items():
             yield what, self._reached.get(("expiry", what)) or ask(), f"{what} has expired"
+
+    def _epochs(self) -> Seen:
+        renewed = {name for part, name in self._reached if part == "epochs"} - {_IDS}
+        used = bool(renewed)
+        for before in (each for each in self._old_ids if each.transactional_id not in renewed):
+            now = self._context.cluster.admin.transaction(name := before.transactional_id)
+            used |= now.producer_epoch > before.producer_epoch
+            if now.producer_id != before.producer_id:
+                yield name, 1, f"{name} has used up its epochs, and has got the producer id {now.producer_id}"
+        if self._old_ids:
+            yield _IDS, used, "a worker has begun near the last epoch of its transactional id"
 
     def _commit_as_bystander(self) -> None:
         cluster, replicas = self._context.cluster, len(self._context.cluster.brokers)

@@ -25,10 +25,12 @@ from onceproof.harness.record.events import (
     FaultOutcome,
     FaultTarget,
     NodeExited,
+    PartitionsAdded,
     PowerLost,
     RecordsDeleted,
     ReplicasChanged,
     Stalled,
+    TopicRecreated,
 )
 
 _EVERY_S = 1.0
@@ -117,6 +119,10 @@ class Monitor:
                 return f"fault {event.fault}: its target {event.role} is {hit}"
             case RecordsDeleted():
                 return f"fault {event.fault}: deleted records of {event.topic} ({event.to} the committed offset)"
+            case PartitionsAdded():
+                return f"fault {event.fault}: {event.topic} has {event.partitions[-1] + 1} partitions"
+            case TopicRecreated():
+                return f"fault {event.fault}: {event.topic} was created again, with the id {event.new_id}"
             case PowerLost():
                 offsets = sum(each.last - each.first + 1 for each in event.lost)
                 return f"fault {event.fault}: {len(event.lost)} replicas lost {offsets:,} offsets that were not flushed"

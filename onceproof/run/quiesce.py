@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
@@ -47,7 +47,8 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     if context.plan.scenario.app is not None and _abort_open_transactions(context):
         timeout_s = _ABORTED_S
     _or_stalled(
-        context, lambda: until("no open transaction", lambda: not _open_transactions(context), deadline_s=timeout_s)
+        context,
+        lambda: until_none("no open transaction", lambda: ", ".join(_open_transactions(context)), deadline_s=timeout_s),
     )
     left_s = max(1.0, alive_until + timeout_s - time.monotonic())
     behind: dict[Partition, tuple[int, int]] = {}

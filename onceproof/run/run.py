@@ -39,7 +39,7 @@ from onceproof.harness.model.databases import address
 from onceproof.harness.model.names import names_of_run
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import manifest
-from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Sent
+from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, PartitionsAdded, Sent
 from onceproof.harness.record.history import History
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import failed, quiesce, ready, reference, wire
@@ -279,6 +279,8 @@ class Run:
             self.history.append("harness", witnessed)
         self._ageing.stop()
         self._ageing.link()
+        if self.history.events().first(PartitionsAdded):
+            pipeline_file.write(self.names.pipeline, self.folder)
         self.history.forget()  # it may take as much memory as all else of the harness
         self.cluster.collect_logs(self.folder / "cluster", since_s=self._started_wall)
         from onceproof.verifiers.collect import collect

@@ -33,10 +33,8 @@ def find(path: Path) -> list[Path]:
         if path.name in (candidate.name, candidate.stem) and len(path.parts) == 1:
             return [candidate]
     stems = [name.stem for name in names]
-    says = (
-        f"{path}: no such scenario{suggestion(path.stem, stems)}; a TOML file, or one of {', '.join(stems)} is expected"
-    )
-    raise BadInput(says)
+    allowed = "a TOML file, or one of the names that `onceproof list` shows"
+    raise BadInput(f"{path}: no such scenario{suggestion(path.stem, stems)}; {allowed}")
 
 
 def find_one(path: Path) -> Path:

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from onceproof.harness.judge.vacuity import vacuous
+from onceproof.harness.judge.vacuity import must_commit_under, vacuous
 from onceproof.harness.model.plan import make
 from onceproof.harness.model.scenario import parse
 from onceproof.harness.record.events import (
@@ -90,3 +90,10 @@ def test_an_application_need_not_commit_while_a_fault_lasts() -> None:
     faults = [_SCENARIO["faults"][0] | {"lasts_s": 5}]
     assert _says(faults=faults) == [f"fault {_FAULT}: no transaction was committed while it lasted"]
     assert _says(faults=faults, app={"command": ["copy"]}) == []
+
+
+@pytest.mark.parametrize(("brokers", "wanted"), [(1, True), (2, False), (3, False)])
+def test_nothing_can_be_committed_while_most_brokers_have_no_power(brokers, wanted):
+    fault = {"name": "power-failure", "target": "broker-1", "brokers": brokers, "at_s": 1}
+    planned = make(parse(_SCENARIO | {"faults": [fault]}, where="test"), 1)
+    assert must_commit_under(planned.faults[0], planned, Events()) == wanted

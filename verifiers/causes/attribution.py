@@ -102,7 +102,8 @@ class Attribution:
     def _run(self) -> Run | None:
         facts, sizes = self._facts, self._facts.snapshot.rows
         recorded = (facts.folder / "tables" / f"{name}.parquet" for name in ("requests", "batches", "commits"))
-        if facts.undecodable or not all(each.exists() for each in recorded):
+        # The requests do not say to which of two topics of the same name an offset belongs.
+        if facts.undecodable or facts.recreated or not all(each.exists() for each in recorded):
             return None
         if max(facts.sizes("inputs", "outputs").values()) > RECORDS_MAX or sizes.requests > REQUESTS_MAX:
             _log.warning("causes are not sought in more than %d records or %d requests", RECORDS_MAX, REQUESTS_MAX)

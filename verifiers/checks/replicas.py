@@ -27,7 +27,7 @@ from onceproof.verifiers.evidence.fingerprints import Fingerprint
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import small
 
-CLAIM = "all replicas of a judged partition hold the same batches below the high watermark"
+CLAIM = "all replicas of a judged partition hold the same batches below the high watermark, or their last values"
 
 
 def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: PartitionSnapshot) -> set[Fingerprint]:

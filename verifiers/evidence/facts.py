@@ -11,11 +11,12 @@ from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record import snapshot, undecodable
-from onceproof.harness.record.events import DeletedTo, Event, RecordsDeleted
+from onceproof.harness.record.events import DeletedTo, Event, RecordsDeleted, TopicRecreated
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.tables import AT_REST, BATCHES, COMMITS, LEDGER, OBSERVED, STATES, Table
 from onceproof.verifiers.evidence.cached import cached
+from onceproof.verifiers.evidence.recreated_topic import RecreatedTopic
 
 _UNITS = {"commits": "committed offsets", "observed": "observed records"}
 
@@ -35,6 +36,10 @@ class Facts:
         self.results: dict[Any, Any] = {}
         self.locks: dict[Any, RLock] = {}
         self.pipeline: Pipeline = pipeline_file.read(folder)
+        recreated = events.first(TopicRecreated)
+        self.recreated = None if recreated is None else RecreatedTopic(recreated, self.pipeline)
+        if self.recreated:
+            self.snapshot = self.recreated.snapshot(self.snapshot)
         self.undecodable: list[Reason] = undecodable.reasons(folder / "tables" / "requests.parquet")
 
     @property
@@ -178,7 +183,8 @@ class Facts:
 
     def deletes_of(self, role: str) -> list[DeletedTo]:
         """Return the partitions of a topic, by the workload's own name of it, whose records a fault deleted."""
-        return [mark for each in self.events.of(RecordsDeleted, topic=role) for mark in each.partitions]
+        marks = [mark for each in self.events.of(RecordsDeleted, topic=role) for mark in each.partitions]
+        return marks + (self.recreated.deletes_of(role) if self.recreated else [])
 
 
 def _without_offset(part: Path, footer: Any) -> int:

@@ -118,7 +118,8 @@ def _with_transactions(tables: Tables, samples: Sequence[Sample]) -> list[Sample
     for event in tables.events.each(OfTransaction) if inputs else ():  # speed
         for nth, (index, offset) in inputs.items():
             first, after = event.sources.get(index, (0, 0))
-            if first <= offset < after and tables.reads_input(event):
+            added = tables.recreated.added_at(int(index), event.at) if tables.recreated else 0
+            if first <= offset - added < after and tables.reads_input(event):
                 found[nth].append(_said(event))
     return [
         {**sample, "transactions": found[nth][:_AROUND_MAX]} if nth in found else sample

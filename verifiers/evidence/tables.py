@@ -82,7 +82,7 @@ class Tables(Facts):
         super().__init__(folder, planned, events)
         self.spark, self.samples_max, self.look = spark, samples_max, look
         self._at = str(self.folder) if at is None else at
-        self._summaries, sizes = summaries, self.snapshot.rows
+        self._summaries, sizes = None if self.recreated else summaries, self.snapshot.rows
         of_transactions = max(sizes.batches, sizes.commits)
         self._many_records, self.many_transactions = sizes.outputs > SMALL, of_transactions * _OF_A_BATCH > SMALL
         adapt(
@@ -95,7 +95,8 @@ class Tables(Facts):
     @cached
     def inputs(self) -> DataFrame:
         """Return the records of the input topic; full proof only."""
-        return self.parquet("tables/inputs.parquet", INPUTS.spark)
+        found = self.parquet("tables/inputs.parquet", INPUTS.spark)
+        return self.recreated.inputs(found) if self.recreated else found
 
     @property
     @cached
@@ -109,13 +110,15 @@ class Tables(Facts):
         These are source_partition, source_offset, worker, incarnation, transaction, intermediate_partition and
         intermediate_offset; they are null if the record has no such header.
         """
-        return self.parquet(path, OUTPUTS.spark).selectExpr("* EXCEPT (told_0, told_1, told_2)", *parts_sql())
+        found = self.parquet(path, OUTPUTS.spark).selectExpr("* EXCEPT (told_0, told_1, told_2)", *parts_sql())
+        return self.recreated.by_number(found, "source_partition", "source_offset") if self.recreated else found
 
     @property
     @cached
     def ledger(self) -> DataFrame:
         """Return the inputs that the generator sent: number, partition, offset (may be null), digest, acknowledged."""
-        return self.parquet("ledger/sent-*.parquet", LEDGER.spark)
+        found = self.parquet("ledger/sent-*.parquet", LEDGER.spark)
+        return self.recreated.by_number(found, "partition", "offset") if self.recreated else found
 
     @property
     @cached
@@ -131,7 +134,8 @@ class Tables(Facts):
     @cached
     def batches(self) -> DataFrame:
         """Return the batch headers of every replica, as `collect.segments` describes them."""
-        return self._read("tables/batches.parquet", BATCHES.spark)
+        found = self._read("tables/batches.parquet", BATCHES.spark)
+        return self.recreated.batches(found) if self.recreated else found
 
     @property
     @cached
@@ -167,7 +171,8 @@ class Tables(Facts):
     @cached
     def all_commits(self) -> DataFrame:
         """Return the offsets that all groups of the pipeline committed, with the `topic` (on the cluster) they read."""
-        return self.gathered(self._read("tables/commits.parquet", COMMITS.spark))
+        found = self._read("tables/commits.parquet", COMMITS.spark)
+        return self.gathered(self.recreated.commits(found) if self.recreated else found)
 
     @property
     def states(self) -> DataFrame:
@@ -231,6 +236,7 @@ class Tables(Facts):
         mine = told.where("event IN ('begin', 'invoke', 'outcome')")  # speed: other events do not say how one ended
         if not self.transactions_known:  # a commit that was not decoded would look like one that was never called
             mine = mine.limit(0)
+        mine = self.recreated.transactions(mine) if self.recreated else mine
         return self.gathered(mine.withColumn("worker", F.substring("source", 8, 9).cast("int")).drop("source"))
 
     @property

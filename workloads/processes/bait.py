@@ -30,6 +30,7 @@ class Bait:
     def __init__(self, config: Mapping[str, Any], load: Load, producer: Mapping[str, Any]) -> None:
         """Prepare a share `aborted` of a generator's inputs. `producer` is the configuration of its own producer."""
         self._config, self._load = config, load
+        self._partitions: int = config["partitions"]  # those that a fault adds get no bait
         self._first_number = config.get("first_number", 0)
         self._suffix = f"-{config['name']}" if self._first_number else ""
         self._each = max(1, round(config["aborted"] * config["records_per_s"] * _EVERY_S))
@@ -71,5 +72,5 @@ class Bait:
     def _send(self, number: int) -> None:
         record = self._load.record(number)
         self._rows.append((self._first_number + number, record.key, record.value, None))
-        partition = number % int(self._config["partitions"])
+        partition = number % self._partitions
         self._producer.produce(self._config["input"], record.value, record.key, partition, headers=list(record.headers))

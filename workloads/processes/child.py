@@ -4,8 +4,8 @@
     child.emit("ready")            writes an event to the harness, one line of JSON
     child.stop_at("begun", 20)     waits for the command `go` if the plan has a fault at this phase and count
 
-Commands are the next lines of JSON on stdin: `begin`, `go` (with `fault` and, optionally, `abort`) and `stop`. The
-process is killed by the kernel when the harness dies. Events have a pipe of their own, so a transform may print.
+Commands are the next lines of JSON on stdin: `begin`, `hold`, `go` (with `fault` and, optionally, `abort`) and `stop`.
+The process is killed by the kernel when the harness dies. Events have a pipe of their own, so a transform may print.
 """
 
 import json
@@ -30,6 +30,7 @@ class Child:
     - `config`: the configuration.
     - `begun`: set by the command `begin`, and `began_ms` the wall-clock time that it names.
     - `stopping`: set by the command `stop`, or when stdin is closed.
+    - `holds`: the commands `hold` that are not carried out yet.
     - `alone`: set when stdin is closed, as it is when the harness has ended.
     """
 
@@ -39,6 +40,7 @@ class Child:
         self.began_ms = 0
         self.stopping = threading.Event()
         self.alone = threading.Event()
+        self.holds: list[dict[str, Any]] = []
         self._go: dict[str, threading.Event] = {}
         self._abort: set[str] = set()
         self._write = threading.Lock()
@@ -88,12 +90,16 @@ class Child:
         for stop in [each for each in self._stops if each["phase"] == phase and each["count"] <= count]:
             self._stops.remove(stop)
             fault = stop["fault"]
-            gate = self._go.setdefault(fault, threading.Event())
-            self.emit("at-phase", phase=phase, count=stop["count"], transaction=count, fault=fault)
-            gate.wait(_PHASE_DEADLINE_S)
+            self.wait_for(fault, "at-phase", phase=phase, count=stop["count"], transaction=count)
             self.emit("went-on", phase=phase, fault=fault)
             abort |= fault in self._abort
         return abort
+
+    def wait_for(self, fault: str, event: str, **fields: Any) -> None:
+        """Write an event about a fault, and wait for its command `go`, for `stop`, or for ten minutes."""
+        gate = self._go.setdefault(fault, threading.Event())
+        self.emit(event, **fields, fault=fault)
+        gate.wait(_PHASE_DEADLINE_S)
 
     def deadline(self, seconds: float, passed: Callable[[], None]) -> AbstractContextManager[None]:
         """Call `passed`, in another thread, when the block takes longer than `seconds`.
@@ -110,6 +116,8 @@ class Child:
                 if command.get("abort"):
                     self._abort.add(command["fault"])
                 self._go.setdefault(command["fault"], threading.Event()).set()
+            elif command["command"] == "hold":
+                self.holds.append(command)
             elif command["command"] == "begin":
                 self.began_ms = command.get("began_ms", 0)
                 self.begun.set()

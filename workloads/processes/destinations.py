@@ -56,14 +56,13 @@ class _Topic:
     """A topic. An application's keys are where the Java producer puts them, as joins after a repartition assume."""
 
     def __init__(self, source: Mapping[str, Any], producer: Producer | RenewedProducer) -> None:
-        self._topic, self._producer = source["input"], producer
-        self._partitions: int = source["partitions"]
+        self._topic, self._producer, self._source = source["input"], producer, source
         self._hash: Callable[[bytes], int] = lru_cache(_KEYS_REMEMBERED)(
             murmur2 if source["load"] else xxhash.xxh64_intdigest
         )
 
     def write(self, number: int, record: Record, timestamp_ms: int, stored: Stored, /) -> None:
-        partition = (number if record.key is None else self._hash(record.key)) % self._partitions
+        partition = (number if record.key is None else self._hash(record.key)) % self._source["partitions"]
         told, headers = partial(_delivered, stored, partition), list(record.headers)
         while True:  # until `message.timeout.ms` has made room, at the latest
             try:

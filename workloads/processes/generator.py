@@ -158,6 +158,8 @@ class Generator:
         reported = 0.0
         end = most
         while first.sent < min(end, most) and not first.ended:
+            while self._child.holds:
+                self._hold(self._child.holds.pop(0))
             now = time.monotonic()
             # More than a second behind (a stalled cluster): catch up in steps, so that commands are still processed.
             first.send_until(min(int((now - started) * first.rate) + 1, end, most, first.sent + first.rate), began_ms)
@@ -173,16 +175,31 @@ class Generator:
             self._producer.flush(_FLUSH_DEADLINE_S)
             self._child.emit("sent", records=self.sent, acknowledged=self._ledger.acknowledged)
 
-    def _finish(self) -> None:
-        baits = [each.bait for each in self._streams if each.bait is not None]
-        for each in baits:
-            each.finish()
+    def _hold(self, command: Mapping[str, Any]) -> None:
+        """Wait while a fault changes a topic."""
+        self._flush()
+        sent = zip(self._sources, self._streams, strict=True)
+        numbers = {source["name"]: source["first_number"] + stream.sent for source, stream in sent}
+        self._child.wait_for(command["fault"], "load-held", next=numbers)
+        for source in self._sources:
+            source["partitions"] = command["partitions"].get(source["name"], source["partitions"])
+        assert isinstance(self._producer, RenewedProducer)
+        topics = (each for each in self._sources if each["kind"] == "topic")
+        self._producer.reconnect({each["input"]: each["partitions"] for each in topics})
+
+    def _flush(self) -> None:
         left = self._producer.flush(_FLUSH_DEADLINE_S)
         if left:  # these inputs are missing from the ledger, so there must be no end mark
             self._child.emit(
                 "error", call="flush", code="_TIMED_OUT", text=f"{left} inputs were not acknowledged in time"
             )
             sys.exit(1)
+
+    def _finish(self) -> None:
+        baits = [each.bait for each in self._streams if each.bait is not None]
+        for each in baits:
+            each.finish()
+        self._flush()
         self._ledger.write()
         if self._contents is not None:
             self._contents.write()

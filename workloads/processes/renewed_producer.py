@@ -1,4 +1,4 @@
-"""A producer for the generator that goes on after a fatal error, as a new one.
+"""A producer for the generator that goes on as a new one: after a fatal error, or when its topics have changed.
 
 A partition that has lost acknowledged records refuses the next sequence number, which is fatal for librdkafka. What was
 under way then is reported as failed: it may or may not be in the log.
@@ -11,7 +11,10 @@ from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException, Producer
 
+from onceproof.harness.base.deadlines import until_none
+
 OnDelivery = Callable[[KafkaError | None, Any], None]
+_METADATA_DEADLINE_S = 30.0
 _FATAL = KafkaError(KafkaError._FATAL)
 
 
@@ -48,6 +51,18 @@ class RenewedProducer:
         """Wait for the deliveries, and return the number of those that are still not known."""
         self._serve(self._producer.flush, timeout_s)
         return len(self._waiting)
+
+    def reconnect(self, partitions: Mapping[str, int]) -> None:
+        """Go on as a new producer, which knows so many partitions of each topic. Raises DeadlineError after 30 s."""
+        self._renew()
+
+        def unknown() -> str:
+            with suppress(KafkaException):
+                known = {each: self._producer.list_topics(each, 5).topics[each].partitions for each in partitions}
+                return ", ".join(topic for topic, count in partitions.items() if len(known[topic]) < count)
+            return "no answer"
+
+        until_none("the metadata of the input topics", unknown, deadline_s=_METADATA_DEADLINE_S)
 
     def _serve(self, call: Callable[[float], object], timeout_s: float) -> None:
         try:

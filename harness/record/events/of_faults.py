@@ -251,6 +251,30 @@ class RecordsDeleted(FaultEvent):
     topic: str = "input"
 
 
+class PartitionsAdded(FaultEvent):
+    """An input topic has got these partitions; `topic` is the scenario's name of it."""
+
+    kind: ClassVar = "partitions-added"
+    topic: str
+    partitions: list[int]
+
+
+class TopicRecreated(FaultEvent):
+    """An input topic was deleted and has been created again; `topic` is the scenario's name of it.
+
+    `ends` has the end offset of each old partition. The new topic gets the inputs from `first_number` on, and its
+    commits are in the group's partition of `__consumer_offsets` from the offset `commits_from` on.
+    """
+
+    kind: ClassVar = "topic-recreated"
+    topic: str
+    old_id: str
+    new_id: str
+    ends: list[int]
+    first_number: int
+    commits_from: int
+
+
 class WorkerSentAway(FaultEvent):
     """A worker was made to leave its group."""
 

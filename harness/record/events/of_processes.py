@@ -159,6 +159,14 @@ class Sent(ProcessEvent):
     acknowledged: int
 
 
+class LoadHeld(ProcessEvent):
+    """The generator waits for a fault. `next` has the number of the next input of each source."""
+
+    kind: ClassVar = "load-held"
+    fault: str
+    next: dict[str, int]
+
+
 class Filled(ProcessEvent):
     """A process that fills topics for a benchmark has sent `records` outputs so far."""
 

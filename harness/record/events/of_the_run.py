@@ -103,7 +103,7 @@ class Aged(Event):
     """A `part` of the ageing has got further with its `subject`, such as a topic."""
 
     kind: ClassVar = "aged"
-    part: Literal["segments", "compaction", "retention", "expiry"]
+    part: Literal["segments", "compaction", "retention", "expiry", "epochs"]
     subject: str
     says: str
 

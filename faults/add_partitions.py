@@ -1,0 +1,123 @@
+"""Add partitions to an input topic under load.
+
+    [[faults]]
+    name = "add-partitions"
+    topic = "input"              # default
+    partitions = 2               # default: how many are added
+    at_s = 3
+
+The load goes to the new partitions at once, so keys move, as they do with Kafka's own producer. A consumer learns of
+the partitions from its next metadata request. With `auto.offset.reset=latest` it then skips what they already have, and
+`lost` must be found.
+
+Clients ask for metadata every five minutes by default, and whenever they lose a connection. So if the group has not
+assigned the partitions after `lasts_s`, the connections of the workers are closed. Partitions are not taken away.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+from threading import Lock
+from typing import Annotated, ClassVar
+
+from pydantic import Field as Key
+
+from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.cluster import topology
+from onceproof.harness.cluster.described import Partition
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.fault import Undo
+from onceproof.harness.model import topic_changes
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.record.events import LoadHeld, PartitionsAdded
+from onceproof.harness.record.history import Events
+
+_DEADLINE_S = 30.0
+_REBALANCE_S = 15.0
+_METADATA_MAX_AGE_S = 300.0
+_ONE_AT_A_TIME = Lock()
+
+
+class AddPartitionsSpec(FaultSpec):
+    """The keys of `add-partitions`.
+
+    - `topic`: the input topic, by the scenario's name for it.
+    - `partitions`: how many partitions are added.
+    """
+
+    topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "input"
+    partitions: Annotated[int, Key(ge=1, le=63)] = 2
+
+    def topics(self, workload: Pipeline) -> Sequence[str]:
+        """Return the topics that get load."""
+        return topic_changes.loaded_topics(workload)
+
+
+class AddPartitions:
+    """An input topic gets more partitions."""
+
+    name: ClassVar = topic_changes.ADD
+    about: ClassVar = "Adds partitions to an input topic, and sends load to them."
+    params: ClassVar = AddPartitionsSpec
+
+    def inject(self, context: FaultContext, fault: PlannedFault[AddPartitionsSpec]) -> Undo:
+        """Add the partitions and direct the load to them. Raises DeadlineError when they get no leaders within 30 s."""
+        names, name = context.names, fault.spec.topic
+        with _ONE_AT_A_TIME:
+            before = names.pipeline.endpoints[name].partitions
+            count = before + fault.spec.partitions
+            context.cluster.patient_admin.add_partitions(names.topic(name), count)
+            names.pipeline = topic_changes.grown(names.pipeline, name, count)
+            added = PartitionsAdded(fault=fault.id, topic=name, partitions=list(range(before, count)))
+            until("leaders of the new partitions", lambda: _ends(context, added), deadline_s=_DEADLINE_S)
+            context.note(added)
+            context.workers.processes.hold_load(fault.id, {name: count})
+            context.workers.processes.resume_load(fault.id)
+        return lambda: None
+
+    def hold(self, context: FaultContext, fault: PlannedFault[AddPartitionsSpec], _undo: Undo) -> None:
+        """Wait until the new partitions have records, and are assigned. Raises DeadlineError when they are not."""
+        added, abort = context.history.events().the(PartitionsAdded, fault=fault.id), context.check_aborted
+        until("load on a new partition", lambda: any(_ends(context, added).values()), deadline_s=_DEADLINE_S)
+        context.aborted.wait(fault.spec.lasts_s)
+        assigned = partial(until_none, "the new partitions", partial(_unassigned, context, added), abort=abort)
+        coordinator = context.cluster.patient_admin.group_coordinator(context.names.group)
+        # That of the group comes last: librdkafka may hang when it loses it (librdkafka 5456).
+        for brokers in ([each for each in context.cluster.brokers if each != coordinator], [coordinator]):
+            if _unassigned(context, added):
+                workers = range(context.plan.scenario.workload.workers)
+                links = (link for each in workers for link in topology.worker_links(each, brokers))
+                context.cluster.proxies.close_connections(links)
+                with suppress(DeadlineError):
+                    assigned(deadline_s=_REBALANCE_S)
+        assigned(deadline_s=context.patient(_METADATA_MAX_AGE_S))
+
+    def missing(self, fault: PlannedFault[AddPartitionsSpec], events: Events) -> str | None:
+        """Return a message unless the partitions were added, and the generator has learnt of them."""
+        if events.first(PartitionsAdded, fault=fault.id) is None:
+            return "no partition was added"
+        return None if events.first(LoadHeld, fault=fault.id) else "the load did not go to the new partitions"
+
+
+def _places(context: FaultContext, added: PartitionsAdded) -> list[Partition]:
+    return [(context.names.topic(added.topic), each) for each in added.partitions]
+
+
+def _ends(context: FaultContext, added: PartitionsAdded) -> dict[Partition, int]:
+    return context.cluster.admin.offsets(_places(context, added), "latest", "read_uncommitted")
+
+
+def _unassigned(context: FaultContext, added: PartitionsAdded) -> str:
+    """Return which group has not assigned all of the partitions; empty if none, or if no group assigns any."""
+    pipeline = context.names.pipeline
+    for stage in pipeline.stages if pipeline.wiring.assignment == "group" else ():
+        held = context.workers.assignments(stage).values()
+        if added.topic in stage.reads and (left := set(_places(context, added)).difference(*held)):
+            return f"group {stage.group} has not assigned {len(left)} of them"
+    return ""
+
+
+FAULT = AddPartitions()

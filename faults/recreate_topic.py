@@ -1,0 +1,125 @@
+"""Delete an input topic under its running consumers, and create it again after `lasts_s`.
+
+    [[faults]]
+    name = "recreate-topic"
+    topic = "input"              # default
+    at_s = 4
+    lasts_s = 2
+
+The load waits from when the fault begins, and the topic is deleted when its group has committed all of it. So each
+input must still take effect once. The new topic has another id, its offsets begin at 0, and Kafka has deleted the
+committed offsets. It gets the inputs that have waited at once. A consumer that keeps its old position, or resets it to
+`latest`, skips some of them, and `lost` must be found.
+"""
+
+from collections.abc import Sequence
+from contextlib import ExitStack
+from typing import Annotated, ClassVar
+
+from pydantic import Field as Key
+
+from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.context import settled
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.fault import Undo
+from onceproof.harness.model import topic_changes
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.record.events import TopicRecreated
+from onceproof.harness.record.history import Events
+
+_DEADLINE_S = 30.0
+
+
+class RecreateTopicSpec(FaultSpec):
+    """The keys of `recreate-topic`.
+
+    - `topic`: the input topic, by the scenario's name for it.
+    """
+
+    topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "input"
+
+    def topics(self, workload: Pipeline) -> Sequence[str]:
+        """Return the topics that get load."""
+        return topic_changes.loaded_topics(workload)
+
+    def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
+        """Refuse a phase: the worker would wait there, and the fault for the worker's commit."""
+        return "when: not with recreate-topic; allowed: at_s, after" if self.when else ""
+
+
+class RecreateTopic:
+    """An input topic is replaced by a new one of the same name."""
+
+    name: ClassVar = topic_changes.RECREATE
+    about: ClassVar = "Deletes an input topic under its running consumers, and creates it again."
+    params: ClassVar = RecreateTopicSpec
+    needs: ClassVar = frozenset({"settings"})  # a shared cluster may create topics by itself
+
+    def inject(self, context: FaultContext, fault: PlannedFault[RecreateTopicSpec]) -> Undo:
+        """Hold the load and delete the topic; the returned function creates it and lets the load go on.
+
+        Raises DeadlineError when the group does not commit all inputs within 30 s after its own time-outs.
+        """
+        admin, name = context.cluster.patient_admin, fault.spec.topic
+        topic, places = context.names.topic(name), context.names.pipeline.partitions(name)
+        with ExitStack() as undo:
+            undo.callback(context.workers.processes.resume_load, fault.id)
+            first_number = context.workers.processes.hold_load(fault.id, {})[name]
+            until_none(
+                f"the group to commit all of {name}",
+                lambda: f"a lag of {lag:,}" if (lag := settled.lag(context, topic)) else "",
+                deadline_s=context.patient(_DEADLINE_S),
+                abort=context.check_aborted,
+            )
+            ends, old_id = admin.offsets(places, "latest", "read_uncommitted"), admin.describe([topic])[topic].id
+            replicas, config = len(admin.partitions(topic)[0].replicas), admin.topic_config(topic)
+            admin.delete_topics([topic])
+
+            def create() -> None:
+                log = admin.offsets_partition(context.names.pipeline.group_reading(name))
+                commits_from = admin.offsets([log], "latest", "read_uncommitted")[log]
+                admin.create_topics([topic], partitions=len(places), replicas=replicas, config=config)
+                new_id = until(f"the new {name}", lambda: _new_id(context, name, old_id), deadline_s=_DEADLINE_S)
+                context.note(
+                    TopicRecreated(
+                        fault=fault.id,
+                        topic=name,
+                        old_id=old_id,
+                        new_id=new_id,
+                        ends=[ends[each] for each in places],
+                        first_number=first_number,
+                        commits_from=commits_from,
+                    )
+                )
+
+            undo.callback(create)
+            return undo.pop_all().close
+
+    def hold(self, context: FaultContext, fault: PlannedFault[RecreateTopicSpec], _undo: Undo) -> None:
+        """Wait for `lasts_s`, in which nothing can be committed, and until Kafka has deleted the committed offsets."""
+        topic, group = context.names.topic(fault.spec.topic), context.names.pipeline.group_reading(fault.spec.topic)
+        context.aborted.wait(fault.spec.lasts_s)
+        until(
+            f"the committed offsets of {fault.spec.topic} to be deleted",
+            lambda: all(each != topic for each, _ in context.cluster.admin.group_offsets(group)),
+            deadline_s=_DEADLINE_S,
+        )
+
+    def missing(self, fault: PlannedFault[RecreateTopicSpec], events: Events) -> str | None:
+        """Return a message unless a topic that had records was created again."""
+        if (recreated := events.first(TopicRecreated, fault=fault.id)) is None:
+            return "the topic was not created again"
+        return None if any(recreated.ends) else "the old topic had no record"
+
+
+def _new_id(context: FaultContext, name: str, old_id: str) -> str:
+    """Return the id of the new topic when the leaders of all its partitions answer; before that, nothing."""
+    admin, topic = context.cluster.admin, context.names.topic(name)
+    ends = admin.offsets(context.names.pipeline.partitions(name), "latest", "read_uncommitted")
+    found = admin.describe([topic])[topic].id
+    return "" if found == old_id or any(ends.values()) else found
+
+
+FAULT = RecreateTopic()

@@ -1,0 +1,66 @@
+"""Bring the transactional ids of a run near their last epoch, before its workers start.
+
+An id gets there after 32,766 restarts, or after so many transactions with transaction version 2. Repeating
+InitProducerId takes a minute for each id. So the state that it would leave is written to `__transaction_state`, and
+another broker is made the coordinator, which loads it. The next InitProducerId of the first id gets an epoch that
+lasts for 20 transactions of version 2. That of each other id gets the last epoch.
+"""
+
+import struct
+import time
+
+from confluent_kafka import Producer
+
+from onceproof.harness.base import coordinators
+from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.cluster import topology
+from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.cluster.described import Transaction
+from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.record.snapshot import COORDINATORS
+
+_LAST_EPOCH = 32_766  # the coordinator keeps the next one for fencing
+_OF_THE_FIRST = 20
+_DEADLINE_S = 30.0
+_MAY_WRITE_INTERNAL_TOPICS = "__admin_client"
+# Version 0 of TransactionLogValue: version, producer id, epoch, time-out, state, partitions, last update, start
+_VALUE = struct.Struct(">hqhibiqq")
+_TIMEOUT_MS, _EMPTY, _NULL = 60_000, 0, -1
+
+
+def approach(cluster: Cluster, ids: list[str]) -> list[Transaction]:
+    """Return the ids as their coordinators have loaded them. Raises HarnessError when they do not."""
+    admin = cluster.patient_admin
+    admin.fence(ids)  # each gets a producer id
+    epochs = {name: _LAST_EPOCH - (_OF_THE_FIRST if name == ids[0] else 1) for name in ids}
+    count = len(admin.partitions(COORDINATORS))
+    logs = {name: coordinators.partition(name, count) for name in ids}
+    settings = {"client.id": _MAY_WRITE_INTERNAL_TOPICS, "enable.idempotence": False, "log_level": 0}
+    producer = Producer({**cluster.connection(topology.OBSERVER_LANE).librdkafka(), **settings})
+    for name, epoch in epochs.items():
+        key, now_ms = struct.pack(">hh", 0, len(name.encode())) + name.encode(), time.time_ns() // 1_000_000
+        value = _VALUE.pack(0, admin.transaction(name).producer_id, epoch, _TIMEOUT_MS, _EMPTY, _NULL, now_ms, _NULL)
+        producer.produce(COORDINATORS, value, key, logs[name])
+    if producer.flush(_DEADLINE_S):
+        raise HarnessError(f"the epochs were not written to {COORDINATORS} within {_DEADLINE_S:g} s")
+    _move_leaders(admin, set(logs.values()))
+    until_none(
+        "the coordinators to load the epochs",
+        lambda: ", ".join(name for name, epoch in epochs.items() if admin.transaction(name).producer_epoch != epoch),
+        deadline_s=_DEADLINE_S,
+    )
+    return list(map(admin.transaction, ids))
+
+
+def _move_leaders(admin: Admin, logs: set[int]) -> None:
+    states = {number: each for number, each in admin.partitions(COORDINATORS).items() if number in logs}
+    wanted = {number: sorted(each.replicas, key=lambda node: node == each.leader) for number, each in states.items()}
+    admin.reassign(COORDINATORS, wanted)
+
+    def moved() -> bool:
+        admin.elect_preferred(COORDINATORS)
+        now = admin.partitions(COORDINATORS)
+        return all(now[number].leader == replicas[0] for number, replicas in wanted.items())
+
+    until(f"other leaders of {COORDINATORS}", moved, deadline_s=_DEADLINE_S)

@@ -1,0 +1,31 @@
+"""Input topics that get more partitions, or are created again: what is skipped then is found at its real offsets."""
+
+import pyarrow.parquet as pq
+import pytest
+
+from onceproof.harness.base import paths
+from onceproof.harness.model import scenario
+from onceproof.harness.record.events import TopicRecreated
+from onceproof.report import trace
+from onceproof.report.folder import Folder
+
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
+
+
+def test_what_is_skipped_of_a_new_topic_is_lost(chaos):
+    raw = scenario.tables(paths.scenarios_dir() / "faults/copy-topic-recreated.toml")
+    raw["workload"] |= {"auto_offset_reset": "latest", "client": "java"}
+    run = chaos.start(scenario.parse(raw, where="test"))
+    results = run.all()
+    assert results.headline == "invalid: lost", chaos.explain(results)
+    [lost], recreated = results.findings, Folder(run.folder).events.first(TopicRecreated)
+    sent = {row["number"]: row for part in run.folder.glob("ledger/sent-*") for row in pq.read_table(part).to_pylist()}
+    missing = set(sent) - set(pq.read_table(run.folder / "tables/outputs.parquet")["number"].to_pylist())
+    assert lost.count == len(missing) and min(missing) >= recreated.first_number
+    for sample in lost.samples:
+        place = sent[sample["number"]]["partition"], sent[sample["number"]]["offset"], recreated.new_id
+        assert (sample["partition"], sample["offset"], sample["topic_id"]) == place
+    for number, sample in sent.items():
+        if (sample["partition"], sample["offset"]) == (lost.samples[0]["partition"], lost.samples[0]["offset"]):
+            steps = trace.of_input(Folder(run.folder), number).steps
+            assert any(each.witness == "verdict" for each in steps) == (number in missing)
