@@ -13,13 +13,19 @@ from confluent_kafka import Producer
 import onceproof
 from onceproof.harness.base import paths
 from onceproof.harness.cluster import page_cache, topology
-from onceproof.harness.model import scenario
-from onceproof.harness.record.events import Aged
+from onceproof.harness.model import ageing, scenario
+from onceproof.harness.record.events import Aged, PowerLost
 from onceproof.report.folder import Folder
 from tests.chaos import their_cluster
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
-YOUNG = sorted(path for folder in ("pipelines", "controls") for path in (paths.scenarios_dir() / folder).glob("*.toml"))
+RATE = 1_000  # records a second, which two cores keep up with while the brokers roll and clean
+YOUNG = [
+    path
+    for folder in ("pipelines", "controls")
+    for path in sorted((paths.scenarios_dir() / folder).glob("*.toml"))
+    if "aged" not in scenario.tables(path).get("cluster", {})
+]
 
 
 def changed(path, *faults, **cluster):
@@ -55,7 +61,32 @@ def test_the_last_replica_standing(chaos, version, result):
 
 @pytest.mark.parametrize("path", YOUNG, ids=lambda path: path.stem)
 def test_a_scenario_has_the_same_result_on_an_aged_cluster(chaos, path):
-    chaos.check(changed(path, aged=["compaction", "retention"]))
+    young = scenario.load(path)
+    epochs = ["epochs"] if ageing.known_ids(young.pipeline, young.workload.workers, None) else []
+    aged, slower = (
+        changed(path, aged=["compaction", "retention", *epochs]),
+        max(1, young.workload.records_per_s // RATE),
+    )
+    load = {"records": young.workload.records // slower, "records_per_s": young.workload.records_per_s // slower}
+    chaos.check(aged.model_copy(update={"workload": aged.workload.model_copy(update=load)}))
+
+
+@pytest.mark.parametrize("seed", range(1, 11))
+def test_the_power_failure_of_one_broker_loses_nothing(chaos, seed):
+    raw = scenario.tables(paths.scenarios_dir() / "faults/copy-power-failure.toml")
+    roles = ("leader:output/0", "leader:input/0", "group-coordinator", "transaction-coordinator:worker-0")
+    raw["faults"][0]["target"] = roles[seed % len(roles)]
+    chaos.seed = seed
+    run = chaos.start(scenario.parse(raw, where="test"))
+    results = run.all()
+    assert results.headline == "valid", chaos.explain(results)
+    assert Folder(run.folder).events.first(PowerLost).lost
+
+
+@pytest.mark.parametrize("name", ["restore", "restore-transactional"])
+def test_kafka_streams_restores_from_a_changelog_that_is_compacted(chaos, monkeypatch, name):
+    monkeypatch.chdir(paths.applications_dir() / "kafka-streams")
+    assert chaos.check(scenario.load(Path(f"{name}.toml"))).counts["worker_restarts"] == 2
 
 
 def test_kafka_streams_on_a_cluster_of_which_everything_ages(chaos, monkeypatch):

@@ -11,7 +11,7 @@ from onceproof.harness.judge import expectation
 from onceproof.harness.judge.expectation import RunOutcome
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.record.events import Died
+from onceproof.harness.record.events import Died, FaultMissed
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.suite import matrix
@@ -118,3 +118,21 @@ def test_what_a_cell_runs_is_what_it_says(tmp_path: Path) -> None:
     assert (made.workload.client, made.workload.group_protocol) == ("java", "consumer")
     page = matrix.write_page([cell], tmp_path).read_text()
     assert "transaction.version=1" in page
+
+
+@pytest.mark.parametrize(
+    ("kinds", "more", "result"),
+    [
+        (("stalled", "vacuous"), [], "proved"),
+        (("vacuous",), [], ""),
+        (("stalled", "harness-error"), [], ""),
+        (("stalled", "vacuous"), [FaultMissed(fault="0-expire", reason="it never came")], ""),
+    ],
+)
+def test_a_stall_proves_a_bug_only_after_all_of_its_faults(kinds, more, result):
+    died = Died(incarnation=2, call="init-transactions", code="KafkaException", text="", abortable=True, fatal=False)
+    reasons = [Reason(kind=each, says="") for each in kinds]
+    outcome = came(
+        client="java", kafka="4.2.0", version=2, word="unknown", reasons=reasons, events=Events([died, *more])
+    )
+    assert expectation.judge(bug("last-epoch-time-out"), outcome).result == result
