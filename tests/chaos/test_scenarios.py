@@ -1,6 +1,6 @@
 """Each scenario that comes with onceproof has the verdict that it expects. Runs of one release share a cluster.
 
-`-m quick` selects a few scenarios of each kind, and `-m "not long"` leaves out all others.
+`-m quick` selects those of `QUICK`, and `-m "not long"` leaves out all others.
 """
 
 import pytest
@@ -9,8 +9,7 @@ from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.model import scenario
 from onceproof.pytest_plugin import Chaos
 
-# A control and a published bug. They share one cluster.
-QUICK = {"control-at-least-once", "late-end-txn"}
+QUICK = {"control-at-least-once"}
 # `test_runtimes` has the main scenario, and `onceproof soak` runs those of scenarios/soak.
 FOLDERS = (".", "pipelines", "controls", "faults", "bugs", "upgrades")
 ALL = {path.stem: path for folder in FOLDERS for path in sorted((scenarios_dir() / folder).glob("*.toml"))}

@@ -36,6 +36,7 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "lints": ("unit/test_lints*", "unit/test_transactions_of_requests"),
     "markers": ("unit/test_audit*", "mutants/test_one_matcher"),
     "reconcile": ("chaos/test_existing_clusters",),
+    "served": ("unit/test_last_values",),
     "run_summary": ("unit/test_verifiers", "unit/test_broken_runs"),
     **{
         f"onceproof.harness.record.{name}": _OF_THE_TRACKER

@@ -52,6 +52,7 @@ print(onceproof.verifiers.atomicity.torn.__module__, kept.__name__, session.__mo
     assert fresh.printed(program).split() == [f"onceproof.verifiers.{each}" for each in new]
 
 
+@pytest.mark.long
 def test_a_star_import_and_python_m_know_old_names(tmp_path):
     assert fresh.printed("from onceproof.verifiers.result_cache import *; print(Kept is ResultCache)") == "True\n"
     subprocess.run([sys.executable, "-m", "onceproof.cli.manual", tmp_path], check=True, timeout=120)

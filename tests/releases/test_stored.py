@@ -121,7 +121,8 @@ def test_a_run_of_0_2_0_has_the_same_verdict(spark, unpack, name, headline):
     folder = unpack(STORED) / name
     before, then = evidence(folder), onceproof.read_results(folder)
     now = onceproof.verify(folder)
-    assert (then.headline, now.headline, now.classes, now.counts) == (headline, headline, then.classes, then.counts)
+    assert (then.headline, now.headline, now.counts) == (headline, headline, then.counts)
+    assert now.classes == {**then.classes, "returned-key": "proved"}
     assert (now.findings, now.lints, now.limits) == (then.findings, then.lints, then.limits)
     assert evidence(folder) == before
 
@@ -163,6 +164,7 @@ def test_the_stored_model_of_an_application_finds_a_wrong_value(spark, unpack):
     assert (found.cls, places) == ("corrupted", [(row["partition"], row["offset"])])
 
 
+@pytest.mark.long
 def test_offsets_are_still_judged_without_the_coordinators_log(spark, unpack):
     folder = unpack("1034e51") / "tests/mutants/runs/deletes"
     table = pq.read_table(folder / "tables/commits.parquet")

@@ -40,7 +40,8 @@ def bare(folder: Path, target: Path) -> Path:
     return target
 
 
-@pytest.mark.parametrize("run", gate.only(["zombie"], sorted(each.name for each in RUNS.iterdir() if each.is_dir())))
+@pytest.mark.parametrize("run", sorted(each.name for each in RUNS.iterdir() if each.is_dir()))
+@pytest.mark.long
 def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> None:
     done = audit.audit(copies.of_run(bare(RUNS / run, tmp_path / run), session))
     assert (done.findings, done.reasons) == ([], [])
@@ -59,6 +60,7 @@ def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tm
     assert found == expected
 
 
+@pytest.mark.long
 def test_a_run_whose_log_begins_with_a_marker(tmp_path):
     """Retention has removed the batches before it, so the next one need not have the sequence number 0."""
     run = RunData.read(RUNS / "aborts")
@@ -168,6 +170,7 @@ def test_late_marker(tmp_path: Path) -> None:
     assert judged(path) == ([("torn-transaction", "out", 0, 19)], [])
 
 
+@pytest.mark.long
 def test_late_produce(tmp_path: Path) -> None:
     """KAFKA-14561: a batch that came after its transaction's marker, and that no transaction owns."""
     path = directory(tmp_path / "b1", out=committed() + batch(11, records(2), "none", sequence=10), states=decided())
@@ -176,6 +179,7 @@ def test_late_produce(tmp_path: Path) -> None:
     assert places == [] and "the ends of the logs may be missing" in reasons[0]
 
 
+@pytest.mark.long
 def test_a_truncated_segment_is_named(tmp_path: Path) -> None:
     path = directory(tmp_path / "b1", out=committed(3)[:-30], states=decided(3))
     places, reasons = judged(path)
@@ -214,6 +218,7 @@ def test_sequence_numbers_are_judged(tmp_path: Path) -> None:
         assert judged(path) == ([(cls, "out", 0, 21)], [])
 
 
+@pytest.mark.long
 def test_an_empty_replica_has_no_batch_that_the_other_one_has(tmp_path: Path) -> None:
     one = directory(tmp_path / "b1", out=committed(), states=decided())
     other = directory(tmp_path / "b2", node=2, out=b"", states=decided())
@@ -221,6 +226,7 @@ def test_an_empty_replica_has_no_batch_that_the_other_one_has(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("reaches", gate.only([2], range(4)))
+@pytest.mark.long
 def test_a_damaged_replica_is_not_replaced_by_a_shorter_one(tmp_path: Path, reaches: int) -> None:
     """The other replica has so many of the three transactions. It is judged if it has all of them."""
     written = bytearray(committed(3))
@@ -235,6 +241,7 @@ def test_a_damaged_replica_is_not_replaced_by_a_shorter_one(tmp_path: Path, reac
 
 
 @pytest.mark.parametrize("again", [0, 1])
+@pytest.mark.long
 def test_offsets_that_are_missing_or_there_twice(tmp_path: Path, again: int) -> None:
     """A batch that is there twice does not make up for one that is missing."""
     kept = b"".join(batch(10 * number, records(10), "none", sequence=10 * number) for number in ([0] * again + [0, 2]))
@@ -242,6 +249,7 @@ def test_offsets_that_are_missing_or_there_twice(tmp_path: Path, again: int) -> 
     assert places == [] and "1 partitions were judged only in part, since offsets are missing" in reasons[-1]
 
 
+@pytest.mark.long
 def test_folders_that_are_no_partitions(tmp_path: Path) -> None:
     path = directory(tmp_path / "b1", out=committed(), states=decided())
     for name in ("logs-20240601123456", "out-²", "a b-0", "out-1-delete"):
@@ -267,6 +275,7 @@ def test_a_table_with_missing_files_is_refused(tmp_path: Path, capsys: pytest.Ca
     assert f"{table.num_rows - 1} rows; expected {table.num_rows}, as collect.json says" in said
 
 
+@pytest.mark.long
 def test_a_foreign_file_is_named(tmp_path: Path) -> None:
     path = directory(tmp_path / "b1", out=b"this is no segment of Kafka's\n" * 9, states=decided())
     places, reasons = judged(path)
@@ -274,6 +283,7 @@ def test_a_foreign_file_is_named(tmp_path: Path) -> None:
     assert any("00000000000000000000.log" in each for each in reasons)
 
 
+@pytest.mark.long
 def test_compacted_states_are_before_the_window(tmp_path: Path) -> None:
     """The states of the first two transactions were removed by compaction."""
     kept = b"".join(
@@ -287,6 +297,7 @@ def test_compacted_states_are_before_the_window(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("only_the_first", [True, False])
+@pytest.mark.long
 def test_states_that_are_in_no_copy_are_a_reason(tmp_path: Path, only_the_first: bool) -> None:
     """The id would be in partition 1 of two, so there were more of them, perhaps with the other producer's states."""
     assert [coordinators.partition("mine", count) for count in (1, 2, 3)] == [0, 1, 2]
@@ -348,6 +359,7 @@ def test_what_cannot_be_read_gets_one_line(
     assert f"{segment}: not a file" in refused(capsys, str(one))
 
 
+@pytest.mark.long
 def test_the_command_prints_places_and_ids(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = directory(tmp_path / "b1", out=committed() + batch(11, records(2), "none", sequence=10), states=decided())
     assert main.main(["audit", "--stopped", "--json", str(tmp_path / "found.json"), str(path)]) == 1

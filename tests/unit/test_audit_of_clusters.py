@@ -18,6 +18,7 @@ def written(*offsets: int) -> bytes:
     )
 
 
+@pytest.mark.long
 def test_each_broker_cleans_a_compacted_log_by_itself(tmp_path: Path) -> None:
     """The states of the first transaction are gone on one broker, which has noted how far its cleaner was."""
     one = directory(tmp_path / "b1", out=committed(2), states=decided(2))
@@ -28,6 +29,7 @@ def test_each_broker_cleans_a_compacted_log_by_itself(tmp_path: Path) -> None:
     assert judged(one, other) == ([], []), "its cleaner is still running"
 
 
+@pytest.mark.long
 def test_states_are_those_of_the_replica_that_has_the_latest(tmp_path: Path) -> None:
     """The larger log is of a broker that died in the second transaction, before a cleaner had been there."""
     one = directory(tmp_path / "b1", out=committed(2), states=written(3, 4, 5), cleaned=("__transaction_state 0 4",))
@@ -35,6 +37,7 @@ def test_states_are_those_of_the_replica_that_has_the_latest(tmp_path: Path) -> 
     assert judged(one, other)[0] == []
 
 
+@pytest.mark.long
 def test_the_first_batch_of_a_producer_that_a_broker_does_not_know(tmp_path: Path) -> None:
     """It may have any sequence number, as after the topic was made again; one of a new epoch begins with 0."""
     first = idempotent_batch(0, records(3), sequence=5000, epoch=0)
@@ -47,6 +50,7 @@ def test_the_first_batch_of_a_producer_that_a_broker_does_not_know(tmp_path: Pat
     assert judged(path, stopped=False)[0] == [("lost", "out", 0, 3)]
 
 
+@pytest.mark.long
 def test_a_batch_of_an_older_epoch_without_a_transaction(tmp_path: Path) -> None:
     batches = (
         idempotent_batch(3 * n, records(3), sequence=s, epoch=e) for n, (s, e) in enumerate([(0, 0), (0, 1), (3, 0)])
@@ -55,13 +59,15 @@ def test_a_batch_of_an_older_epoch_without_a_transaction(tmp_path: Path) -> None
     assert judged(path, stopped=False)[0] == [("zombie-write", "out", 0, 6)]
 
 
+@pytest.mark.long
 def test_brokers_that_were_stopped_and_copied_one_after_the_other(tmp_path: Path) -> None:
     """The coordinator went on after the first broker had been copied."""
     one = directory(tmp_path / "b1", out=committed(1), states=decided(1))
     other = directory(tmp_path / "b2", node=2, out=b"", states=decided(2))
     for path in (one, other):
         (path / ".kafka_cleanshutdown").touch()
-    assert judged(one, other, stopped=False) == ([], [])
+    places, [reason] = judged(one, other, stopped=False)
+    assert places == [] and "undecided whether a marker is surplus or missing among 1 transaction" in reason
 
 
 def test_a_partition_whose_records_have_expired(tmp_path: Path) -> None:
@@ -99,7 +105,7 @@ def test_replicas_are_compared_as_far_as_two_of_them_reach(tmp_path: Path) -> No
     for path in (one, other, behind):
         (path / "replication-offset-checkpoint").unlink()
     places, reasons = judged(one, other, behind, stopped=False)
-    assert places == [] and len(reasons) == 2
+    assert places == [] and len(reasons) == 3 and "undecided" in reasons[0]
     assert "out/0 on broker 2 offset 22: the bytes do not have their CRC" in reasons
     assert any(each.startswith("replicas of 2 partitions were not compared") for each in reasons)
 

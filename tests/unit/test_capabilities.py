@@ -14,7 +14,8 @@ from onceproof.harness.model.spec import ClusterSpec
 from onceproof.suite import battery_plans
 
 EXISTING = {"bootstrap": "127.0.0.1:1"}
-OF_NODES = ["kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers"]
+OF_NODES = ["kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers", "power-failure"]
+AGED = {"aged": "only a cluster of Kafka that onceproof starts can age"}
 WHEN = {"worker": 0, "phase": "produced", "count": 3}
 MINE = """
 from dataclasses import replace
@@ -74,9 +75,9 @@ def test_a_fault_of_a_user_asks_as_ours_do(mine):
 def test_a_battery_skips_the_plans_whose_faults_need_what_is_missing(mine):
     assert battery_plans.impossible(scenario({})) == {}
     why = "it acts on a node, and onceproof has not started the cluster"
-    assert battery_plans.impossible(scenario(EXISTING)) == dict.fromkeys(OF_NODES, why)
+    assert battery_plans.impossible(scenario(EXISTING)) == dict.fromkeys(OF_NODES, why) | AGED
     why = "it needs nodes, which the system mine does not have"
-    assert battery_plans.impossible(scenario({"system": f"{mine}:SYSTEM"})) == dict.fromkeys(OF_NODES, why)
+    assert battery_plans.impossible(scenario({"system": f"{mine}:SYSTEM"})) == dict.fromkeys(OF_NODES, why) | AGED
 
 
 @pytest.mark.parametrize(("kind", "table"), [(StartedCluster, {}), (ExistingCluster, EXISTING)])

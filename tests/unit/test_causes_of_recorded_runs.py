@@ -41,7 +41,9 @@ def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monke
 def test_every_cause_has_an_application_a_fix_and_a_row_in_the_manual():
     page = (Path(__file__).parents[2] / "docs/concepts/causes.md").read_text()
     names = {each.name for each in attribution.MISTAKES}
-    assert names == set(MISTAKES) == set(explained.FIXES) == set(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE))
+    assert names == set(MISTAKES)
+    names |= {"cleaned-marker", "cleaned-tombstone", "power-failure"}  # which are no mistakes of an application
+    assert names == set(explained.FIXES) == set(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE))
 
 
 def test_the_console_begins_with_the_cause_and_the_report_has_its_fix(runs, capsys):

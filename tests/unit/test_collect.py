@@ -36,7 +36,7 @@ from tests.kafka_writer import (
 from tests.unit.still_cluster import COORDINATORS, OFFSETS, StillAdmin, held, stuck, transaction
 
 BROKERS = ("broker1", "broker2", "broker3")
-_WITHOUT_LOGS = {"outputs": 5, "inputs": 5, "batches": 0, "commits": 0, "states": 0, "requests": 0}
+_WITHOUT_LOGS = {"outputs": 5, "inputs": 5, "batches": 0, "commits": 0, "states": 0, "requests": 0, "at_rest": 0}
 _INPUTS, _OUTPUTS = records.inputs, records.outputs
 
 
@@ -156,6 +156,7 @@ def test_the_logs_of_this_run_become_rows(tmp_path: Path, mode: str) -> None:
         "outputs": 5,
         "inputs": 5 if mode == "full" else 0,
         "requests": 0,
+        "at_rest": 0,
         "batches": 7,
         "commits": 1,
         "states": 2,

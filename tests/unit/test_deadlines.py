@@ -38,6 +38,7 @@ def test_every_other_wait_ends_and_says_what_it_saw(clock, lag, says):
     assert str(error.value) == says
 
 
+@pytest.mark.long
 def test_a_zombie_whose_transaction_must_stay_open_has_time_for_a_slow_rebalance():
     margins = {
         each.name: each.workload.transaction_timeout_ms - each.workload.session_timeout_ms

@@ -51,6 +51,7 @@ def repeat(run, row, **changes):
     return run.insert_output({**row, **changes}, after=row["offset"], counted=True)
 
 
+@pytest.mark.long
 def test_bytes_that_are_not_utf_8_are_compared(tmp_path):
     run = DescribedRun(outputs={"output": {"input": "header: n"}}, model={"sql": "SELECT number, value FROM inputs"})
     for each in run.load:
@@ -254,6 +255,7 @@ def with_two_sources(run, folder):
     return folder
 
 
+@pytest.mark.long
 def test_findings_name_the_topic_of_their_input(tmp_path):
     run = DescribedRun()
     run.contents[9]["value"] = b'{"number":9}'

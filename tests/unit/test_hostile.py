@@ -252,7 +252,7 @@ def _tables() -> Iterator[tuple[str, str, str]]:
         yield f"client's {key}", table("client.config", f'"{key}" = "x"'), f"client.config.{key}: allowed: settings of"
     yield "client.conf", table("client.conf", '"linger.ms" = 5'), "client.conf"
     yield "client as a number", f"client = 3\n{GOOD}", "client: Input should be a valid dictionary"
-    yield "unknown verdict", table("expect", 'verdict = "unknown"'), "expect.verdict: Input should be 'valid' or"
+    yield "unknown verdict", table("expect", 'verdict = "unknown"'), "expect.verdict: Input should be 'valid', "
     yield "unknown finding", table("expect", 'findings = ["loss"]'), "expect.findings.0: Input should be 'lost', "
     yield "findings as a text", table("expect", 'findings = "lost"'), "expect.findings: Input should be a valid tuple"
     yield (

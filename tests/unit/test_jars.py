@@ -10,6 +10,7 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.errors import HarnessError
 
 
+@pytest.mark.long
 def test_a_jar_is_made_once_for_what_the_source_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     source = tmp_path / "Answer.java"
     source.write_text("package p; record Answer(int value) {}")

@@ -27,10 +27,10 @@ def found(results: Results) -> dict[str, int]:
     ("tables", "level", "word"),
     [
         ({"level": 0}, 0, "valid at level 0"),
-        ({"level": 1}, 1, "valid at level 1"),
+        pytest.param({"level": 1}, 1, "valid at level 1", marks=pytest.mark.long),
         ({"level": 2}, 2, "valid"),
-        ({"level": 1, "model": STEPS}, 2, "valid"),
-        ({"level": 0, "model": TOTALS}, 2, "valid"),
+        pytest.param({"level": 1, "model": STEPS}, 2, "valid", marks=pytest.mark.long),
+        pytest.param({"level": 0, "model": TOTALS}, 2, "valid", marks=pytest.mark.long),
     ],
 )
 def test_a_good_run_is_valid_at_its_level(

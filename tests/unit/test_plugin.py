@@ -168,6 +168,7 @@ def test_spark_is_not_started_for_what_is_refused(good: Path, tmp_path: Path, mo
 
 
 @pytest.mark.parametrize(("cwd", "app"), [(".", 'HERE / "app.toml"'), ("chaos", '"app.toml"')])
+@pytest.mark.long
 def test_what_init_writes_is_found_inside_a_project(tmp_path, cwd, app):
     (tmp_path / "pyproject.toml").write_text("[tool.pytest.ini_options]\n")
     assert main.main(["init", str(tmp_path / "chaos")]) == 0

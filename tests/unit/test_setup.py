@@ -25,7 +25,7 @@ case "$1" in
     pull) [ -e registry ] ;;
 esac"""
 _LOGGED = 'cd "$(dirname "$0")/.."; echo "$(basename "$0") $*" >>calls'
-_DOCKERD = f"{_LOGGED}; [ -e starts ] || {{ echo 'failed to start daemon: no iptables'; exit 1; }}; touch up"
+_DOCKERD = f"{_LOGGED}; [ -e starts ] || {{ echo 'failed to start daemon: no iptables'; exit 1; }}; touch up; sleep 2"
 _COMMON = [
     "fetch the jars of Kafka 4.3.1 and compile the readers of topics and logs",
     "make the archive of Spark's classes",

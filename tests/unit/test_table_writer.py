@@ -85,9 +85,10 @@ def test_a_summary_has_the_aggregates_of_the_rows(spark, tmp_path):
 
 @pytest.mark.parametrize(
     ("digest", "classes"),
-    [pytest.param("digest", set(), marks=pytest.mark.long), ("IF(number = 9, 0, digest)", {"inconsistent-read"})],
+    [("digest", set()), ("IF(number = 9, 0, digest)", {"inconsistent-read"})],
     ids=["same", "changed"],
 )
+@pytest.mark.long
 def test_the_verdict_is_the_same_with_and_without_summaries(spark, tmp_path, monkeypatch, digest, classes):
     monkeypatch.setattr(tables, "SMALL", 60)  # many records in few transactions
     monkeypatch.setattr(tables, "_OF_A_BATCH", 0)

@@ -62,6 +62,7 @@ def found(folder: Path, mutant: str, cls: str) -> list[tuple[str, str]]:
     return steps
 
 
+@pytest.mark.long
 def test_an_input_that_was_lost(tmp_path: Path) -> None:
     steps = found(tmp_path, "lost-in-the-middle", "lost")
     assert ("outputs", "no output of it is visible under read_committed") in steps

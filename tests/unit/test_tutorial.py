@@ -9,6 +9,7 @@ from tests import tutorial
 NEED_A_CLUSTER = ("onceproof run ", "onceproof trace ", "pytest ")
 
 
+@pytest.mark.long
 def test_the_commands_that_need_no_cluster(tmp_path, monkeypatch):
     original = (paths.applications_dir() / "confluent-kafka" / "copier.py").read_text()
     reader, seeks_back = tutorial.Reader(tmp_path), []

@@ -44,6 +44,7 @@ def test_no_lint_follows_from_it(tmp_path, api):
 
 
 @pytest.mark.parametrize(("broken", "headline"), [(False, "unknown"), (True, "invalid: lost")])
+@pytest.mark.long
 def test_a_commit_that_was_not_decoded_is_no_aborted_read(spark, tmp_path, broken, headline):
     run, folder = DescribedRun(level=1), tmp_path / "run"
     if broken:

@@ -16,6 +16,7 @@ from decimal import Decimal
 import fastavro
 import pyarrow as pa
 import pyarrow.parquet as pq
+import pytest
 from google.protobuf.unknown_fields import UnknownFieldSet
 from pyspark.sql import functions as F
 from pyspark.sql.types import StructType
@@ -187,6 +188,7 @@ def records(column):
     return F.array(F.struct(F.lit(None).cast("binary").alias("key"), F.col(column).alias("value")))
 
 
+@pytest.mark.long
 def test_every_change_is_found_and_no_other_spelling(spark, tmp_path):
     columns = {"format": pa.string(), "order": ORDER, "original": pa.binary(), "output": pa.binary()}
     table = pa.Table.from_pylist(list(cases(random.Random(SEED))), pa.schema(columns | {"differs": pa.bool_()}))

@@ -238,6 +238,7 @@ def test_a_run_with_another_client_than_asked_for_says_nothing(
     assert [reason.kind for reason in results.reasons] == ["harness-error"] * reasons
 
 
+@pytest.mark.long
 def test_inputs_and_surplus_outputs_are_counted_apart(spark: SparkSession, good_run: GoodRun, tmp_path: Path) -> None:
     for number, copy_of in ((6, 2), (8, 2), (10, 4)):
         place = {name: good_run.output(number)[name] for name in ("partition", "offset")}

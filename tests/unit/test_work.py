@@ -44,7 +44,7 @@ class Standing(Run):
         self.plan = plan.make(parse(_RAW, where="test"), 1)
         self.names = Names(prefix="op-1", pipeline=self.plan.scenario.pipeline)
         everything = cast(Any, Noted(calls))
-        self.progress = self.cluster = self.history = self._nemesis = self._monitor = everything
+        self.progress = self.cluster = self.history = self._nemesis = self._monitor = self._ageing = everything
         processes = SimpleNamespace(
             preload=everything.preload, finish_generator=everything.finish_generator, replay=None
         )
