@@ -48,7 +48,7 @@ def judge(scenario: Scenario, came: RunOutcome) -> Met:
     if bug is None:
         return wanted
     refuted = _refuted(scenario.expect, came)
-    result: Result = "proved" if wanted.met else "refuted" if refuted.met else ""
+    result: Result = "refuted" if refuted.met else "proved" if wanted.met else ""  # both, if no symptom is expected
     affected = bug.affects(
         kafka=came.versions["kafka"],
         client=came.versions["client"],

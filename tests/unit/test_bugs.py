@@ -136,3 +136,7 @@ def test_a_stall_proves_a_bug_only_after_all_of_its_faults(kinds, more, result):
         client="java", kafka="4.2.0", version=2, word="unknown", reasons=reasons, events=Events([died, *more])
     )
     assert expectation.judge(bug("last-epoch-time-out"), outcome).result == result
+
+
+def test_a_valid_run_without_a_symptom_proves_nothing():
+    assert expectation.judge(bug("group-log-compacted"), came(kafka="4.1.0")).result == "refuted"
