@@ -43,7 +43,7 @@ def known_ids(pipeline: Pipeline, workers: int, app: _App | None) -> list[str]:
         return []
     if scope == "partition":
         return [f"{pipeline.prefix}-partition-{each}" for each in range(pipeline.sources[0].partitions)]
-    ids = (pipeline.stage_of(each).transactional_id.replace("{instance}", str(each)) for each in range(workers))
+    ids = map(pipeline.transactional_id_of, range(workers))
     return list(dict.fromkeys(ids)) if chosen or (app and app.transactional_id) else []
 
 

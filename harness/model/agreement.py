@@ -208,15 +208,15 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         return f"name: {spec.name} {capabilities.refusal(system, absent)}"
     if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
-    if problem := spec.unfit(scenario.pipeline, app=scenario.app is not None):
+    pipeline, app = scenario.pipeline, scenario.app is not None
+    if problem := spec.unfit(pipeline, app=app):
         return problem
     aged, bait = bool(scenario.cluster.aged), any(each.aborted for each in (scenario.load, *scenario.inputs.values()))
-    app = scenario.app is not None
-    if problem := topic_changes.problem(scenario.pipeline, spec, scenario.faults, app=app, aged=aged, bait=bait):
+    if problem := topic_changes.problem(pipeline, spec, scenario.faults, app=app, aged=aged, bait=bait):
         return problem
-    if scenario.app is not None and (problem := _wrong_phase(scenario.pipeline, spec)):
+    if app and (problem := _wrong_phase(pipeline, spec)):
         return problem
-    return targets.wrong(spec, scenario.workload, scenario.pipeline) or ""
+    return targets.wrong(spec, scenario.workload, pipeline) or ""
 
 
 def _wrong_phase(workload: Pipeline, spec: FaultSpec) -> str:

@@ -69,7 +69,7 @@ class Names:
 
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id of a worker."""
-        return self.pipeline.stage_of(worker).transactional_id.replace("{instance}", str(worker))
+        return self.pipeline.transactional_id_of(worker)
 
 
 def names_of_run(plan_digest: str, run_number: int, pipeline: Pipeline) -> Names:

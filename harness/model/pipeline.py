@@ -264,6 +264,10 @@ class Pipeline:
         """Return the stage to which a worker belongs."""
         return self.stages[self.schedule[worker % len(self.schedule)]]
 
+    def transactional_id_of(self, worker: int) -> str:
+        """Return the transactional id of a worker."""
+        return self.stage_of(worker).transactional_id.replace("{instance}", str(worker))
+
     def reads(self, stage: Stage) -> dict[str, int]:
         """Return the topics on the cluster that a stage reads, each with the partition index of its partition 0."""
         return {self.endpoints[name].location: self.endpoints[name].first_index for name in stage.reads}
