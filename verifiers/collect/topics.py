@@ -20,6 +20,10 @@ from onceproof.harness.record.provenance import HEADER
 from onceproof.verifiers.collect import segments
 from onceproof.verifiers.collect.segments import Replica
 
+HEADERS = (
+    "transform(from_json(string(header), 'array<struct<key: binary, value: binary>>'), "
+    "each -> struct(string(each.key) AS key, each.value AS value))"
+)
 BY_CONSUMER = 500_000  # offsets of a topic, up to which Kafka's own consumer reads it
 # Larger fetches outlive the young generation and are copied by the garbage collector. A fetch at the end of a partition
 # waits for new records, half a second by default, and closing the consumer waits for that fetch. The system sizes the
@@ -43,6 +47,7 @@ def read(
     *,
     intermediate: bool = False,
     named: str = "",
+    all_headers: bool = False,
     expiring: bool = False,
     deadline_s: int = 60,
     stored: Sequence[Replica] = (),
@@ -52,8 +57,9 @@ def read(
     `pinned` has entries with the keys topic, partition, start and end. The columns are partition, offset, key, value,
     number (of the input, as the value gives it), digest (of key and value, see `payload`), and told_0 to told_2: the
     provenance header as integers, in its longer form with `intermediate`; they are null if there is no such header or
-    more than one; timestamp_ms; and `header`, the value of the last header with the name `named`. Markers have no row;
-    under read_committed, aborted records have none either.
+    more than one; timestamp_ms; and `header`, the value of the last header with the name `named`, or with
+    `all_headers` all of them, as `HEADERS` reads them. Markers have no row; under read_committed, aborted records have
+    none either.
 
     A query over the frame fails if the log no longer holds the start of a range, unless it is `expiring`, or if no
     record arrives for `deadline_s` seconds before the end of the range is reached. If `stored` has a replica of each
@@ -68,7 +74,8 @@ def read(
         "number": str(NUMBER_DIGITS),
         "header": HEADER,
         "named": named,
-        "in_place": str(sum(each["end"] - each["start"] for each in mine) > BY_CONSUMER).lower(),
+        "all_headers": str(all_headers).lower(),
+        "in_place": str(not all_headers and sum(each["end"] - each["start"] for each in mine) > BY_CONSUMER).lower(),
         "expiring": str(expiring).lower(),
         "widths": ",".join(map(str, provenance.widths(intermediate=intermediate))),
     }

@@ -2,17 +2,21 @@ package onceproof;
 
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.Base64;
 import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
+import java.util.StringJoiner;
 import java.util.concurrent.TimeUnit;
 
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteBufferDeserializer;
 
 /**
@@ -90,6 +94,18 @@ final class ConsumerCursor extends Cursor {
     @Override
     int headers(Name name, Slice last) {
         return among(record.headers(), name, last);
+    }
+
+    /** All headers of the record as JSON, with names and values in Base64: [{"key":"YQ==","value":null}]. */
+    byte[] allHeaders() {
+        Base64.Encoder base64 = Base64.getEncoder();
+        StringJoiner all = new StringJoiner(",", "[", "]");
+        for (Header each : record.headers()) {
+            String name = base64.encodeToString(each.key().getBytes(StandardCharsets.UTF_8));
+            String bytes = each.value() == null ? "null" : '"' + base64.encodeToString(each.value()) + '"';
+            all.add("{\"key\":\"" + name + "\",\"value\":" + bytes + "}");
+        }
+        return all.toString().getBytes(StandardCharsets.UTF_8);
     }
 
     @Override

@@ -32,7 +32,7 @@ final class TopicReader implements PartitionReader<InternalRow> {
     private final int partitionField, offsetField, keyField, valueField, numberField, digestField, timestampField;
     private final int[] toldFields;
     private final long[] told = new long[3];
-    private final boolean headerAsked;
+    private final boolean headerAsked, allHeaders;
     private final int namedField;
     private final UnsafeRowWriter row;
     private final Slice header = new Slice();
@@ -57,6 +57,7 @@ final class TopicReader implements PartitionReader<InternalRow> {
         namedField = names.indexOf("header");
         named = name(options.get("named"));
         headerAsked = Arrays.stream(toldFields).anyMatch(field -> field >= 0);
+        allHeaders = "true".equals(options.get("all_headers"));
         row = new UnsafeRowWriter(columns.length, ROW_BYTES);
         record = options.containsKey("replicas") ? stored() : "true".equals(options.get("in_place"))
             ? new FetchCursor(options, new Fetcher.Range(options.get("topic"), range.partition(), -1, range.start(), range.end()))
@@ -119,7 +120,9 @@ final class TopicReader implements PartitionReader<InternalRow> {
         if (headerAsked) {
             writeTold();
         }
-        if (namedField >= 0) {
+        if (namedField >= 0 && allHeaders) {
+            row.write(namedField, ((ConsumerCursor) record).allHeaders());
+        } else if (namedField >= 0) {
             record.headers(named, header);
             write(namedField, header);
         }
