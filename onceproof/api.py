@@ -165,33 +165,45 @@ def reconcile(
     spark_master: str = _MASTER,
     progress: Progress | None = None,
     command: str = "onceproof.reconcile(…)",
+    max_lag_s: float = 900,
+    began_ms: int = 0,
+    accept: Sequence[str] = (),
+    payloads: bool = True,
+    state: StrPath | None = None,
+    horizon_s: float = 7 * 86_400,
 ) -> CompletedRun:
     """Compare inputs and outputs as `onceproof reconcile` does; `description` is its file, or that file's tables.
 
     Raises BadInput when a topic, table or group is missing or may not be read, and HarnessError when reading fails.
     """
-    from onceproof.harness.cluster import access
-    from onceproof.harness.model import reconciliation
-    from onceproof.suite import preflight, reconciling
+    from onceproof.suite import reconciling
     from onceproof.verifiers.reconcile.reading import Options
 
     given = isinstance(description, Mapping)
-    raw = description if isinstance(description, Mapping) else tables(Path(description))
-    wanted = reconciliation.parse(raw, where="reconcile" if given else str(description))
-    if (until_ms and (until_ms <= since_ms or wanted.by_key)) or (since_ms and wanted.by_key):
-        raise BadInput("reconcile: the window: allowed: an end after its beginning, and no window with a model by key")
-    if output_command_config and not output_bootstrap:
-        raise BadInput("reconcile: --output-command-config: allowed with --output-bootstrap")
-    preflight.machine(spark_master)
-    source = access.connection(bootstrap, _path(command_config))
-    target = access.connection(output_bootstrap, _path(output_command_config)) if output_bootstrap else source
-    progress = progress or Progress(quiet=True)
-    options = Options(since_ms=since_ms, until_ms=until_ms, wait_s=wait_s, say=progress.say)
-    parent = preflight.writable(Path(runs))
-    folder, judged = reconciling.execute(
-        wanted, source, target, options=options, runs=parent, master=spark_master, progress=progress, command=command
+    reconciler = reconciling.prepared(
+        description if isinstance(description, Mapping) else tables(Path(description)),
+        where="reconcile" if given else str(description),
+        source=(bootstrap, _path(command_config)),
+        target=(output_bootstrap, _path(output_command_config)),
+        options=Options(
+            since_ms=since_ms,
+            until_ms=until_ms,
+            wait_s=wait_s,
+            max_lag_s=max_lag_s,
+            began_ms=began_ms,
+            accept=accept,
+            payloads=payloads,
+        ),
+        runs=Path(runs),
+        master=spark_master,
+        progress=progress or Progress(quiet=True),
+        command=command,
     )
-    return CompletedRun(folder=folder, results=judged)
+    if state is None:
+        folder, judged = reconciler.whole()
+        return CompletedRun(folder=folder, results=judged)
+    with reconciler.state(Path(state), horizon_s) as held, reconciler.increment(held) as (folder, judged):
+        return CompletedRun(folder=folder, results=judged)
 
 
 def _path(path: StrPath | None) -> Path | None:

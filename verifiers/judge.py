@@ -1,6 +1,6 @@
-"""Judge the folder of a run or of an audit: from its sealed tables to its verdict.
+"""Judge the folder of a run, an audit or a reconciliation: from its sealed tables to its verdict.
 
-An audit's folder has only the tables of the logs, and one check. A run's has a plan and a history too.
+The folders of the last two have only tables, and one check. A run's has a plan and a history too.
 
 No cluster is needed, and judging the same folder again gives the same results. If the process is killed, the next one
 takes the results of the checks that were done (`result_cache`). Every check runs, whatever the other checks find. A
@@ -32,7 +32,7 @@ from onceproof.harness.model import plan, registry
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import long_history, manifest, snapshot
 from onceproof.harness.record.events import RunDescribed
-from onceproof.harness.record.examination import Examination
+from onceproof.harness.record.examination import Examination, Window
 from onceproof.harness.record.results import SAMPLES_MAX, CheckResult, Mode, Reason, Results, decide
 from onceproof.verifiers import examining, levels, lints, run_summary
 from onceproof.verifiers.audit import audit
@@ -42,6 +42,9 @@ from onceproof.verifiers.collect import summaries
 from onceproof.verifiers.evidence import sql_guard
 from onceproof.verifiers.evidence.check import Check, Need
 from onceproof.verifiers.evidence.tables import Tables, work
+from onceproof.verifiers.reconcile import evidence as reconciliation_evidence
+from onceproof.verifiers.reconcile import snapshot as reconciliation_snapshot
+from onceproof.verifiers.reconcile import verdict as reconciliation
 from onceproof.verifiers.result_cache import ResultCache
 from onceproof.verifiers.spark import executors, reading
 from onceproof.verifiers.spark import master as masters
@@ -89,10 +92,11 @@ def judge(
     if _PATTERN.search(where := str(folder) if at is None else at.uri):
         raise BadInput(f"{where}: Spark takes a path with one of *?[]{{}}\\ for a pattern; allowed: one without")
     files.replaceable(folder / "results.json")
-    if manifest.of_audit(folder):
+    if (of_audit := manifest.of_audit(folder)) or manifest.of_reconciliation(folder):
         if checks or workload:
-            raise BadInput(f"{folder}: an audit's folder; --check and --workload are allowed with that of a run")
-        return _of_audit(folder, master, say, at)
+            whose = "an audit's" if of_audit else "a reconciliation's"
+            raise BadInput(f"{folder}: {whose} folder; --check and --workload are allowed with that of a run")
+        return (_of_audit if of_audit else _of_reconciliation)(folder, master, say, at)
     planned, events = plan.read(folder / "plan.json"), long_history.read(folder / "history.jsonl")
     damage = _damage(folder)
     kept, checked, troubles = None, _Checked(reasons=damage), run_summary.recorded_reasons(events)
@@ -182,6 +186,26 @@ def _of_audit(folder: Path, master: str, say: Callable[[str], None] | None, at: 
         if at is not None:
             at.check_unchanged()
     return write_audit(done, folder, subject=found.subject, command=found.command)
+
+
+def _of_reconciliation(folder: Path, master: str, say: Callable[[str], None] | None, at: Storage | None) -> Results:
+    found, offered = reconciliation_snapshot.read(folder), reconciliation_evidence.taken(folder)
+    check = CheckResult(name="reconciliation", claim=reconciliation.CLAIM, reasons=_damage(folder))
+    examined = Examination(kind="reconciliation", subject=found.subject, window=Window())
+    if not check.reasons:
+        records, where = found.records, str(folder.absolute()) if at is None else at.uri
+        spark = offered.spark if offered else session(master, records=records)
+        if not offered:
+            reconciliation_evidence.adapt(spark, records)
+        if masters.elsewhere(master):
+            executors.check_run(spark, f"{where}/manifest.json", folder / "manifest.json")
+        work = partial(reconciliation.judge, offered or reconciliation_evidence.Evidence(spark, found, folder, where))
+        check, examined = examining.in_spark("reconciliation", work, spark, limit_s=limit_s(records), say=say)
+        if at is not None:
+            at.check_unchanged()
+    results = examining.results(check, level=1 + bool(found.model), command=found.command, guarantee=found.guarantee)
+    examining.write(folder, examined, results)
+    return results
 
 
 def write_audit(done: audit.Audit, folder: Path, *, subject: str, command: str) -> Results:

@@ -1,4 +1,4 @@
-"""Texts of others (reasons, names, what a client says) on a terminal and in files that do not allow every character."""
+"""Put things into messages: numbers, times, and texts of others, of which not every character can be shown."""
 
 
 def shown(text: str) -> str:
@@ -7,3 +7,14 @@ def shown(text: str) -> str:
     Each of them becomes U+FFFD; line breaks and tabs stay.
     """
     return "".join(each if each.isprintable() or each in "\n\t" else "\ufffd" for each in text)
+
+
+def counted(count: int, noun: str) -> str:
+    """Return a number with its noun: `1 input`, `1,200 inputs`."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def duration(seconds: float) -> str:
+    """Return a time in its largest unit of which it has two: `90 s`, `15 min`, `20 h`, `3 d`."""
+    unit, size = next((each for each in (("d", 86_400), ("h", 3_600), ("min", 60)) if seconds >= 2 * each[1]), ("s", 1))
+    return f"{seconds / size:,.0f} {unit}"

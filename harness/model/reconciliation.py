@@ -12,10 +12,12 @@
 So the description of an application can be used as it is. Its keys that say how to run it are left alone.
 """
 
+import hashlib
+import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 from pydantic import ConfigDict, Field, ValidationError
 
@@ -28,11 +30,21 @@ from onceproof.harness.model.numbering import SOURCES_MAX
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.pipeline import Expectation, Guarantee, Sink, Source
 from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.model.selector import Selector
 from onceproof.harness.model.spec import Strict
+
+Shape = Literal["each", "one-per-id", "last-per-key"]
 
 
 class _Input(LoadSpec):
     header_id: Selects = Field(default="", exclude=True)  # a run's inputs have no id in a header
+    content: Selects = ""
+
+
+class _Output(OutputSpec):
+    shape: Shape = "each"
+    content: Selects = ""
+    time: Selects = ""
 
 
 class _App(Strict):
@@ -44,14 +56,18 @@ class _App(Strict):
 
 class _File(Strict):
     inputs: dict[Name, _Input] = Field(min_length=1, max_length=SOURCES_MAX)
-    outputs: dict[Name, OutputSpec] = Field(min_length=1, max_length=10)
+    outputs: dict[Name, _Output] = Field(min_length=1, max_length=10)
     model: ModelSpec | None = None
     app: _App = _App()
 
 
 @dataclass(frozen=True, kw_only=True)
 class Reconciliation:
-    """Sources and sinks by their real names, and what is right. `group` is empty if no committed offsets are used."""
+    """Sources and sinks by their real names, and what is right. `group` is empty if no committed offsets are used.
+
+    `shapes` are by the names of sinks. `contents` and `times` say where records have these, by the names of their
+    tables, such as `outputs.invoices`.
+    """
 
     sources: tuple[Source, ...]
     sinks: tuple[Sink, ...]
@@ -59,6 +75,27 @@ class Reconciliation:
     group: str
     guarantee: Guarantee
     schema_registry: str
+    shapes: Mapping[str, Shape] = field(default_factory=dict, hash=False)
+    contents: Mapping[str, Selector] = field(default_factory=dict, hash=False)
+    times: Mapping[str, Selector] = field(default_factory=dict, hash=False)
+
+    @property
+    def id_is_payload(self) -> bool:
+        """Whether an id may be a whole value."""
+        ids = (*(each.id for each in self.sources), *(each.input for each in self.sinks))
+        return any(each and (each.kind == "sql" or each == Selector(kind="value")) for each in ids)
+
+    def digest(self, *, hashed: bool) -> str:
+        """Return a digest of all that the ids in a state depend on; `hashed` says that payloads are kept out of it."""
+
+        def at(selector: Selector | None) -> object:
+            return selector and (selector.kind, selector.text)
+
+        sources = [(each.location, at(each.id)) for each in self.sources]
+        sinks = [(each.location, at(each.input), each.sources, each.instead_of) for each in self.sinks]
+        contents = sorted((name, at(each)) for name, each in self.contents.items())
+        told = sources, sinks, sorted(self.shapes.items()), contents, hashed and self.id_is_payload
+        return hashlib.sha256(repr(told).encode()).hexdigest()
 
     @property
     def alternatives(self) -> list[tuple[Sink, ...]]:
@@ -70,6 +107,13 @@ class Reconciliation:
     def by_key(self) -> bool:
         """Whether the last output of each key is compared, and not the outputs of each input."""
         return self.expectation.compare != "each"
+
+
+def selects_many(selector: Selector) -> bool:
+    """Return whether a selector gives a record any number of ids: `json: $.items[*].id`, `sql: explode(…)`."""
+    if selector.kind == "sql":
+        return bool(re.match(r"\s*explode(_outer)?\s*\(", selector.text, re.IGNORECASE))
+    return selector.kind != "header" and "[*]" in selector.text
 
 
 def parse(raw: Mapping[str, Any], *, where: str) -> Reconciliation:
@@ -116,7 +160,39 @@ def _problem(file: _File) -> str:
             return f"outputs.{name}.instead_of: {each.instead_of:.80}; allowed: another output without instead_of"
         if each.jdbc == databases.OF_THE_RUN:
             return f"outputs.{name}.jdbc: allowed here: the URL of a database that exists"
+        if problem := _shape_problem(file, each):
+            return f"outputs.{name}.{problem}"
     return ""
+
+
+def _shape_problem(file: _File, output: _Output) -> str:
+    first = file.outputs[output.instead_of] if output.instead_of else output
+    ids = [compiler.selector_of(each) for each in (output.input, *(it.id for it in file.inputs.values())) if each]
+    if file.model and (output.shape != "each" or output.content or any(map(selects_many, ids))):
+        return "shape: allowed with a model: each, without content and without an array of ids"
+    if output.shape != "each" and output.each != "1" and (output.shape, output.each) != ("one-per-id", "0..1"):
+        return f"each: {output.each}; allowed with the shape {output.shape}: 1"
+    if output.time and not output.jdbc:
+        return "time: allowed for a table, since a record has its timestamp"
+    if output.instead_of and output.shape not in ("each", first.shape):
+        return f"shape: {output.shape}; allowed: that of {output.instead_of}"
+    return ""
+
+
+def _contents(file: _File, sources: tuple[Source, ...], sinks: tuple[Sink, ...]) -> dict[str, Selector]:
+    """Return where records have their content: in the same place on both sides, unless they say another."""
+    found = {}
+    for sink in sinks:
+        own = file.outputs[sink.name].content or (sink.instead_of and file.outputs[sink.instead_of].content)
+        if text := own or next(filter(None, (file.inputs[name].content for name in sink.sources)), ""):
+            found[f"outputs.{sink.name}"] = compiler.selector_of(text)
+            for name in sink.sources:
+                found.setdefault(f"inputs.{name}", compiler.selector_of(file.inputs[name].content or text))
+    ids = {f"inputs.{each.name}": each.id for each in sources} | {f"outputs.{each.name}": each.input for each in sinks}
+    for name, each in found.items():
+        if each.kind == "header" and (other := ids[name]) and other.kind == "header" and other != each:
+            raise BadInput(f"{name}.content: header: {each.text}; allowed: no header, since the id is in one")
+    return found
 
 
 def _compiled(file: _File) -> Reconciliation:
@@ -150,6 +226,9 @@ def _compiled(file: _File) -> Reconciliation:
         group=file.app.group,
         guarantee=file.app.guarantee,
         schema_registry=registry,
+        shapes={name: each.shape for name, each in file.outputs.items() if each.shape != "each"},
+        contents=_contents(file, tuple(sources), sinks),
+        times={f"outputs.{name}": compiler.selector_of(each.time) for name, each in file.outputs.items() if each.time},
     )
 
 

@@ -14,9 +14,10 @@ from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.base import files
 from onceproof.harness.record import documents
+from onceproof.harness.record.balance import Balance, Incident, Lag
 
 FILE = "examination.json"
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 _CONFIG = ConfigDict(extra="forbid")
 _MS_MAX = 253_402_300_799_000  # the end of the year 9999
 
@@ -62,13 +63,19 @@ class Window:
 
 @dataclass(frozen=True, kw_only=True)
 class Examination:
-    """The content of examination.json. `subject` says what was read, and `ids` has a row for each transactional id."""
+    """The content of examination.json. `subject` says what was read.
+
+    An audit has a row for each transactional id in `ids`, and a reconciliation has `balances`, `incidents` and `lags`.
+    """
 
     __pydantic_config__ = _CONFIG
     kind: Literal["audit", "reconciliation"]
     subject: str
     window: Window
     ids: Sequence[dict[str, Any]] = ()
+    balances: Sequence[Balance] = ()
+    incidents: Sequence[Incident] = ()
+    lags: Sequence[Lag] = ()
     schema_version: int = SCHEMA_VERSION
 
     def write(self, folder: Path) -> None:
@@ -78,8 +85,9 @@ class Examination:
 
 def read(folder: Path) -> Examination:
     """Read the file of a folder. Raises BadInput when it is missing, damaged or of an unknown schema version."""
-    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="`audit` and `reconcile` write it")
-    return documents.parse(folder / FILE, raw, TypeAdapter(Examination))
+    missing = "`audit` and `reconcile` write it"
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing=missing, older=[1])
+    return documents.parse(folder / FILE, {**raw, "schema_version": SCHEMA_VERSION}, TypeAdapter(Examination))
 
 
 def iso(timestamp_ms: int | None) -> str:

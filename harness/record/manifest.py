@@ -22,7 +22,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents, results
 
 SCHEMA_VERSION = 2
-AUDIT = "tables/logs.json"
+AUDIT, RECONCILIATION = "tables/logs.json", "tables/reconciliation.json"
 _NAME, _HISTORY = "manifest.json", "history.jsonl"
 _DOCUMENTS = ("plan.json", "pipeline.json", "workload.json")
 _JUDGED = ("results.json", *_DOCUMENTS, _HISTORY)
@@ -42,7 +42,7 @@ class _Seal:
 
 @dataclass(frozen=True, kw_only=True)
 class _Manifest:
-    """The content of manifest.json. `history` is None for an audit, and if a run was not collected completely."""
+    """The content of manifest.json. `history` is None unless it is that of a run that was collected completely."""
 
     __pydantic_config__ = ConfigDict(extra="forbid")
     files: Mapping[str, _Seal] = field(default_factory=dict)
@@ -56,13 +56,18 @@ _MANIFEST = TypeAdapter(_Manifest)
 
 def seal(folder: Path) -> None:
     """Write manifest.json for the present plan, workload, ledger, tables and history of a run or an audit."""
-    history = None if of_audit(folder) else _look(folder / _HISTORY)
+    history = None if of_audit(folder) or of_reconciliation(folder) else _look(folder / _HISTORY)
     _write(folder, _Manifest(files=_look_at(folder, _files(folder)), history=history))
 
 
 def of_audit(folder: Path) -> bool:
     """Return whether a folder has the tables of an audit, which has neither a plan nor a history."""
     return (folder / AUDIT).exists() and not (folder / _DOCUMENTS[0]).exists()
+
+
+def of_reconciliation(folder: Path) -> bool:
+    """Return whether a folder has the tables of a reconciliation, which has neither a plan nor a history."""
+    return (folder / RECONCILIATION).exists() and not (folder / _DOCUMENTS[0]).exists()
 
 
 def add(folder: Path, table: Path) -> None:
@@ -131,7 +136,7 @@ def check_results(folder: Path) -> None:
 
 def _collected(folder: Path) -> _Manifest:
     sealed = _read(folder)
-    if sealed.history is None and not of_audit(folder):
+    if sealed.history is None and not of_audit(folder) and not of_reconciliation(folder):
         raise BadInput(f"{folder / _NAME}: history: missing, because the run was not collected completely")
     return sealed
 

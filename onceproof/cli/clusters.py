@@ -49,6 +49,13 @@ def time_ms(text: str) -> int:
     return max(1, round(found * 1000))
 
 
+def age_s(text: str) -> int:
+    """An age or an interval, as seconds."""
+    if not (age := re.fullmatch(r"([1-9][0-9]{0,5})([smhd]?)", text)):
+        raise argparse.ArgumentTypeError(f"{text!r:.60}: allowed: a number of seconds, or one such as 5m, 12h, 2d")
+    return int(age[1]) * _SECONDS[age[2] or "s"]
+
+
 def rate(text: str) -> int:
     """Bytes a second."""
     if not (found := re.fullmatch(r"([1-9][0-9]{0,9})([kmg]?)(b(/s)?)?", text.lower())):

@@ -6,19 +6,33 @@
 Exit status: 0 if the window is valid, 1 if it is not or if that is not known, 2 for bad input, 3 if reading failed.
 """
 
+from __future__ import annotations
+
 import argparse
-from dataclasses import asdict
+import sys
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Any, get_args
+from tempfile import TemporaryDirectory
+from typing import TYPE_CHECKING, Any, NoReturn, get_args
 
 from onceproof.cli import clusters, commands, machine, values
-from onceproof.harness.base.errors import BadInput
+from onceproof.cli.reconciled import Reporter
+from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.model import selector
 from onceproof.harness.model.pipeline import Guarantee
+from onceproof.harness.record.balance import ACCEPTABLE
+
+if TYPE_CHECKING:
+    from onceproof.suite.reconciling import Reconciler
+    from onceproof.verifiers.reconcile.state import State
 
 _FORMATS = ("raw", "bytes", "text", "json", "avro", "protobuf")
-_OF_OPTIONS = ("input", "output", "id", "output_id", "each", "format", "output_format", "output_jdbc")
+_SHAPES = ("each", "one-per-id", "last-per-key")
+_SELECTORS = ("id", "output_id", "content", "output_content", "output_time")
+_OF_OPTIONS = ("input", "output", *_SELECTORS, "each", "shape", "format", "output_format", "output_jdbc")
 
 
 def add(subcommands: Any) -> None:
@@ -46,6 +60,13 @@ def add(subcommands: Any) -> None:
     parser.add_argument(
         "--each", metavar="N", help="how many outputs an input has, or a range such as 0..1 (default: 1)"
     )
+    shapes = "outputs for each input (default); one for each id; or the last value of each id, with tombstones"
+    parser.add_argument("--shape", choices=_SHAPES, help=f"what is right: {shapes}")
+    parser.add_argument(
+        "--content", metavar="SELECTOR", help="what tells the records with one id apart, such as a version"
+    )
+    parser.add_argument("--output-content", metavar="SELECTOR", help="where an output has that, if elsewhere")
+    parser.add_argument("--output-time", metavar="SELECTOR", help="where a row of a table has the time of its writing")
     parser.add_argument("--group", help="the consumer group, whose committed offsets say what is processed")
     parser.add_argument("--schema-registry", metavar="URL", help="the Schema Registry; {env:NAME} is a variable")
     parser.add_argument(
@@ -57,51 +78,117 @@ def add(subcommands: Any) -> None:
     parser.add_argument("--until", type=clusters.time_ms, default=0, metavar="TIME", help=until)
     wait = "seconds that an output may be in flight after its input counts as processed (default: 30)"
     parser.add_argument("--wait", type=values.between(0, 86_400), default=30, metavar="S", help=wait)
+    _add_accounting(parser)
+    _add_service(parser)
     parser.add_argument(
         "--runs", type=Path, default=Path("runs"), help="parent of the folder that is written (default: runs)"
     )
-    machine.add_json(parser, "the results and the window")
+    machine.add_json(parser, "the results, the balance and the incidents")
     values.add_spark_master(parser, "whose executors read the topics")
     parser.add_argument("--quiet", action="store_true", help="print the verdict only")
     parser.set_defaults(command=command)
 
 
+def _add_accounting(parser: argparse.ArgumentParser) -> None:
+    lag = "the age from which an input without an output is stalled, and no longer in flight (default: 15m)"
+    parser.add_argument("--max-lag", type=clusters.age_s, default=900, metavar="AGE", help=lag)
+    began = "when the pipeline first ran: earlier inputs need no output, and later ones do"
+    parser.add_argument("--began", type=clusters.time_ms, default=0, metavar="TIME", help=began)
+    accept = f"rows of the balance that do not make the verdict unknown: {', '.join(ACCEPTABLE)}"
+    rows = values.listed(values.one_of(ACCEPTABLE))
+    parser.add_argument("--accept", type=rows, action="extend", default=[], metavar="ROW,…", help=accept)
+    parser.add_argument(
+        "--no-payloads", action="store_true", help="write no key, value or header into any file, but ids"
+    )
+
+
+def _add_service(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--state", type=Path, metavar="FOLDER", help="go on where the last pass with this folder ended")
+    parser.add_argument(
+        "--every", type=clusters.age_s, metavar="AGE", help="go on at this interval, such as 5m, until stopped"
+    )
+    horizon = "how long a state keeps an id, and so finds a late duplicate (default: 7d)"
+    parser.add_argument("--horizon", type=clusters.age_s, default=7 * 86_400, metavar="AGE", help=horizon)
+    parser.add_argument(
+        "--prometheus", type=Path, metavar="FILE", help="write the balance and the lag as a text file of Prometheus"
+    )
+
+
 def command(options: argparse.Namespace) -> int:
-    """Reconcile, print the result, and return the exit status."""
-    from onceproof import api
-    from onceproof.harness.record import examination
-    from onceproof.report.documents import ReconciliationDocument
+    """Reconcile, once or again and again, print each result, and return the exit status."""
+    from onceproof.run.spark_turn import spark_turn
+    from onceproof.suite import preflight, reconciling
+    from onceproof.verifiers.reconcile.reading import Options
 
     if options.bootstrap is None:
         raise BadInput("reconcile: --bootstrap: missing; allowed: HOST:PORT")
     machine.check(options)
-    with Progress(quiet=options.quiet or machine.alone(options)) as progress:
-        done = api.reconcile(
+    if options.prometheus is not None:
+        preflight.writable_file(options.prometheus)
+    with spark_turn(), Progress(quiet=options.quiet or machine.alone(options)) as progress, ExitStack() as stack:
+        reconciler = reconciling.prepared(
             _tables(options),
-            bootstrap=options.bootstrap,
-            command_config=options.command_config,
-            output_bootstrap=options.output_bootstrap,
-            output_command_config=options.output_command_config,
-            since_ms=options.since,
-            until_ms=options.until,
-            wait_s=options.wait,
+            where=str(options.file or "reconcile"),
+            source=(options.bootstrap, options.command_config),
+            target=(options.output_bootstrap, options.output_command_config),
+            options=Options(
+                since_ms=options.since,
+                until_ms=options.until,
+                wait_s=options.wait,
+                max_lag_s=options.max_lag,
+                began_ms=options.began,
+                accept=options.accept,
+                payloads=not options.no_payloads,
+            ),
             runs=options.runs,
-            spark_master=options.spark_master,
+            master=options.spark_master,
             progress=progress,
             command=options.line,
         )
-    results, window = done.results, examination.read(done.folder).window
-    document = ReconciliationDocument(folder=str(done.folder), report=str(done.report), results=results, window=window)
-    machine.write_json(options, asdict(document))
-    if not machine.alone(options):
-        commands.say(f"reconciliation: {results.headline}")
-    if not machine.alone(options) and not options.quiet:
-        commands.say(", ".join(f"{count:,} {unit}" for unit, count in results.counts.items()))
-        clusters.print_outcome(results.findings, results.reasons, results.limits, window)
-        for table in sorted(done.folder.glob("*.parquet")):
-            commands.say(f"all {table.stem} records: {table}")
-        commands.say(f"report: {done.report}")
+        reporter = Reporter(options, ",".join(each.location for each in reconciler.wanted.sinks))
+        if options.state is None and not options.every:
+            with _failure_noted(reporter, {}):
+                folder, results = reconciler.whole()
+            reporter.report(folder, results, {each.cls: each.surplus or each.count for each in results.findings})
+            return commands.status(results)
+        path = options.state or Path(stack.enter_context(TemporaryDirectory(prefix=".state-", dir=options.runs)))
+        state = stack.enter_context(reconciler.state(path, options.horizon))
+        return (
+            _repeat(reconciler, state, reporter, options.every)
+            if options.every
+            else _increment(reconciler, state, reporter)
+        )
+
+
+@contextmanager
+def _failure_noted(reporter: Reporter, totals: Mapping[str, int]) -> Iterator[None]:
+    try:
+        yield
+    except Exception:
+        reporter.metrics(totals, up=False)
+        raise
+
+
+def _increment(reconciler: Reconciler, state: State, reporter: Reporter) -> int:
+    with _failure_noted(reporter, state.stored.totals), reconciler.increment(state) as (folder, results):
+        reporter.report(folder, results, state.stored.totals)
+        sys.stdout.flush()
     return commands.status(results)
+
+
+def _repeat(reconciler: Reconciler, state: State, reporter: Reporter, every_s: float) -> NoReturn:
+    """Make an increment in each period, until a signal comes. Only the first one ends the command by failing."""
+    first = True
+    while True:
+        began = time.monotonic()
+        try:
+            _increment(reconciler, state, reporter)
+        except (BadInput, HarnessError, OSError) as error:
+            if first:
+                raise
+            sys.stderr.write(f"onceproof: {commands.line(str(error))}; the next increment tries again\n")
+        first = False
+        time.sleep(max(0.0, began + every_s - time.monotonic()))
 
 
 def _tables(options: argparse.Namespace) -> dict[str, Any]:
@@ -122,14 +209,21 @@ def _of_options(options: argparse.Namespace) -> dict[str, Any]:
     def form(name: str | None) -> dict[str, Any]:
         return {"value_format": {"name": name, "registry": name in ("avro", "protobuf")}} if name else {}
 
-    for option, text in {"--id": options.id, "--output-id": options.output_id or options.id}.items():
+    for name in (name for name in _SELECTORS if getattr(options, name) is not None):
         try:
-            selector.parse(text)
+            selector.parse(getattr(options, name))
         except ValueError as error:
-            raise BadInput(f"reconcile: {option}: {error}") from None
+            raise BadInput(f"reconcile: --{name.replace('_', '-')}: {error}") from None
     output = {"input": options.output_id or options.id, "each": options.each or "1", "from_inputs": options.input}
     output |= {"jdbc": options.output_jdbc} if options.output_jdbc else form(options.output_format or options.format)
+    output |= {
+        "shape": options.shape or "each",
+        "content": options.output_content or "",
+        "time": options.output_time or "",
+    }
     return {
-        "inputs": {name: {"id": options.id, **form(options.format)} for name in options.input},
+        "inputs": {
+            name: {"id": options.id, "content": options.content or "", **form(options.format)} for name in options.input
+        },
         "outputs": dict.fromkeys(options.output, output),
     }

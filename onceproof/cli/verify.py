@@ -8,7 +8,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import audit, commands, machine, values
+from onceproof.cli import audit, commands, machine, reconciled, values
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
@@ -20,7 +20,7 @@ _WRITTEN = ("results.json", "report.html", "manifest.json", "examination.json")
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    verify = subcommands.add_parser("verify", help="judge the folder of a run or an audit again, without a cluster")
+    verify = subcommands.add_parser("verify", help="judge a folder of run, audit or reconcile again, without a cluster")
     verify.add_argument(
         "run", type=values.place, help="the folder, or the URI of one, such as s3a://bucket/runs/copy-1"
     )
@@ -50,7 +50,7 @@ def command(options: argparse.Namespace) -> int:
     if isinstance(options.run, Path):
         commands.run_folder(options.run, or_examination=True)
         if (options.run / "examination.json").exists() and not (options.run / "tables").is_dir():
-            allowed = "the folder of a run, or of an audit with tables/"
+            allowed = "the folder of a run, or one with tables/"
             raise BadInput(
                 f"{options.run}: `audit` or `reconcile` wrote this folder without tables; allowed: {allowed}"
             )
@@ -122,6 +122,8 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
         told = f"{storage.uri}/{Path(told).name}"
     if not machine.alone(options) and manifest.of_audit(folder):
         audit.print_audit(auditing.outcome(folder, results), problem or f"report: {told}")
+    elif not machine.alone(options) and manifest.of_reconciliation(folder):
+        reconciled.print_results(folder, results, problem or f"report: {told}")
     elif not machine.alone(options):
         commands.print_results(results)
         commands.say(problem or f"report: {told}")

@@ -14,6 +14,7 @@ from typing import Any
 
 from pydantic import ConfigDict
 
+from onceproof.harness.record.balance import Balance, Incident, Lag
 from onceproof.harness.record.examination import Window
 from onceproof.harness.record.results import Finding, Limit, Reason, Results, Verdict
 
@@ -99,6 +100,9 @@ class ReconciliationDocument:
     - `report`: the path of its report.
     - `results`: the content of its results.json.
     - `window`: the inputs that the verdict is about.
+    - `balances`: a balance for each output.
+    - `incidents`: the findings by time.
+    - `lags`: what waits in each input partition.
     - `schema_version`: the version of this document.
     """
 
@@ -107,4 +111,7 @@ class ReconciliationDocument:
     report: str
     results: Results
     window: Window
-    schema_version: int = SCHEMA_VERSION
+    balances: Sequence[Balance] = ()
+    incidents: Sequence[Incident] = ()
+    lags: Sequence[Lag] = ()
+    schema_version: int = 2

@@ -26,7 +26,7 @@ from onceproof.harness.record.events import (
 )
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Results
-from onceproof.report import embedded, explained, pages, sequence, timeline
+from onceproof.report import embedded, explained, incident_bars, pages, sequence, timeline
 from onceproof.report.junit import Case, junit
 from onceproof.report.timeline import FaultSpan
 
@@ -85,7 +85,12 @@ def write(folder: Path) -> Path:
 def _of_examination(folder: Path, judged: Results) -> str:
     """Return the page of an audit or a reconciliation."""
     template, tables = pages.environment().get_template("examination.html.j2"), folder.glob("*.parquet")
-    found = {"examination": examination.read(folder), "tables": {each.stem for each in tables}}
+    examined = examination.read(folder)
+    found = {
+        "examination": examined,
+        "tables": {each.stem for each in tables},
+        "timeline": incident_bars.timeline(examined),
+    }
     return template.render(results=judged, style=pages.text("style.css"), rows_open=_ROWS_OPEN, **found)
 
 

@@ -1,95 +1,200 @@
-"""Execute a reconciliation, and write its folder."""
+"""Execute a reconciliation, or one increment of it: record its folder, have it judged, and export what was found."""
 
 import shutil
-from contextlib import ExitStack, closing
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any, TypeVar
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, WorkloadError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import access
 from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.model import reconciliation
 from onceproof.harness.model.reconciliation import Reconciliation
-from onceproof.harness.record.examination import Examination
-from onceproof.harness.record.results import CheckResult, Results
+from onceproof.harness.record import results
+from onceproof.harness.record.balance import ACCEPTABLE
+from onceproof.harness.record.results import Results
 from onceproof.report import report
 from onceproof.run.room import new_folder
-from onceproof.verifiers import examining
-from onceproof.verifiers.reconcile import outcome
+from onceproof.suite import preflight
+from onceproof.verifiers import examining, judge
+from onceproof.verifiers.reconcile import evidence, state_file
+from onceproof.verifiers.reconcile.export import export
 from onceproof.verifiers.reconcile.reading import Options
-from onceproof.verifiers.reconcile.reconcile import reconcile
+from onceproof.verifiers.reconcile.recording import record
+from onceproof.verifiers.reconcile.state import State
+from onceproof.verifiers.reconcile.state_file import Stored
 from onceproof.verifiers.reconcile.topics import Topics
 from onceproof.verifiers.spark import executors
 from onceproof.verifiers.spark import master as masters
-from onceproof.verifiers.spark.session import SMALL, adapt, session
+from onceproof.verifiers.spark.session import let_go, session
 from onceproof.verifiers.spark.time_limit import limit_s
 
 _RECORD_BYTES = 1_000  # for the time limit
 _WAITS = 10  # the limit has room for so many waits
-_ROWS_EACH = 5  # its aggregates are small, so a task takes so many times the usual number of rows
+T = TypeVar("T")
 
 
-def execute(
-    wanted: Reconciliation,
-    source: Connection,
-    target: Connection,
-    *,
-    options: Options,
-    runs: Path,
-    master: str,
-    progress: Progress,
-    command: str,
-) -> tuple[Path, Results]:
-    """Compare the inputs on the cluster `source` with the outputs on `target`; return the new folder and its results.
+@dataclass(frozen=True, kw_only=True)
+class Reconciler:
+    """Compares the inputs on the cluster `source` with the outputs on `target`, and writes folders below `runs`.
 
-    Raises BadInput when a topic, table or group is missing or may not be read, and HarnessError when reading fails. No
-    folder is left then.
+    Its methods raise BadInput when a topic, table or group is missing or may not be read, and HarnessError when reading
+    fails. No folder is left then, and a state stays as it was.
     """
-    with ExitStack() as admins:
-        reached = {}
-        for each in dict.fromkeys((source, target)):
-            access.brokers(each)
-            reached[each] = admins.enter_context(closing(Admin(each, name="onceproof", patient=True)))
-        inputs = Topics.of(source, reached[source], (each.location for each in wanted.sources))
-        outputs = Topics.of(target, reached[target], (each.location for each in wanted.sinks if each.kind == "topic"))
-        if wanted.group:
-            inputs.committed(wanted.group)
-        records = sum(sum(each.high().values()) - sum(each.starts().values()) for each in (inputs, outputs))
-        spark = session(master, records=records)
-        adapt(spark, rows=records // _ROWS_EACH, few=records <= SMALL)
-        folder = new_folder(runs, "reconciliation").absolute()
-        limit = limit_s(records, read_bytes=records * _RECORD_BYTES) + _WAITS * options.wait_s
+
+    wanted: Reconciliation
+    source: Connection
+    target: Connection
+    options: Options
+    runs: Path
+    master: str
+    progress: Progress
+    command: str
+
+    @property
+    def subject(self) -> str:
+        """What is compared, in words."""
+        wanted = self.wanted
+        inputs, outputs = (", ".join(each.location for each in side) for side in (wanted.sources, wanted.sinks))
+        there = f" at {self.target.bootstrap}" if self.target != self.source else ""
+        group = f", by the group {wanted.group}" if wanted.group else ""
+        return f"{inputs} at {self.source.bootstrap} against {outputs}{there}{group}"
+
+    def whole(self) -> tuple[Path, Results]:
+        """Compare the window; return the new folder and its results."""
+        with self._topics() as topics:
+            folder = new_folder(self.runs, "reconciliation").absolute()
+            return folder, self._compare(topics, folder, None)[0]
+
+    @contextmanager
+    def state(self, folder: Path, horizon_s: float) -> Iterator[State]:
+        """Hold the state in a folder, which is made if it is not there."""
+        if self.wanted.expectation.model or self.options.until_ms:
+            raise BadInput("reconcile: --state and --every: allowed without a model, and without --until")
+        if self.runs.resolve().is_relative_to(folder.resolve()):
+            raise BadInput(f"--state {folder}: --runs is inside of it; allowed: a folder of its own")
+        with state_file.locked(preflight.writable(folder)):
+            digest = self.wanted.digest(hashed=not self.options.payloads)
+            yield State(folder.absolute(), digest=digest, subject=self.subject, horizon_s=horizon_s)
+
+    @contextmanager
+    def increment(self, state: State) -> Iterator[tuple[Path, Results]]:
+        """Compare what is new, and give the folder and its results to the block, which reports them.
+
+        If a process ended before it had reported an increment that was not valid, the block gets that one.
+        """
+        if state.stored.unreported and self._published(state)[1].verdict == "valid":
+            state.commit(replace(state.stored, unreported=""))
+        if not state.stored.unreported:
+            with self._topics() as topics:
+                state.check(topics)
+                work = state.folder / state_file.WORK
+                shutil.rmtree(work, ignore_errors=True)
+                work.mkdir(mode=0o700)
+                judged, stored = self._compare(topics, work, state)
+            assert stored is not None
+            if judged.verdict == "valid":  # hundreds a day
+                shutil.rmtree(work / "tables")
+            state.commit(replace(stored, unreported=str(new_folder(self.runs, "reconciliation").absolute())), work)
+        yield self._published(state)
+        state.commit(replace(state.stored, unreported=""))
+
+    @staticmethod
+    def _published(state: State) -> tuple[Path, Results]:
+        work, folder = state.folder / state_file.WORK, Path(state.stored.unreported)
+        shutil.copytree(work, folder, dirs_exist_ok=True)
+        return folder, results.read(folder / "results.json")
+
+    @contextmanager
+    def _topics(self) -> Iterator[tuple[Topics, Topics]]:
+        wanted, source, target = self.wanted, self.source, self.target
+        with ExitStack() as admins:
+            reached = {}
+            for each in dict.fromkeys((source, target)):
+                access.brokers(each)
+                reached[each] = admins.enter_context(closing(Admin(each, name="onceproof", patient=True)))
+            inputs = Topics.of(source, reached[source], (each.location for each in wanted.sources))
+            outputs = Topics.of(
+                target, reached[target], (each.location for each in wanted.sinks if each.kind == "topic")
+            )
+            if wanted.group:
+                inputs.committed(wanted.group)
+            yield inputs, outputs
+
+    def _compare(
+        self, topics: tuple[Topics, Topics], folder: Path, state: State | None
+    ) -> tuple[Results, Stored | None]:
+        spark = None
         try:
-            if masters.elsewhere(master):
+            records = sum(
+                each.records_from(read)
+                for each, read in zip(topics, state.positions() if state else ({}, {}), strict=True)
+            )
+            records += state.stored.open.records if state and state.stored.open else 0
+            spark = session(self.master, records=records)
+            evidence.adapt(spark, records)
+            if masters.elsewhere(self.master):
                 executors.check_folder(spark, folder)
-            work = lambda: reconcile(spark, wanted, inputs, outputs, folder, options)  # noqa: E731
-            done = examining.in_spark("reconciliation", work, spark, source, target, limit_s=limit, say=progress.far)
+            limit = limit_s(records, read_bytes=records * _RECORD_BYTES) + _WAITS * self.options.wait_s
+            running, secured, say = spark, (self.source, self.target), self.progress.far
+
+            def in_spark(work: Callable[[], T]) -> T:
+                return examining.in_spark("reconciliation", work, running, *secured, limit_s=limit, say=say)
+
+            about = {"subject": self.subject, "command": self.command}
+            found, reading = in_spark(lambda: record(running, self.wanted, topics, folder, self.options, about, state))
+            evidence.offer(found)
+            judged = judge.judge(folder, master=self.master, say=say)
+            in_spark(lambda: export(found, reading, payloads=self.options.payloads))
+            report.write(folder)
+            return judged, in_spark(lambda: state.advanced(found, reading, judged.findings)) if state else None
         except BaseException as error:
             shutil.rmtree(folder, ignore_errors=True)
             if isinstance(error, WorkloadError):  # a table does not exist
                 raise BadInput(str(error)) from None
             raise
-    shutil.rmtree(folder / "tables")  # the ids of all records, and with a model their contents
-    check = CheckResult(
-        name="reconciliation",
-        claim=outcome.CLAIM,
-        findings=done.findings,
-        reasons=done.reasons,
-        compared=done.compared,
-        limits=done.limits,
-    )
-    judged = examining.results(
-        check, level=1 + bool(wanted.expectation.model), command=command, guarantee=wanted.guarantee
-    )
-    examining.write(
-        folder, Examination(kind="reconciliation", subject=_subject(wanted, source, target), window=done.window), judged
-    )
-    report.write(folder)
-    return folder, judged
+        finally:
+            if spark is not None:
+                with suppress(Exception):  # the session may have died, which has been reported then
+                    let_go(spark)
 
 
-def _subject(wanted: Reconciliation, source: Connection, target: Connection) -> str:
-    inputs, outputs = (", ".join(each.location for each in side) for side in (wanted.sources, wanted.sinks))
-    there = f" at {target.bootstrap}" if target != source else ""
-    group = f", by the group {wanted.group}" if wanted.group else ""
-    return f"{inputs} at {source.bootstrap} against {outputs}{there}{group}"
+def prepared(
+    tables: Mapping[str, Any],
+    *,
+    where: str,
+    source: tuple[str, Path | None],
+    target: tuple[str | None, Path | None],
+    options: Options,
+    runs: Path,
+    master: str,
+    progress: Progress,
+    command: str,
+) -> Reconciler:
+    """Check a description, which `where` names, and the options. Clusters are their servers and their properties.
+
+    Raises BadInput.
+    """
+    wanted, since_ms, until_ms = reconciliation.parse(tables, where=where), options.since_ms, options.until_ms
+    if (until_ms and (until_ms <= since_ms or wanted.by_key)) or (since_ms and wanted.by_key):
+        raise BadInput("reconcile: the window: allowed: an end after its beginning, and no window with a model by key")
+    if target[1] and not target[0]:
+        raise BadInput("reconcile: --output-command-config: allowed with --output-bootstrap")
+    if unknown := [each for each in options.accept if each not in ACCEPTABLE]:
+        raise BadInput(f"reconcile: accept: {unknown[0]!r:.60}; allowed: {', '.join(ACCEPTABLE)}")
+    preflight.machine(master)
+    inputs = access.connection(*source)
+    return Reconciler(
+        wanted=wanted,
+        source=inputs,
+        target=access.connection(target[0], target[1]) if target[0] else inputs,
+        options=replace(options, say=progress.say),
+        runs=preflight.writable(runs),
+        master=master,
+        progress=progress,
+        command=command,
+    )

@@ -40,7 +40,7 @@ from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, FaultSpec, RandomSpec, When, WorkloadSpec
-from onceproof.harness.record import events, examination, exploration, results, tables
+from onceproof.harness.record import balance, events, examination, exploration, results, tables
 from onceproof.report import documents
 from onceproof.report.table import Table
 from onceproof.suite.matrix import Cell
@@ -81,6 +81,10 @@ _DOCUMENTS: Mapping[str, type] = {
     "`soak`": documents.SoakDocument,
     "`audit`": documents.AuditDocument,
     "`reconcile`": documents.ReconciliationDocument,
+    "A balance": balance.Balance,
+    "An incident": balance.Incident,
+    "A range of an incident": balance.InputRange,
+    "A lag": balance.Lag,
     "A window": examination.Window,
     "A partition of a window": examination.OffsetRange,
     "`explore`": exploration.Exploration,

@@ -13,7 +13,8 @@ from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.model.reconciliation import Reconciliation
 from onceproof.verifiers.collect import selection
 from onceproof.verifiers.evidence import contents, model_rows
-from onceproof.verifiers.reconcile.records import Records, log_of, offset_of
+from onceproof.verifiers.reconcile.places import log_of, offset_of
+from onceproof.verifiers.reconcile.records import Records
 from onceproof.verifiers.spark import values, views
 
 
@@ -24,9 +25,10 @@ def rows(
     named = {}
     for each in wanted.sources:
         frame = only(inputs.frame(each)) if each.tracked else inputs.frame(each)
-        named[each.view] = contents.view(
-            inputs.located(frame).withColumnRenamed("place", "number"), each, inputs.schemas
-        )
+        frame = inputs.located(frame).withColumnRenamed("place", "number")
+        if "age" in frame.columns:  # `needs_last_values_only`
+            frame = frame.withColumns({name: F.expr(f"{name} - (bigint(age) << 44)") for name in ("number", "offset")})
+        named[each.view] = contents.view(frame, each, inputs.schemas)
     first = next(iter(named.values()))
     try:
         found = views.query(
@@ -37,6 +39,29 @@ def rows(
     if (needed := "key" if wanted.by_key else "number") not in found.columns:
         raise BadInput(f"model.sql: it returns {', '.join(found.columns)}; allowed: also the column {needed}")
     return found if "topic" in found.columns else found.withColumn("topic", F.lit(wanted.sinks[0].name))
+
+
+def needs_last_values_only(wanted: Reconciliation, inputs: Records) -> bool:
+    """Return whether the model stays the same if each input is preceded by older ones with its key.
+
+    One has its value, and one that of another input.
+    """
+
+    def with_older(frame: DataFrame) -> DataFrame:
+        other = "lead(value) IGNORE NULLS OVER (PARTITION BY shiftright(place, 16) ORDER BY place)"
+        both = frame.selectExpr("*", f"array(value, coalesce({other}, value)) AS older")
+        older = both.withColumn("older", F.explode("older"))
+        return frame.withColumn("age", F.lit(0)).unionByName(
+            older.withColumns({"value": F.col("older"), "timestamp_ms": F.lit(1), "age": F.lit(1)}).drop("older")
+        )
+
+    real, aged = rows(wanted, inputs), rows(wanted, inputs, with_older)
+    compared = (
+        each.select("key", "topic", values.model_row(each.schema, _compared(wanted, each).names))
+        for each in (real, aged)
+    )
+    before, after = compared
+    return before.exceptAll(after).unionAll(after.exceptAll(before)).isEmpty()
 
 
 def corrupted(wanted: Reconciliation, model: DataFrame, inputs: DataFrame, outputs: Records, sink: Sink) -> DataFrame:

@@ -5,35 +5,57 @@ has its outputs in what is read, unless they are in flight, and an output has it
 """
 
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from pyspark.sql import SparkSession
 
+from onceproof.harness.model.pipeline import Sink, Source
 from onceproof.harness.model.reconciliation import Reconciliation
+from onceproof.harness.model.selector import Selector
+from onceproof.verifiers.reconcile.ids import Selectors
 from onceproof.verifiers.reconcile.records import Records
+from onceproof.verifiers.reconcile.snapshot import Log, Side
 from onceproof.verifiers.reconcile.topics import Offsets, Topics, settle
 
 _EARLIER_MS = 3_600_000  # the first look begins so long before the window
 _TRANSACTION_S = 90.0  # the default transaction.timeout.ms, and the time that a coordinator takes to abort
+_ALL_ROWS = 1 << 44  # the end of a table
 
 
 @dataclass(frozen=True, kw_only=True)
 class Options:
-    """The window by the inputs' timestamps (0: as far as they reach), and how long an output may be in flight."""
+    """The options of `onceproof reconcile` that are no part of the description. Times of 0 are not given."""
 
     since_ms: int = 0
     until_ms: int = 0
     wait_s: float = 30.0
     say: Callable[[str], None] = lambda _: None
+    max_lag_s: float = 900.0
+    began_ms: int = 0
+    accept: Sequence[str] = ()
+    payloads: bool = True
+
+
+@dataclass(kw_only=True)
+class _Extent:
+    """The offsets of one side. Below `resumed`, earlier increments have read."""
+
+    resumed: Offsets
+    first: Offsets = field(default_factory=dict)
+    window_from: Offsets = field(default_factory=dict)
+    first_end: Offsets = field(default_factory=dict)
+    end: Offsets = field(default_factory=dict)
+    high: Offsets = field(default_factory=dict)
+    whole_from: Offsets = field(default_factory=dict)
 
 
 class Reading:
-    """What has been read so far.
+    """What has been read so far. `resumed` has the offsets of the inputs and of the outputs at which to go on.
 
-    `committed`, and `starts` and `ends` of the window, are by the logs of the inputs. `kept` says what has kept outputs
-    from being readable, after `settle`.
+    `committed`, `starts` of the window and `ends` of the first look are by the logs of the inputs. `kept` says what has
+    kept outputs from being readable, after `settle`. Before `read_from_ms`, not all records have been read.
     """
 
     def __init__(
@@ -44,36 +66,55 @@ class Reading:
         outputs: Topics,
         tables: Path,
         options: Options,
+        resumed: tuple[Offsets, Offsets] = ({}, {}),
     ) -> None:
         self._spark, self._wanted, self._options = spark, wanted, options
-        registry, contents = wanted.schema_registry, bool(wanted.expectation.model)
-        self.inputs = Records(spark, inputs, wanted.sources, tables / "inputs", registry=registry, contents=contents)
-        self.outputs = Records(spark, outputs, wanted.sinks, tables / "outputs", registry=registry, contents=contents)
+        keys, hashed = bool(inputs.compacted() or outputs.compacted()), not options.payloads and wanted.id_is_payload
+
+        def records(side: str, topics: Topics, endpoints: Sequence[Source] | Sequence[Sink]) -> Records:
+            return Records(
+                spark,
+                topics,
+                endpoints,
+                tables / side,
+                registry=wanted.schema_registry,
+                contents=bool(wanted.expectation.model),
+                selectors={each.name: _selectors(wanted, side, each) for each in endpoints},
+                keys=keys,
+                hashed=hashed,
+            )
+
+        self.inputs, self.outputs = records("inputs", inputs, wanted.sources), records("outputs", outputs, wanted.sinks)
         self.committed = self.inputs.logs(inputs.committed(wanted.group)) if wanted.group else None
         self.starts: dict[int, int] = {}
         self.ends: dict[int, int] = {}
-        self.kept = ""
+        self.kept, self.read_from_ms, self.now_ms = "", 0, 0
         self._pinned_at = time.monotonic()
-        self._read: dict[Records, tuple[Offsets, Offsets]] = {}
+        self._extents = {self.outputs: _Extent(resumed=resumed[1]), self.inputs: _Extent(resumed=resumed[0])}
 
     def window(self) -> None:
-        """Read the window, and a little before it. A model gets all inputs, since it may look at earlier ones."""
-        since_ms, until_ms = self._options.since_ms, self._options.until_ms
-        for records in (self.outputs, self.inputs):
-            topics = records.topics
-            ends, whole = topics.stable(), not since_ms or (records is self.inputs and self._wanted.expectation.model)
-            self._read[records] = topics.starts() if whole else topics.at(since_ms - _EARLIER_MS, ends), ends
-            records.read(*self._read[records], tables=True)
-        topics, (starts, ends) = self.inputs.topics, self._read[self.inputs]
-        self.starts = self.inputs.logs(topics.at(since_ms, ends) if since_ms else starts)
-        self.ends = self.inputs.logs(topics.at(until_ms, ends) if until_ms else ends)
+        """Read from a little before the window on. A model gets all inputs, since it may look at earlier ones."""
+        since_ms = self._options.since_ms
+        self.read_from_ms = max(1, since_ms - _EARLIER_MS) if since_ms else 0
+        self.now_ms = round(time.time() * 1000)  # how long reading takes is no part of an input's age
+        for records, extent in self._extents.items():
+            topics, whole = records.topics, not since_ms or (records is self.inputs and self._wanted.expectation.model)
+            ends = extent.first_end = topics.stable()
+            extent.first = self._oldest(records) if whole else topics.at(self.read_from_ms, ends)
+            extent.window_from = topics.at(since_ms, ends) if since_ms else extent.first
+            self._read(records, extent.first, ends)
+        extent = self._extents[self.inputs]
+        self.starts, self.ends = self.inputs.logs(extent.window_from), self.inputs.logs(extent.first_end)
 
     def older(self) -> None:
         """Read what is before that."""
-        if self._options.since_ms:
-            self._options.say("reading the records before the window, which may explain what was found")
-            for records, (starts, _) in self._read.items():
-                records.read(records.topics.starts(), starts)
+        if self.read_from_ms:
+            self._options.say("reading the records before the window")
+            for records, extent in self._extents.items():
+                oldest = {place: min(start, extent.first[place]) for place, start in self._oldest(records).items()}
+                records.read(oldest, extent.first)
+                extent.first = oldest
+            self.read_from_ms = 0
 
     def settle(self) -> None:
         """Wait until the outputs of the processed inputs can be read."""
@@ -84,5 +125,71 @@ class Reading:
 
     def later(self) -> None:
         """Read what has come since the window was read."""
-        for records, (_, ends) in self._read.items():
-            records.read(ends, records.topics.stable(), tables=True)
+        for records, extent in self._extents.items():
+            self._read(records, extent.end, records.topics.stable())
+
+    def gaps(self) -> None:
+        """Read what explains the offsets without a committed record: aborted inputs, and how far the cleaner came."""
+        self.inputs.read_aborted(self._extents[self.inputs].first, self._extents[self.inputs].end)
+        for records, extent in self._extents.items():
+            extent.whole_from = records.topics.whole_from(self._spark, extent.first)
+
+    def positions(self) -> tuple[Offsets, Offsets]:
+        """Return the offsets of the inputs and of the outputs at which the next increment goes on."""
+        return self._extents[self.inputs].end, self._extents[self.outputs].end
+
+    def side(self, records: Records) -> Side:
+        """Return the inputs or the outputs as they were read."""
+        extent, topics, tracked = self._extents[records], records.topics, records is self.inputs and self.committed
+        starts, stable = topics.starts(), topics.stable()
+        retention = {name: topics.retention_ms(name) for name in {t for (t, _), start in starts.items() if start}}
+        logs = []
+        for log in records.logs(extent.end):
+            at = records.partition(log)
+            # What expired after the first offset was chosen may have gone unread. An increment has read it at once.
+            unread = extent.first[at] if at in extent.resumed else starts[at]
+            whole_from = extent.whole_from.get(at, 0)
+            logs.append(
+                Log(
+                    log=log,
+                    start=starts[at],
+                    removed=max(0, unread - extent.resumed.get(at, 0)),
+                    window_from=extent.window_from[at],
+                    first_end=extent.first_end[at],
+                    end=extent.end[at],
+                    high=extent.high[at],
+                    blocked=extent.first_end[at] == stable[at] < extent.high[at],
+                    committed=tracked.get(log) if tracked else None,
+                    cleaned_below=whole_from if whole_from > max(starts[at], extent.first[at]) else 0,
+                    retention_ms=retention.get(at[0]),
+                )
+            )
+        numbered = list(enumerate(records.endpoints))
+        tables = [n for n, each in numbered if each.kind == "table"]
+        logs += [Log(log=records.log(records.endpoints[n], 0), first_end=_ALL_ROWS) for n in tables]
+        return Side(
+            names=records.names,
+            logs=logs,
+            tables=tables,
+            tracked=[n for n, each in numbered if tracked and isinstance(each, Source) and each.tracked],
+            keyed=[n for n, each in numbered if _id(each) == Selector(kind="key")],
+        )
+
+    def _oldest(self, records: Records) -> Offsets:
+        resumed = self._extents[records].resumed
+        return {place: max(start, resumed.get(place, 0)) for place, start in records.topics.starts().items()}
+
+    def _read(self, records: Records, starts: Offsets, ends: Offsets) -> None:
+        extent = self._extents[records]
+        extent.end, extent.high = {place: max(end, starts[place]) for place, end in ends.items()}, records.topics.high()
+        records.read(starts, extent.end, tables=True)
+        records.read_unstable(extent.end, extent.high)
+
+
+def _id(endpoint: object) -> Selector | None:
+    return endpoint.input if isinstance(endpoint, Sink) else endpoint.id if isinstance(endpoint, Source) else None
+
+
+def _selectors(wanted: Reconciliation, side: str, endpoint: Source | Sink) -> Selectors:
+    table = f"{side}.{endpoint.name}"
+    return Selectors(id=_id(endpoint), content=wanted.contents.get(table), time=wanted.times.get(table))

@@ -1,47 +1,41 @@
-"""Read the inputs or the outputs of a reconciliation into a table of its folder, a range at a time.
-
-A row has `place`, `timestamp_ms` and `id`, and with a model also key, value and header. `place` is one integer for the
-number of the source or sink, the partition and the offset, so that Spark aggregates it fast; without the offset it is
-the *log* of a record.
-"""
+"""Read the inputs or the outputs of a reconciliation into a table of its folder, a range at a time."""
 
 import shutil
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import reduce
 from pathlib import Path
 from typing import Any
 
-from pyspark.errors import AnalysisException
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.errors import BadInput
-from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.described import Isolation, Partition
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model.pipeline import Endpoint, Sink, Source
-from onceproof.verifiers.collect import database, schemas, selection
+from onceproof.verifiers.collect import database, schemas
 from onceproof.verifiers.collect import topics as source
 from onceproof.verifiers.collect.parquet import write
+from onceproof.verifiers.reconcile import places
+from onceproof.verifiers.reconcile.ids import Selectors, identified
+from onceproof.verifiers.reconcile.places import OFFSET_BITS, log_of
+from onceproof.verifiers.reconcile.snapshot import ABORTED, COLUMNS, COMMITTED, RECORDS, UNSTABLE
 from onceproof.verifiers.reconcile.topics import Offsets, Topics, ranges
 from onceproof.verifiers.spark.frames import rows, small
 
-OFFSET_BITS, _PARTITION_BITS = 44, 15
+ROWS = "rows"  # the part with the rows of databases
 _SAMPLED = 100
 _CONTENT = ("key", "value", "header")
-
-
-def log_of(place: str) -> str:
-    """Return the SQL for the log of a place."""
-    return f"shiftright({place}, {OFFSET_BITS})"
-
-
-def offset_of(place: str) -> str:
-    """Return the SQL for the offset of a place."""
-    return f"({place} & {(1 << OFFSET_BITS) - 1}L)"
+# JSON in the registry's wire format. No JSON begins with a zero byte, and it is read without its schema.
+_UNFRAMED = "IF(length(value) > 5 AND substring(value, 1, 1) = X'00', substring(value, 6), value)"
+Frames = Sequence[tuple[Source | Sink, DataFrame]]
 
 
 class Records:
-    """What has been read of some sources or sinks. `schemas` has the writers' schemas that their records name."""
+    """What has been read of some sources or sinks. `schemas` has the writers' schemas that their records name.
+
+    `counts` has the number of committed records in each part of the table. With `contents`, Spark keeps their keys,
+    values and headers for a model. `selectors` are by name; `keys` and `hashed` are as for `ids.identified`.
+    """
 
     def __init__(
         self,
@@ -52,36 +46,66 @@ class Records:
         *,
         registry: str,
         contents: bool,
+        selectors: Mapping[str, Selectors] | None = None,
+        keys: bool = False,
+        hashed: bool = False,
     ) -> None:
-        self.topics, self.endpoints = topics, endpoints
+        self.topics, self.endpoints, self.folder = topics, endpoints, folder
+        self.names = [each.location for each in endpoints]
         self.schemas: dict[int, Codec] = {}
         self.counts: dict[Path, int] = {}
-        self._spark, self._folder, self._registry = spark, folder, registry
-        self._columns = ["place", "timestamp_ms", "id", *(_CONTENT if contents else ())]
-        self._schema = "place bigint, timestamp_ms bigint, id string, key binary, value binary, header binary"
+        self._spark, self._registry, self._how = spark, registry, {"keys": keys, "hashed": hashed}
+        self._selectors = selectors or {
+            each.name: Selectors(id=each.input if isinstance(each, Sink) else each.id) for each in endpoints
+        }
+        self._contents: dict[Path, DataFrame] | None = {} if contents else None
 
     def read(self, starts: Offsets, ends: Offsets, *, tables: bool = False) -> None:
-        """Add these ranges of the topics. With `tables`, the tables of databases are read, anew."""
-        parts = {f"part-{len(self.counts)}": self._of_topics(starts, ends)}
-        parts["rows"] = [self._of_table(each) for each in self.endpoints if each.kind == "table" and tables]
-        # The last records of the partitions name all schemas, as a rule. If they do not, the topics are read for them.
-        last = {place: max(start, ends.get(place, 0) - _SAMPLED) for place, start in starts.items()}
-        self.schemas |= schemas.of_records(self._registry, self._of_topics(last, ends))
-        for name, frames in ((name, frames) for name, frames in parts.items() if frames):
-            self._write(self._folder / name, frames)
-            if self._names_other_schemas(self._folder / name):
-                self.schemas |= schemas.of_records(self._registry, frames)
-                self._write(self._folder / name, frames)
+        """Add the committed records in these ranges of the topics. With `tables`, those of databases are read, anew."""
+        self._add(f"part-{len(self.counts)}", self._of_topics(starts, ends, empty=not self.counts), starts, ends)
+        if tables:
+            self._add(ROWS, [(each, self._of_table(each)) for each in self.endpoints if each.kind == "table"], {}, {})
 
-    def _write(self, target: Path, frames: Sequence[tuple[Source | Sink, DataFrame]]) -> None:
+    def read_unstable(self, stable: Offsets, high: Offsets) -> None:
+        """Put the records behind the last stable offsets in the place of those that were there before."""
+        shutil.rmtree(self.folder / "unstable", ignore_errors=True)
+        self._add("unstable", self._of_topics(stable, high, "read_uncommitted"), stable, high, UNSTABLE)
+
+    def read_aborted(self, starts: Offsets, ends: Offsets) -> None:
+        """Add the aborted records of these ranges, whose committed ones have been read."""
+        if sum(self.counts.values()) != sum(each["end"] - each["start"] for each in ranges(starts, ends)):
+            committed, frames = self.frame().select("place"), self._of_topics(starts, ends, "read_uncommitted")
+            aborted = [(each, frame.join(committed, "place", "left_anti")) for each, frame in frames]
+            self._add("aborted", aborted, {}, {}, ABORTED)
+
+    def _add(self, name: str, frames: Frames, starts: Offsets, ends: Offsets, status: int = COMMITTED) -> None:
+        if not frames:
+            return
+        if status == COMMITTED:
+            # The last records of the partitions name all schemas, as a rule. If not, the topics are read for them.
+            last = {place: max(start, ends.get(place, 0) - _SAMPLED) for place, start in starts.items()}
+            self.schemas |= schemas.of_records(self._registry, self._of_topics(last, ends))
+        self._write(self.folder / name, frames, status)
+        if self._names_other_schemas(self.folder / name):
+            self.schemas |= schemas.of_records(self._registry, frames)
+            self._write(self.folder / name, frames, status)
+
+    def _write(self, target: Path, frames: Frames, status: int) -> None:
         shutil.rmtree(target, ignore_errors=True)
+        kept = self._contents is not None and status == COMMITTED
+        constants = {"status": F.lit(status), "comparison": F.lit(None).cast("int")}
         named = (
-            self._identified(each, frame).select(
-                *self._columns, schemas.names_another(each, self.schemas).alias("other")
-            )
+            self._identified(each, frame)
+            .withColumns(constants)
+            .select(*COLUMNS, *(_CONTENT if kept else ()), schemas.names_another(each, self.schemas).alias("other"))
             for each, frame in frames
         )
-        self.counts[target] = write(reduce(DataFrame.unionAll, named), target)
+        found = reduce(DataFrame.unionAll, named)
+        if kept and self._contents is not None:
+            found = self._contents[target] = found.localCheckpoint()
+        count = write(found.drop(*_CONTENT), target)
+        if status == COMMITTED:
+            self.counts[target] = count
 
     def _names_other_schemas(self, table: Path) -> bool:
         if not any(map(schemas.parts_with_ids, self.endpoints)):
@@ -89,16 +113,16 @@ class Records:
         return not self._spark.read.schema("other boolean").parquet(str(table)).where("other").isEmpty()
 
     def frame(self, *only: Endpoint) -> DataFrame:
-        """Return the rows so far, of all sources or sinks or of these."""
-        found = self._spark.read.schema(self._schema).parquet(*map(str, self.counts))
-        numbers = [self._number(each) for each in only]
-        return (
-            found.where(F.expr(f"shiftright(place, {OFFSET_BITS + _PARTITION_BITS})").isin(numbers)) if only else found
-        )
+        """Return the committed records so far, of all sources or sinks or of these."""
+        if self._contents:
+            found = reduce(DataFrame.unionAll, self._contents.values()).drop("other")
+        else:
+            found = self._spark.read.schema(RECORDS).parquet(*map(str, self.counts))
+        return found.where(F.expr(places.endpoint_of("place")).isin(list(map(self._number, only)))) if only else found
 
     def log(self, endpoint: Endpoint, partition: int) -> int:
         """Return the log of a partition."""
-        return (self._number(endpoint) << _PARTITION_BITS) + partition
+        return places.log(self._number(endpoint), partition)
 
     def logs(self, offsets: Offsets) -> dict[int, int]:
         """Return offsets by the logs of their partitions."""
@@ -109,35 +133,37 @@ class Records:
 
     def partition(self, log: int) -> Partition:
         """Return the topic or table and the partition of a log."""
-        return self.endpoints[log >> _PARTITION_BITS].location, log & ((1 << _PARTITION_BITS) - 1)
+        return places.partition(self.names, log)
 
     def located(self, frame: DataFrame) -> DataFrame:
         """Add topic, partition and offset to rows with a `place`."""
-        names = F.array(*(F.lit(each.location) for each in self.endpoints))
-        return frame.withColumns(
-            {
-                "topic": names[F.expr(f"int(shiftright(place, {OFFSET_BITS + _PARTITION_BITS}))")],
-                "partition": F.expr(f"int({log_of('place')} & {(1 << _PARTITION_BITS) - 1})"),
-                "offset": F.expr(offset_of("place")),
-            }
-        )
+        return places.located(self.names, frame)
 
     def whole(self, wanted: DataFrame) -> DataFrame:
-        """Return rows with topic, partition, offset, timestamp, id, and key and value unless these have expired."""
+        """Return rows with topic, partition, offset, timestamp and id, and unless expired key, value and headers."""
         wanted = wanted.select("place", "timestamp_ms", "id")
         spans = rows(wanted.groupBy(F.expr(log_of("place")).alias("log")).agg(F.min("place"), F.max("place")))
         mask = (1 << OFFSET_BITS) - 1
         first = {self.partition(log): low & mask for log, low, _ in spans}
-        frames = self._of_topics(first, {self.partition(log): (high & mask) + 1 for log, _, high in spans})
-        contents = [frame.select("place", "key", "value") for _, frame in frames]
-        contents += [
-            self.frame(each).select("place", "key", "value") for each in self.endpoints if each.kind == "table"
-        ]
+        pinned = ranges(first, {self.partition(log): (high & mask) + 1 for log, _, high in spans})
+        contents = []
+        for each in self.endpoints:
+            if each.kind == "table":
+                frame = self._row_contents(each, wanted)
+            else:
+                frame = self._read(each, pinned, "read_committed", all_headers=True)
+            contents.append(frame.selectExpr("place", "key", "value", f"{source.HEADERS} AS headers"))
         found = reduce(DataFrame.unionAll, contents).join(wanted.select("place").distinct(), "place", "left_semi")
         timestamp = "timestamp_millis(timestamp_ms) AS timestamp"
         return self.located(wanted.join(found, "place", "left")).selectExpr(
-            "topic", "partition", "offset", timestamp, "id", "key", "value"
+            "topic", "partition", "offset", timestamp, "id", "key", "value", "headers"
         )
+
+    def _row_contents(self, sink: Source | Sink, wanted: DataFrame) -> DataFrame:
+        """Return rows of a table by the places that they had, which change with every row that is added."""
+        before = self.frame(sink).join(wanted.select("place"), "place", "left_semi").select("place", "id", "digest")
+        now = self._identified(sink, self._of_table(sink)).drop("place").dropDuplicates(["id", "digest"])
+        return before.join(now, ["id", "digest"])
 
     def bounds(self, by_log: dict[int, int], name: str) -> DataFrame:
         """Return a small frame with `log` and an offset under this name."""
@@ -149,27 +175,30 @@ class Records:
     def _place(self, endpoint: Endpoint) -> Column:
         return F.expr(f"shiftleft({self.log(endpoint, 0)}L + partition, {OFFSET_BITS}) + offset")
 
-    def _of_topics(self, starts: Offsets, ends: Offsets) -> list[tuple[Source | Sink, DataFrame]]:
+    def _read(
+        self, topic: Endpoint, pinned: Sequence[Mapping[str, Any]], isolation: Isolation, **how: Any
+    ) -> DataFrame:
+        frame = source.read(
+            self._spark, self.topics.connection, topic.location, pinned, isolation, expiring=True, **how
+        )
+        return frame.withColumn("place", self._place(topic))
+
+    def _of_topics(
+        self, starts: Offsets, ends: Offsets, isolation: Isolation = "read_committed", *, empty: bool = False
+    ) -> Frames:
         pinned, frames = ranges(starts, ends), []
         for each in (each for each in self.endpoints if each.kind == "topic"):
-            if not self.counts or any(one["topic"] == each.location for one in pinned):
-                header = each.header if isinstance(each, Sink) else each.id.text if each.id else ""
-                options: dict[str, Any] = {"named": header, "expiring": True}
-                frame = source.read(
-                    self._spark, self.topics.connection, each.location, pinned, "read_committed", **options
-                )
-                frames.append((each, frame.withColumn("place", self._place(each))))
+            if empty or any(one["topic"] == each.location for one in pinned):
+                header = self._selectors[each.name].header or (each.header if isinstance(each, Sink) else "")
+                frame = self._read(each, pinned, isolation, named=header)
+                if self._registry and each.value.format == "json" and not each.value.registry:
+                    frame = frame.withColumn("value", F.expr(_UNFRAMED))
+                frames.append((each, frame))
         return frames
 
-    def _of_table(self, sink: Source | Sink) -> tuple[Source | Sink, DataFrame]:
-        self._columns = [*self._columns[:3], *_CONTENT]  # a row cannot be read again by its place
+    def _of_table(self, sink: Source | Sink) -> DataFrame:
         frame = database.read(self._spark, sink.url, sink.location)
-        return sink, frame.withColumns({"place": self._place(sink), "timestamp_ms": F.lit(None).cast("bigint")})
+        return frame.withColumns({"place": self._place(sink), "timestamp_ms": F.lit(None).cast("bigint")})
 
     def _identified(self, endpoint: Source | Sink, frame: DataFrame) -> DataFrame:
-        selector = endpoint.input if isinstance(endpoint, Sink) else endpoint.id
-        found = F.lit(None).cast("string") if selector is None else selection.text(selector, endpoint, self.schemas)
-        try:
-            return frame.withColumn("id", found)
-        except AnalysisException as error:
-            raise BadInput(f"the id of {endpoint.location}: {str(error).splitlines()[0][:300]}") from None
+        return identified(frame, endpoint, self._selectors[endpoint.name], self.schemas, **self._how)

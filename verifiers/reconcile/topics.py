@@ -70,15 +70,40 @@ class Topics:
             raise BadInput(f"group {group[:250]}: it has no committed offsets of {self.partitions[0][0]}{alike}")
         return found
 
-    def whole_from(self, spark: SparkSession) -> Offsets:
-        """Return the offset of each partition below which retention or compaction may have removed records.
+    def records_from(self, offsets: Offsets) -> int:
+        """Return how many offsets the partitions have from these on."""
+        starts = self.starts()
+        return sum(max(0, end - max(starts[place], offsets.get(place, 0))) for place, end in self.high().items())
 
-        The batches of a topic are read for it, unless the topic is known not to be compacted.
-        """
+    def ids(self) -> dict[str, str]:
+        """Return the id of each topic."""
+        return {name: each.id for name, each in self.admin.describe({topic for topic, _ in self.partitions}).items()}
+
+    def compacted(self) -> set[str]:
+        """Return the topics that are not known to be free of compaction."""
         names = {topic for topic, _ in self.partitions}
         with suppress(AdminError):  # the principal may not describe configurations
             names = {name for name in names if self.admin.topic_setting(name, "cleanup.policy") != "delete"}
-        starts, ends = self.starts(), {place: end for place, end in self.high().items() if place[0] in names}
+        return names
+
+    def retention_ms(self, topic: str) -> int | None:
+        """Return the age at which the records of a topic expire; None unless nothing else is known to remove them."""
+        with suppress(AdminError, ValueError):
+            age_ms, size = (int(self.admin.topic_setting(topic, f"retention.{each}")) for each in ("ms", "bytes"))
+            if age_ms >= 0 and size < 0 and "delete" in self.admin.topic_setting(topic, "cleanup.policy"):
+                return age_ms
+        return None
+
+    def whole_from(self, spark: SparkSession, first: Offsets | None = None) -> Offsets:
+        """Return the offset of each partition below which retention or compaction may have removed records.
+
+        The batches of a topic are read for it, from the offsets `first` on, unless it is known not to be compacted.
+        """
+        names, starts = (
+            self.compacted(),
+            {place: max(at, (first or {}).get(place, 0)) for place, at in self.starts().items()},
+        )
+        ends = {place: end for place, end in self.high().items() if place[0] in names and starts[place] < end}
         ranges = [fetched.Range(topic=t, partition=p, start=starts[t, p], end=end) for (t, p), end in ends.items()]
         if not ranges:
             return starts

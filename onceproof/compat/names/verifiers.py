@@ -52,6 +52,10 @@ MODULES: dict[str, tuple[str, ...]] = {
     "verifiers.order": ("verifiers.checks.order",),
     "verifiers.protection": ("verifiers.checks.protection", "verifiers.evidence.unprotected_writes"),
     "verifiers.readers": ("verifiers.checks.readers", "verifiers.evidence.inconsistent_reads"),
+    **{
+        f"verifiers.reconcile.{name}": (f"compat.reconcile.{name}",)
+        for name in ("counts", "expiry", "outcome", "reconcile")
+    },
     "verifiers.replicas": ("verifiers.checks.replicas", "verifiers.evidence.replica_divergence"),
     "verifiers.transactions": ("verifiers.checks.transactions",),
     "verifiers.verify": ("verifiers.judge",),
@@ -66,6 +70,8 @@ NAMES: dict[str, dict[str, str]] = {
     },
     "suite.auditing": {"save": "compat.markers.audit:save_audit"},
     "suite.examining": {"save": "compat.markers.audit:save_examination"},
+    "suite.reconciling": _from("compat.reconcile.reconcile", "execute"),
+    "verifiers.reconcile.records": _from("verifiers.reconcile.places", "offset_of"),
     "verifiers.audit.checkpoints": {"Noted": "Checkpoints", "Notes": "DirectoryCheckpoints"},
     "verifiers.audit.copies": {
         **_from("compat.markers.audit", "Copies", "read_states"),

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Mapping
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.reconcile.counts import Counts
-from onceproof.verifiers.reconcile.records import Records, log_of, offset_of
+from onceproof.compat.reconcile.counts import Counts
+from onceproof.verifiers.reconcile.places import log_of, offset_of
+from onceproof.verifiers.reconcile.records import Records
 from onceproof.verifiers.spark.frames import rows
 
 NEVER = 1 << 62

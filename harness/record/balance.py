@@ -1,0 +1,124 @@
+"""What a reconciliation has made of the records of its window: the balance, the incidents, and the lag."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from pydantic import ConfigDict
+
+_CONFIG = ConfigDict(extra="forbid")
+ROWS: Mapping[str, str] = {
+    "matched": "matched",
+    "compared-by-key": "compared by key",
+    "lost": "lost",
+    "duplicate": "duplicate",
+    "aborted-input": "from an aborted input",
+    "corrupted": "corrupted",
+    "in-flight": "in flight",
+    "stalled": "stalled",
+    "expired": "expired",
+    "compacted": "compacted",
+    "before-pipeline": "before the pipeline began",
+    "without-id": "without an id",
+    "undecodable": "undecodable",
+    "without-input": "without an input",
+    "undecided": "undecided",
+}
+"""The rows of a balance: their names in JSON and in options, and their words."""
+ACCEPTABLE = tuple(list(ROWS)[list(ROWS).index("stalled") :])  # the rows that can make a verdict `unknown`
+
+
+@dataclass(frozen=True, kw_only=True)
+class Balance:
+    """Every record of the window, each in one row.
+
+    - `output`: the output topic or table, and those that take records in its place.
+    - `inputs`: the number of inputs in each row.
+    - `outputs`: the number of outputs in each row.
+    """
+
+    __pydantic_config__ = _CONFIG
+    output: str
+    inputs: Mapping[str, int]
+    outputs: Mapping[str, int]
+
+    @property
+    def lines(self) -> list[tuple[str, str, str]]:
+        """Words, inputs and outputs of the rows that have records, and of their sum."""
+        numbers = [(words, self.inputs[row], self.outputs[row]) for row, words in ROWS.items()]
+        total = "all", sum(self.inputs.values()), sum(self.outputs.values())
+        shown = [*(each for each in numbers if any(each[1:])), total]
+        return [(words, f"{inputs:,}", f"{outputs:,}") for words, inputs, outputs in shown]
+
+
+@dataclass(frozen=True, kw_only=True)
+class InputRange:
+    """Inputs of one partition that an incident concerns.
+
+    - `topic`: their topic.
+    - `partition`: their partition.
+    - `start`: the offset of the first one.
+    - `end`: the offset behind the last one.
+    - `inputs`: their number.
+    """
+
+    __pydantic_config__ = _CONFIG
+    topic: str
+    partition: int
+    start: int
+    end: int
+    inputs: int
+
+    @property
+    def line(self) -> str:
+        """The range in words."""
+        offsets = f"offset {self.start}" if self.end == self.start + 1 else f"offsets {self.start} to {self.end - 1}"
+        return f"{self.topic}/{self.partition} {offsets}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Incident:
+    """Findings of one class that are close in time.
+
+    - `cls`: the class.
+    - `output`: the output that it concerns, as in the balance.
+    - `inputs`: the number of inputs.
+    - `since`: when the first lost input, or the first output too many, was written, in ISO 8601; empty if not known.
+    - `until`: when the last one was.
+    - `pattern`: `gap`, `new-partition`, `rewind` or `read-uncommitted`; empty if the records show none.
+    - `says`: what the pattern means.
+    - `ranges`: the inputs. Of a partition with many ranges, one range spans them.
+    """
+
+    __pydantic_config__ = _CONFIG
+    cls: str
+    output: str
+    inputs: int
+    since: str
+    until: str
+    pattern: str
+    says: str
+    ranges: Sequence[InputRange]
+
+    @property
+    def when(self) -> str:
+        """Its times in words."""
+        return self.since if self.since == self.until else f"{self.since} to {self.until}"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Lag:
+    """The inputs of a partition that wait for their outputs.
+
+    - `output`: the output that they wait for, as in the balance.
+    - `topic`: their topic.
+    - `partition`: their partition.
+    - `inputs`: their number.
+    - `age_s`: the age of the oldest one; 0 if none waits.
+    """
+
+    __pydantic_config__ = _CONFIG
+    output: str
+    topic: str
+    partition: int
+    inputs: int
+    age_s: float

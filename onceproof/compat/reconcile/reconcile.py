@@ -1,0 +1,60 @@
+"""The functions that compared and judged at once."""
+
+import shutil
+from pathlib import Path
+from typing import Any
+
+from pyspark.sql import SparkSession
+
+from onceproof.compat.reconcile.outcome import Reconciled
+from onceproof.harness.base.connection import Connection
+from onceproof.harness.base.progress import Progress
+from onceproof.harness.model.reconciliation import Reconciliation
+from onceproof.harness.record.results import Results
+from onceproof.suite.reconciling import Reconciler
+from onceproof.verifiers.reconcile import verdict
+from onceproof.verifiers.reconcile.export import export
+from onceproof.verifiers.reconcile.reading import Options
+from onceproof.verifiers.reconcile.recording import record
+from onceproof.verifiers.reconcile.topics import Topics
+
+
+def reconcile(
+    spark: SparkSession, wanted: Reconciliation, inputs: Topics, outputs: Topics, folder: Path, options: Options
+) -> Reconciled:
+    """Compare, and write the tables into `folder`. Raises BadInput for a wrong model, and errors of Spark and Kafka."""
+    shutil.rmtree(folder / "tables", ignore_errors=True)
+    try:
+        evidence, reading = record(
+            spark, wanted, (inputs, outputs), folder.absolute(), options, {"subject": "", "command": ""}
+        )
+        check, examined = verdict.judge(evidence)
+        export(evidence, reading, payloads=True)
+    finally:
+        spark.catalog.clearCache()
+    lists: dict[str, Any] = {name: list(getattr(check, name)) for name in ("findings", "reasons", "limits")}
+    return Reconciled(**lists, compared=check.compared, window=examined.window)
+
+
+def execute(
+    wanted: Reconciliation,
+    source: Connection,
+    target: Connection,
+    *,
+    options: Options,
+    runs: Path,
+    master: str,
+    progress: Progress,
+    command: str,
+) -> tuple[Path, Results]:
+    """Compare the inputs on the cluster `source` with the outputs on `target`; return the folder and its results."""
+    return Reconciler(
+        wanted=wanted,
+        source=source,
+        target=target,
+        options=options,
+        runs=runs,
+        master=master,
+        progress=progress,
+        command=command,
+    ).whole()

@@ -1,0 +1,48 @@
+"""Decide whether compaction has removed the partner of a record that has none.
+
+The cleaner removes a record only if a later one has its key, or if it is an old tombstone. So the last value of a key
+is never excused, and neither is a record that the cleaner has not reached.
+"""
+
+from collections.abc import Mapping
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.verifiers.reconcile import places
+from onceproof.verifiers.reconcile.evidence import NEVER, STABLE, Evidence
+from onceproof.verifiers.reconcile.pairs import Measures
+from onceproof.verifiers.reconcile.snapshot import TOMBSTONE, Comparison
+
+
+def with_cleaned(
+    evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]
+) -> DataFrame:
+    """Add `cleaned`: whether the cleaner may have removed a record's partner; null if its key is not known."""
+    (outputs_ms, output_key), (inputs_ms, input_key) = (
+        _reach(evidence, comparison, of, inputs=each) for each in (False, True)
+    )
+    if outputs_ms == inputs_ms == -NEVER:
+        return records.withColumn("cleaned", F.lit(False))
+    keyed = records.withColumn("key", F.expr(f"IF(input, {output_key}, {input_key})"))
+    # Records whose key is not known stay apart, so that no task gets them all.
+    of_key = "OVER (PARTITION BY input, coalesce(key, string(place)))"
+    order, paired = "struct(written_ms, place)", f"{STABLE} AND IF(input, outputs, inputs) > 0"
+    replaced = f"max(IF({paired}, {order}, NULL)) {of_key} > {order}"
+    deleted = f"max_by(kind, IF({STABLE}, {order}, NULL)) {of_key} = {TOMBSTONE} AND NOT bool_or({paired}) {of_key}"
+    reached = f"coalesce(partner_ms <= IF(input, {outputs_ms}L, {inputs_ms}L), {inputs_ms > -NEVER})"
+    cleaned = f"{reached} AND IF(key IS NULL, NULL, coalesce({replaced}, false) OR coalesce({deleted}, false))"
+    return keyed.selectExpr(*records.columns, f"{cleaned} AS cleaned")
+
+
+def _reach(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures], *, inputs: bool) -> tuple[int, str]:
+    """Return up to which `partner_ms` one side is cleaned, and SQL for the key that a record of the other has there."""
+    side = evidence.snapshot.inputs if inputs else evidence.snapshot.outputs
+    logs = [each.log for each in evidence.logs(comparison, inputs=inputs) if each.cleaned_below]
+    times = []
+    for each in (of.get(log if inputs else ~log) for log in logs):
+        time_ms = each and (each.cleaned_output_ms if inputs else each.cleaned_ms)
+        times.append(NEVER if each is None or time_ms is None else time_ms + each.jitter_ms + each.disorder_ms)
+    keys_stay = any(each.singles for each in of.values()) and not any(each.rekeyed for each in of.values())
+    is_id = all(places.endpoint(log) in side.keyed for log in logs)
+    return max(times, default=-NEVER), "id" if is_id else "string(grouping)" if keys_stay else "string(NULL)"

@@ -1,0 +1,175 @@
+"""The tables of a reconciliation as frames, and what the judge makes of one comparison of them."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import functions as F
+
+from onceproof.verifiers.reconcile import places
+from onceproof.verifiers.reconcile.places import endpoint_of, log_of, offset_of
+from onceproof.verifiers.reconcile.snapshot import (
+    ABORTED,
+    CARRIED,
+    COMMITTED,
+    EXPECTED,
+    RECORDS,
+    UNDECODABLE,
+    UNSTABLE,
+    WRITTEN_OFF,
+    Comparison,
+    Log,
+    Snapshot,
+)
+from onceproof.verifiers.spark import session
+from onceproof.verifiers.spark.frames import small
+
+NEVER = 1 << 62
+AHEAD_MS = 3_600_000  # a timestamp that is further in the future says nothing
+STABLE = f"status NOT IN ({UNSTABLE}, {ABORTED})"
+_ROWS_EACH = 5  # its aggregates are small, so a task takes so many times the usual number of rows
+_OUTPUTS_MAX = 20  # of an input that a model has not seen
+
+
+@dataclass(frozen=True, kw_only=True)
+class Tally:
+    """The records of one log in one row of the balance. `why` names what leaves those of `undecided` open.
+
+    `log` is None if the outputs of all logs are counted together. `first` and `last` are offsets, and `oldest_ms` is
+    the time from which the age of inputs that wait is counted.
+    """
+
+    input: bool
+    row: str
+    count: int
+    log: int | None = None
+    why: str = ""
+    first: int = 0
+    last: int = 0
+    first_ms: int | None = None
+    last_ms: int | None = None
+    oldest_ms: int | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Account:
+    """One comparison. `records` has each record with its row (`rows.labelled`); None if all are matched or in flight.
+
+    `processed` is the offset of each log of inputs below which they are processed, and `ran` says whether an input had
+    an output. `vague_ids` have several inputs that nothing tells apart.
+    """
+
+    comparison: Comparison
+    tallies: Sequence[Tally]
+    records: DataFrame | None = None
+    processed: Mapping[int, int] = field(default_factory=dict)
+    ran: bool = True
+    vague_ids: int = 0
+
+
+@dataclass(eq=False)
+class Evidence:
+    """A reconciliation's folder, which Spark reads below the URI `at`. `accounts` keeps what has been computed."""
+
+    spark: SparkSession
+    snapshot: Snapshot
+    folder: Path
+    at: str
+    accounts: dict[int, Account] = field(default_factory=dict)
+
+    def table(self, name: str, columns: str) -> DataFrame:
+        """Return a table with all its parts."""
+        return self.spark.read.schema(columns).option("recursiveFileLookup", "true").parquet(f"{self.at}/tables/{name}")
+
+    def logs(self, comparison: Comparison, *, inputs: bool) -> list[Log]:
+        """Return the logs of the inputs, or of the outputs, of a comparison."""
+        side, numbers = (
+            (self.snapshot.inputs, comparison.sources) if inputs else (self.snapshot.outputs, comparison.sinks)
+        )
+        return [each for each in side.logs if places.endpoint(each.log) in numbers]
+
+    def tracked(self, log: Log) -> bool:
+        """Return whether a group's offsets say how far a log of inputs is processed."""
+        return places.endpoint(log.log) in self.snapshot.inputs.tracked
+
+    def by_log(self, values: Mapping[int, Sequence[int | None]], *names: str) -> DataFrame:
+        """Return a small frame of numbers to join by `log`."""
+        columns = ", ".join(f"{name} bigint" for name in ("log", *names))
+        return F.broadcast(small(self.spark, ((log, *each) for log, each in values.items()), columns))
+
+    def within(self, time_ms: str) -> str:
+        """Return the SQL for whether a time is in the window."""
+        since_ms, until_ms = self.snapshot.since_ms, self.snapshot.until_ms
+        return f"({time_ms} >= {since_ms or -NEVER}L AND {time_ms} < {until_ms or NEVER}L)"
+
+    def records(self, comparison: Comparison) -> DataFrame:
+        """Return the inputs and outputs of a comparison, with the columns of `RECORDS` and these:
+
+        input          whether it is one
+        log, offset    `log` is ~log for an output, so that no number stands for two logs
+        least, most    how many outputs an input has
+        inside         whether its own timestamp is in the window
+        committed      of its log, if that is tracked; and window_from, first_end and cleaned_below
+        """
+        facts: dict[int, Sequence[int | None]] = {}
+        for inputs in (True, False):
+            for each in self.logs(comparison, inputs=inputs):
+                committed = min(each.committed or 0, each.first_end) if inputs and self.tracked(each) else None
+                facts[each.log if inputs else ~each.log] = (
+                    committed,
+                    each.window_from,
+                    each.first_end,
+                    each.cleaned_below,
+                )
+        outputs = self._side("outputs", comparison, comparison.sinks).selectExpr(
+            "*", "false AS input", f"~{log_of('place')} AS log", "0L AS least", "0L AS most"
+        )
+        both = self._inputs(comparison).unionByName(outputs).withColumn("offset", F.expr(offset_of("place")))
+        windowed = bool(self.snapshot.since_ms or self.snapshot.until_ms)
+        dated = f"IF(timestamp_ms <= 0, offset >= window_from, coalesce({self.within('timestamp_ms')}, false))"
+        inside = f"status NOT IN ({CARRIED}, {WRITTEN_OFF}) AND {dated if windowed else 'true'}"
+        joined = both.join(self.by_log(facts, "committed", "window_from", "first_end", "cleaned_below"), "log")
+        return joined.selectExpr("*", f"{inside} AS inside")
+
+    def _side(self, name: str, comparison: Comparison, numbers: Sequence[int]) -> DataFrame:
+        mine = f"{endpoint_of('place')} IN ({', '.join(map(str, numbers))})"
+        found = self.table(name, RECORDS)
+        return found.where(f"{mine} AND coalesce(comparison = {comparison.number}, true)").drop("comparison")
+
+    def _inputs(self, comparison: Comparison) -> DataFrame:
+        inputs = self._side("inputs", comparison, comparison.sources)
+        if self.snapshot.model == "each":
+            given = self.table("expected.parquet", EXPECTED).where(f"comparison = {comparison.number}")
+            inputs = inputs.join(given.selectExpr("place", "outputs AS given"), "place", "left")
+            unseen = f"status != {COMMITTED} OR kind = {UNDECODABLE}"
+            least, most = (f"IF({unseen}, {each}L, coalesce(given, 0L))" for each in (1, _OUTPUTS_MAX))
+            least = f"IF(id IS NULL, least({least}, 1L), {least})"
+        else:
+            least, most = f"IF(id IS NULL, 1L, {comparison.least}L)", f"{comparison.most}L"
+        return inputs.selectExpr(
+            "*",
+            "true AS input",
+            f"{log_of('place')} AS log",
+            f"IF(status = {WRITTEN_OFF}, 0L, {least}) AS least",
+            f"{most} AS most",
+        ).drop("given")
+
+
+_offered: dict[Path, Evidence] = {}
+
+
+def adapt(spark: SparkSession, records: int) -> None:
+    """Adapt the session to a reconciliation of so many records."""
+    session.adapt(spark, rows=records // _ROWS_EACH, few=records <= session.SMALL)
+
+
+def offer(evidence: Evidence) -> None:
+    """Let the next verdict of this process on a folder use what its recorder has computed."""
+    _offered.clear()
+    _offered[evidence.folder] = evidence
+
+
+def taken(folder: Path) -> Evidence | None:
+    """Return what was offered for a folder, once."""
+    return _offered.pop(folder, None)

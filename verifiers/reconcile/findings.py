@@ -1,0 +1,75 @@
+"""The findings of a reconciliation, and the records that each of them is about."""
+
+from collections.abc import Sequence
+from functools import reduce
+from typing import Any
+
+from pyspark.sql import DataFrame, Row
+from pyspark.sql import functions as F
+
+from onceproof.harness.record.examination import iso
+from onceproof.harness.record.results import SAMPLES_MAX, Finding
+from onceproof.verifiers.reconcile import places
+from onceproof.verifiers.reconcile.evidence import Account, Evidence
+from onceproof.verifiers.reconcile.snapshot import DIFFERENCES
+from onceproof.verifiers.spark.frames import rows
+
+_SAYS = {
+    "aborted-read": "outputs are of inputs whose transactions were aborted",
+    "corrupted": "outputs are none of those that the model gives for their input",
+    "duplicate": "outputs are of inputs that have more of them than they may",
+    "lost": "inputs were processed and lack an output",
+    "wrong-aggregate": "outputs of a key are not what the model gives for it, or are missing",
+}
+_ROWS = {"aborted-read": "aborted-input", "duplicate": "duplicate", "lost": "lost"}
+_OF_MODEL = {"each": "corrupted", "final-per-key": "wrong-aggregate"}
+_ORDER = ("topic", "partition", "offset")
+_ID_MAX = 300
+
+
+def records(evidence: Evidence, accounts: Sequence[Account]) -> dict[str, DataFrame]:
+    """Return the lost inputs, and the outputs of the other classes that have any, by class."""
+    snapshot, found = evidence.snapshot, {}
+    for cls, row in _ROWS.items():
+        parts = [
+            each.records.where(f"reported AND row = '{row}' AND input = {cls == 'lost'}").withColumns(
+                {
+                    "missing_from": F.lit(snapshot.outputs.names[each.comparison.sinks[0]]),
+                    "number": F.lit(each.comparison.number),
+                }
+            )
+            for each in accounts
+            if each.records is not None and any(tally.row == row for tally in each.tallies)
+        ]
+        if parts:
+            side = snapshot.inputs if cls == "lost" else snapshot.outputs
+            found[cls] = places.located(side.names, reduce(DataFrame.unionAll, parts))
+    if snapshot.model and not (differing := evidence.table("differences.parquet", DIFFERENCES)).isEmpty():
+        found[_OF_MODEL[snapshot.model]] = differing
+    return dict(sorted(found.items()))
+
+
+def finding(evidence: Evidence, cls: str, wrong: DataFrame) -> Finding:
+    """Return the finding about these records."""
+    samples = [_sample(evidence, cls, row) for row in rows(wrong.orderBy(*_ORDER, "id").limit(SAMPLES_MAX))]
+    if cls not in ("duplicate", "aborted-read"):
+        count = wrong.count()
+        return Finding(cls=cls, count=count, says=_SAYS[cls], samples=samples, inputs=count if cls == "lost" else None)
+    by_input = wrong.groupBy("number", "of_input", "id").agg(
+        F.count("*").alias("count"), F.max("surplus").alias("surplus")
+    )
+    [(count, inputs, surplus)] = rows(by_input.agg(F.sum("count"), F.count("*"), F.sum("surplus")))
+    surplus = surplus if cls == "duplicate" else None
+    return Finding(cls=cls, count=count, says=_SAYS[cls], samples=samples, inputs=inputs, surplus=surplus)
+
+
+def _sample(evidence: Evidence, cls: str, row: Row) -> dict[str, Any]:
+    found = row.asDict()
+    sample = {name: found[name] for name in _ORDER} | {"id": (found["id"] or "")[:_ID_MAX]}
+    if timestamp := iso(found.get("timestamp_ms")):
+        sample["timestamp"] = timestamp
+    if cls == "lost":
+        return sample | {"missing_from": found["missing_from"]}
+    if "of_input" in found:
+        return sample | {"input": places.in_words(evidence.snapshot.inputs.names, found["of_input"])}
+    return sample | {name: found[name] for name in ("model", "output", "differs_in")}

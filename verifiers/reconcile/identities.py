@@ -1,0 +1,83 @@
+"""Decide which inputs and outputs belong together: those with the same `identity`.
+
+That is the id. If several inputs have one id, their contents tell them apart: those that a selector names, or else the
+values, if the pipeline is seen to copy them. A record without an id is known by its key and value, as a dead letter is.
+"""
+
+from dataclasses import dataclass
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.verifiers.reconcile import places
+from onceproof.verifiers.reconcile.evidence import STABLE, Evidence
+from onceproof.verifiers.reconcile.snapshot import ABORTED, NO_CONTENT, UNSTABLE, Comparison
+from onceproof.verifiers.spark.frames import rows
+
+OF_ID = "coalesce(id, '\\u0000' || digest)"
+_WITH_CONTENT = f"{OF_ID} || '\\u0000' || digest"
+_REUSED = 100  # if one in so many ids has several inputs, an id does not identify an input
+_COPIED = 0.9  # the share of outputs that have the value of an input, in a pipeline that copies
+
+
+@dataclass(frozen=True, kw_only=True)
+class Ids:
+    """How a comparison's ids are used.
+
+    `repeated` ids have several inputs, and `vague` ones among them have different contents. With `reused`, inputs that
+    are gone may have had the ids of others. `told_apart` says that contents are compared, and `contents` that an input
+    has one.
+    """
+
+    repeated: int
+    vague: int
+    reused: bool
+    told_apart: bool
+    contents: bool
+
+
+def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> Ids:
+    """Return how the ids of these records are used."""
+    by_content = records.where(f"id IS NOT NULL AND {STABLE}").groupBy("id", "digest")
+    by_id = by_content.agg(F.expr("count_if(input) AS inputs"), F.expr("count_if(NOT input) AS outputs")).groupBy("id")
+    ids = by_id.agg(
+        F.expr("sum(inputs) AS inputs"),
+        F.expr("least(sum(inputs), sum(outputs)) AS pairs"),
+        F.expr("sum(least(inputs, outputs)) AS equal"),
+        F.expr("count_if(inputs > 0) AS digests"),
+        F.expr(f"bool_or(inputs > 0 AND digest != {NO_CONTENT}) AS content"),
+    )
+    sums = (f"coalesce(sum(IF(inputs > {n}, {name}, 0)), 0)" for n in (0, 1) for name in ("1", "pairs", "equal"))
+    [found] = rows(ids.selectExpr(*sums, "count_if(digests > 1)", "count_if(content) > 0 OR count_if(inputs > 0) = 0"))
+    count, pairs, equal, repeated, repeated_pairs, repeated_equal, vague, contents = found
+    cleaned = [each.log for each in evidence.logs(comparison, inputs=True) if each.cleaned_below]
+    reused = repeated * _REUSED > count or any(
+        places.endpoint(log) in evidence.snapshot.inputs.keyed for log in cleaned
+    )
+    pairs, equal = (pairs, equal) if reused else (repeated_pairs, repeated_equal)
+    told_apart = comparison.by_content or (comparison.shape == "each" and equal >= _COPIED * pairs > 0)
+    vague = vague if comparison.shape == "each" and not told_apart else 0
+    return Ids(repeated=repeated, vague=vague, reused=reused, told_apart=told_apart, contents=contents)
+
+
+def with_identity(evidence: Evidence, comparison: Comparison, records: DataFrame, ids: Ids) -> DataFrame:
+    """Add `identity`, and `other_ms`: the latest timestamp of an output with this id whose content no input has."""
+    plain = records.withColumn("other_ms", F.lit(None).cast("bigint"))
+    if comparison.shape == "last-per-key" or not ids.told_apart:
+        return plain.withColumn("identity", F.expr(OF_ID))
+    if comparison.by_content:
+        return plain.withColumn("identity", F.expr(_WITH_CONTENT))
+    of_id, of_content = f"OVER (PARTITION BY {OF_ID})", f"OVER (PARTITION BY {OF_ID}, digest)"
+    counted = records.selectExpr(
+        "*",
+        f"count_if(input AND status != {ABORTED}) {of_id} > 1 OR {ids.reused} AS repeats",
+        f"bool_or(input) {of_content} AS in_inputs",
+        f"bool_or(NOT input AND status != {UNSTABLE}) {of_content} AS in_outputs",
+    )
+    # An output that was changed may be of any input that has none. If inputs are gone, it may be of one of those.
+    gone = any(each.removed or each.cleaned_below for each in evidence.logs(comparison, inputs=True))
+    return counted.selectExpr(
+        *records.columns,
+        f"max(IF(repeats AND NOT in_inputs AND {gone}, coalesce(timestamp_ms, 1L << 62), NULL)) {of_id} AS other_ms",
+        f"IF(repeats AND ({gone} OR in_inputs AND in_outputs), {_WITH_CONTENT}, {OF_ID}) AS identity",
+    )

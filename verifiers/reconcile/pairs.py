@@ -1,0 +1,136 @@
+"""Give each record what is known of its identity and of its neighbours, and measure the clocks of each log.
+
+A timestamp is what a producer says. The order of a log says more: `written_ms` is the highest time that the records up
+to this one agree on, so that a late event, or one that is dated ahead, moves nothing.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.verifiers.reconcile.evidence import AHEAD_MS, STABLE, Evidence
+from onceproof.verifiers.reconcile.places import endpoint_of
+from onceproof.verifiers.reconcile.snapshot import ABORTED, PLAIN, TOMBSTONE, UNDECODABLE, UNSTABLE, Comparison
+from onceproof.verifiers.spark.frames import rows
+
+INPUT, OUTPUT = f"input AND {STABLE}", f"NOT input AND {STABLE}"
+SINGLE = f"{INPUT} AND inputs = 1 AND outputs > 0"  # its output is known
+KINDS = (PLAIN, TOMBSTONE, UNDECODABLE)
+_IN_LOG = "PARTITION BY log ORDER BY place"
+_SO_FAR = f"OVER ({_IN_LOG} ROWS UNBOUNDED PRECEDING)"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Measures:
+    """What the records of one log show. Times are `written_ms`, and None if there is no such record.
+
+    `jitter_ms` is how far timestamps are behind that time. `unpaired` records have nothing on the other side.
+    `cleaned_ms` is the time of the first record that the cleaner has not reached, and `nameless` has the numbers of
+    records without an id and of the paired ones among them, for each kind.
+
+    Of inputs only: `latency_ms` is the least time to an output, which has the difference of the two clocks in it, and
+    `disorder_ms` how much earlier than that of an earlier input an output was. `first_paired` is the first one with an
+    output, and `done` the last one that had its outputs before the wait. `rekeyed` ones have an output with another
+    key, and `aborted_read` of the `aborted` ones have an output.
+    """
+
+    records: int
+    first_ms: int | None
+    last_ms: int | None
+    jitter_ms: int
+    unpaired: int
+    cleaned_ms: int | None
+    nameless: list[list[int]]
+    latency_ms: int | None
+    disorder_ms: int
+    first_paired: int | None
+    first_paired_ms: int | None
+    first_output_ms: int | None
+    cleaned_output_ms: int | None
+    done: int | None
+    singles: int
+    rekeyed: int
+    aborted: int
+    aborted_read: int
+
+
+def with_time(evidence: Evidence, records: DataFrame) -> DataFrame:
+    """Add `written_ms`. Rows of a table have no order, and keep their own time."""
+    now_ms, tables = evidence.snapshot.now_ms, ", ".join(map(str, [-1, *evidence.snapshot.outputs.tables]))
+    sane = records.selectExpr("*", f"IF(timestamp_ms <= {now_ms + AHEAD_MS}L, greatest(timestamp_ms, 0L), 0L) AS ms")
+    later = [f"coalesce(lead(ms, {n}) OVER ({_IN_LOG}), ms)" for n in (1, 2)]
+    earlier = [f"coalesce(lag(ms, {n}) OVER ({_IN_LOG}), least(ms, {', '.join(later)}))" for n in (1, 2)]
+    median = sane.selectExpr("*", f"sort_array(array(ms, {', '.join([*earlier, *later])}))[2] AS median_ms")
+    in_order = f"coalesce(nullif(max(median_ms) {_SO_FAR}, 0L), least(timestamp_ms, {now_ms}L))"
+    is_row = f"NOT input AND {endpoint_of('place')} IN ({tables})"
+    return median.selectExpr(*records.columns, f"IF({is_row}, timestamp_ms, {in_order}) AS written_ms")
+
+
+def with_partners(comparison: Comparison, records: DataFrame) -> DataFrame:
+    """Add sums over each identity, and to inputs the times of the outputs of their neighbours."""
+    total = "sum" if comparison.shape == "each" else "max"
+    sums = {
+        "inputs": f"count_if({INPUT})",
+        "outputs": f"count_if({OUTPUT})",
+        "aborted": f"count_if(status = {ABORTED})",
+        "inputs_inside": f"count_if({INPUT} AND inside)",
+        "early_outputs": f"count_if({OUTPUT} AND offset < first_end)",
+        "all_least": f"{total}(IF({INPUT}, least, 0L))",
+        "all_most": f"{total}(IF({INPUT}, most, 0L))",
+        "pending": f"sum(IF(status = {UNSTABLE}, most, 0L))",
+        "aborted_most": f"sum(IF(status = {ABORTED}, most, 0L))",
+        "output_ms": f"min(IF({OUTPUT}, written_ms, NULL))",
+        "output_place": f"min(IF({OUTPUT}, place, NULL))",
+        "input_place": f"min(IF({INPUT}, place, NULL))",
+        "aborted_place": f"min(IF(status = {ABORTED}, place, NULL))",
+        "least_key": "min(grouping)",
+        "greatest_key": "max(grouping)",
+        "least_digest": f"min(IF({INPUT}, digest, NULL))",
+        "greatest_digest": f"max(IF({INPUT}, digest, NULL))",
+    }
+    summed = records.selectExpr("*", *(f"{sql} OVER (PARTITION BY identity) AS {name}" for name, sql in sums.items()))
+    known = f"IF({SINGLE}, output_ms, NULL)"
+    return summed.selectExpr(
+        "*",
+        "least_key != greatest_key AS rekeyed",
+        "least_digest != greatest_digest AS contents_differ",
+        f"max({known}) {_SO_FAR} AS earlier_output_ms",
+        f"lead({known}) IGNORE NULLS OVER ({_IN_LOG}) AS later_output_ms",
+        f"count_if(IF({STABLE}, outputs > 0 OR least > 0, outputs > all_most)) {_SO_FAR} AS nth",
+    ).drop("least_key", "greatest_key", "least_digest", "greatest_digest")
+
+
+def measures(comparison: Comparison, records: DataFrame) -> Mapping[int, Measures]:
+    """Return the measures of each log that has records, by the column `log`."""
+    paired, behind = f"{STABLE} AND IF(input, outputs, inputs) > 0", "offset >= cleaned_below"
+    nameless = (
+        f"array(count_if({each}), count_if({each} AND {paired}))"
+        for each in (
+            f"id IS NULL AND {STABLE} AND kind = {kind} AND coalesce(offset < committed, true)" for kind in KINDS
+        )
+    )
+    alone = "" if comparison.shape == "each" else " AND inputs = 1"
+    columns = {
+        "records": f"count_if({STABLE})",
+        "first_ms": f"min(IF({STABLE}, written_ms, NULL))",
+        "last_ms": f"max(IF({STABLE}, written_ms, NULL))",
+        "jitter_ms": "greatest(percentile_approx(written_ms - timestamp_ms, 0.9, 100), 0L)",
+        "unpaired": f"count_if({STABLE} AND IF(input, outputs < all_least, outputs > all_most))",
+        "cleaned_ms": f"min(IF({behind}, written_ms, NULL))",
+        "nameless": f"array({', '.join(nameless)})",
+        "latency_ms": f"min(IF({SINGLE}, output_ms - written_ms, NULL))",
+        "disorder_ms": f"greatest(max(IF({SINGLE}, earlier_output_ms - output_ms, NULL)), 0L)",
+        "first_paired": f"min(IF({paired}, offset, NULL))",
+        "first_paired_ms": f"min(IF({paired}, written_ms, NULL))",
+        "first_output_ms": f"min(IF({SINGLE}, output_ms, NULL))",
+        "cleaned_output_ms": f"min(IF({SINGLE} AND {behind}, output_ms, NULL))",
+        "done": f"max(IF({INPUT} AND early_outputs >= greatest(all_least, 1){alone}, offset, NULL))",
+        "singles": f"count_if({SINGLE})",
+        "rekeyed": f"count_if({SINGLE} AND rekeyed)",
+        "aborted": f"count_if(status = {ABORTED})",
+        "aborted_read": f"count_if(status = {ABORTED} AND outputs > all_most)",
+    }
+    found = rows(records.groupBy("log").agg(*(F.expr(f"{sql} AS {name}") for name, sql in columns.items())))
+    return {row["log"]: Measures(**{name: row[name] for name in columns}) for row in found}

@@ -1,0 +1,113 @@
+"""Record what a reconciliation is judged by, while the pipeline runs.
+
+The first look reads the window. If each record is matched or in flight, that is all. Otherwise the older records are
+read, outputs that may be in flight are waited for, and the offsets without a committed record are explained.
+"""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from pyspark.sql import SparkSession
+
+from onceproof.harness.model.reconciliation import Reconciliation, selects_many
+from onceproof.verifiers.reconcile import accounts, model_tables, overview
+from onceproof.verifiers.reconcile.evidence import Evidence
+from onceproof.verifiers.reconcile.reading import Options, Reading
+from onceproof.verifiers.reconcile.snapshot import Comparison, Snapshot
+from onceproof.verifiers.reconcile.state import State
+from onceproof.verifiers.reconcile.topics import Topics
+
+
+def record(
+    spark: SparkSession,
+    wanted: Reconciliation,
+    topics: tuple[Topics, Topics],
+    folder: Path,
+    options: Options,
+    about: Mapping[str, str],
+    state: State | None = None,
+) -> tuple[Evidence, Reading]:
+    """Write and seal the tables of the inputs and outputs; `about` has the subject and the command.
+
+    Raises BadInput for a wrong model or selector, and errors of Spark and Kafka.
+    """
+    if state is not None and state.stored.increments:
+        options = replace(options, since_ms=0)
+    reading = Reading(spark, wanted, *topics, folder / "tables", options, state.positions() if state else ({}, {}))
+
+    def look() -> Evidence:
+        if state is not None:
+            state.carry(spark, reading)
+        if wanted.expectation.model and not wanted.by_key:
+            model_tables.write_expected(wanted, reading, folder / "tables")
+        return Evidence(spark, _snapshot(wanted, reading, options, about, state), folder, str(folder))
+
+    if wanted.by_key:
+        reading.settle()
+    reading.window()
+    if state is not None:  # later increments need the older ids
+        reading.older()
+    if wanted.by_key:
+        reading.gaps()
+    evidence = look()
+    regular = {each.number: overview.account(evidence, each) for each in evidence.snapshot.comparisons}
+    if not all(regular.values()):
+        reading.older()
+        reading.settle()
+        reading.later()
+    if state is not None or not all(regular.values()):
+        reading.gaps()
+        evidence = look()
+        evidence.accounts = {each.number: accounts.by_record(evidence, each) for each in evidence.snapshot.comparisons}
+    else:
+        evidence.accounts = {number: each for number, each in regular.items() if each}
+    if wanted.expectation.model:
+        keys, reasons = model_tables.write_differences(wanted, reading, evidence, payloads=options.payloads)
+        evidence.snapshot = replace(evidence.snapshot, keys=keys, reasons=reasons)
+    evidence.snapshot.write(folder)
+    return evidence, reading
+
+
+def _snapshot(
+    wanted: Reconciliation, reading: Reading, options: Options, about: Mapping[str, str], state: State | None
+) -> Snapshot:
+    comparisons = []
+    for number, sinks in enumerate(wanted.alternatives):
+        sources = [each for each in wanted.sources if each.name in sinks[0].sources]
+        selectors = [*(each.id for each in sources), *(each.input for each in sinks)]
+        comparisons.append(
+            Comparison(
+                number=number,
+                name=" or ".join(each.location for each in sinks),
+                sources=list(map(wanted.sources.index, sources)),
+                sinks=list(map(wanted.sinks.index, sinks)),
+                least=min(each.least for each in sinks),
+                most=max(each.most for each in sinks),
+                shape=wanted.shapes.get(sinks[0].name, "each"),
+                by_content=f"outputs.{sinks[0].name}" in wanted.contents,
+                arrays=any(each is not None and selects_many(each) for each in selectors),
+                ran=state is not None and number in state.stored.ran,
+                processed=state.stored.processed.get(number, {}) if state else {},
+            )
+        )
+    return Snapshot(
+        subject=about["subject"],
+        command=about["command"],
+        inputs=reading.side(reading.inputs),
+        outputs=reading.side(reading.outputs),
+        comparisons=comparisons,
+        records=sum(count for each in (reading.inputs, reading.outputs) for count in each.counts.values()),
+        now_ms=reading.now_ms,
+        max_lag_ms=round(options.max_lag_s * 1000),
+        since_ms=options.since_ms,
+        until_ms=options.until_ms,
+        began_ms=options.began_ms,
+        read_from_ms=reading.read_from_ms,
+        increment=state.stored.increments + 1 if state else 0,
+        group=wanted.group,
+        guarantee=wanted.guarantee,
+        accept=list(options.accept),
+        kept=reading.kept,
+        model=wanted.expectation.compare if wanted.expectation.model else "",
+    )

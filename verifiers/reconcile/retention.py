@@ -1,0 +1,157 @@
+"""Decide by time whether retention has removed the partner of a record that has none.
+
+`partner_ms` is a time on the outputs' clock: that before which the output of an input cannot have been written, and
+that at which an output was. Each log that retention has cut *begins* at such a time, and has lost nothing later.
+
+A log may begin late merely because it is sparse. So a partner has *expired* only if it is older than `retention.ms`, or
+if partners are missing all the way up to there, as many as a partition would hold. Between that time and the last
+beginning, it is *undecided*.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.verifiers.reconcile.evidence import NEVER, Evidence
+from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT, SINGLE, Measures
+from onceproof.verifiers.reconcile.places import log_of
+from onceproof.verifiers.reconcile.snapshot import Comparison, Log
+from onceproof.verifiers.spark.frames import rows
+
+_EDGES = 64
+_PER_PARTITION = 20  # so many records for each partition are looked at together
+_SHARE = 4  # a partition holds at least this part of its even share
+_ALIGNED = 100  # so many outputs in one partition show that an input partition has all of them there
+
+
+@dataclass(frozen=True, kw_only=True)
+class Boundary:
+    """Up to `expired_ms` a missing partner has expired, and up to `undecided_ms` it may have."""
+
+    expired_ms: int = -NEVER
+    undecided_ms: int = -NEVER
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Step:
+    """The records whose partners are due after the step before and up to `until_ms`, and how many lack them."""
+
+    until_ms: int
+    records: int
+    missing: int
+
+
+def of_outputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]) -> Boundary:
+    """Return the boundary for inputs without their outputs. `records` have `processed`, `partner_ms` and `spared`."""
+    logs, now_ms = evidence.logs(comparison, inputs=False), evidence.snapshot.now_ms
+    begins = {
+        each: NEVER if (it := of.get(~each.log)) is None or it.first_ms is None else it.first_ms + it.jitter_ms
+        for each in logs
+        if each.removed
+    }
+    due = records.where(f"{INPUT} AND processed AND least > 0 AND NOT spared")
+    steps = _steps(due, "outputs = 0", begins, now_ms, _oldest(of, inputs=True))
+    last_ms, dense_ms, aged_ms = max(begins.values()), _dense(steps, begins, len(logs)), _aged(begins, now_ms)
+    removed = sum(each.removed for each in begins) * (NEVER if comparison.arrays else 1)
+
+    def missing(after_ms: int, until_ms: int) -> int:
+        return sum(each.missing for each in steps if after_ms < each.until_ms <= until_ms)
+
+    if missing(-NEVER, last_ms) == removed:  # each offset that is gone has its input
+        return Boundary(expired_ms=last_ms)
+    if comparison.shape == "each" and missing(-NEVER, max(dense_ms, aged_ms)) > removed:  # not all have expired
+        return Boundary(undecided_ms=max(dense_ms, aged_ms))
+    if all(each.retention_ms is not None for each in begins):
+        # What is younger than the retention was lost, unless the offsets that are gone show that it was deleted.
+        gone = sum(each.removed for each in evidence.logs(comparison, inputs=True))
+        orphans = sum(each.unpaired for log, each in of.items() if log < 0)
+        deleted = missing(-NEVER, dense_ms) + gone <= removed + orphans
+        return Boundary(expired_ms=max(aged_ms, dense_ms if deleted else -NEVER), undecided_ms=dense_ms)
+    expired_ms = max(dense_ms, aged_ms)
+    room = sum(each.removed for each, begin_ms in begins.items() if begin_ms > expired_ms)
+    too_many = missing(expired_ms, last_ms) > room and not comparison.arrays
+    return Boundary(expired_ms=expired_ms, undecided_ms=-NEVER if too_many else last_ms)
+
+
+def of_inputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]) -> Boundary:
+    """Return the boundary for outputs without their input. A log of inputs begins with the first output of its own."""
+    logs, now_ms = evidence.logs(comparison, inputs=True), evidence.snapshot.now_ms
+    begins = {each: _first_output_ms(of.get(each.log)) for each in logs if each.removed}
+    outputs = records.where(f"{OUTPUT} AND id IS NOT NULL")
+    steps = _steps(outputs, "outputs > all_most", begins, now_ms, _oldest(of, inputs=False))
+    last_ms = max(begins.values())
+    if sum(each.missing for each in steps) == sum(each.removed for each in begins):
+        return Boundary(expired_ms=last_ms)
+    return Boundary(expired_ms=max(_dense(steps, begins, len(logs)), _aged(begins, now_ms)), undecided_ms=last_ms)
+
+
+def spared_from(evidence: Evidence, comparison: Comparison, records: DataFrame) -> dict[int, int]:
+    """Return offsets of logs of inputs behind which no output has expired, whatever the clocks say.
+
+    If outputs are in the order of their inputs, a partition that has the output of one has those of all later ones.
+    """
+    cut = {each.log for each in evidence.logs(comparison, inputs=False) if each.removed}
+    pairs = records.where(SINGLE).selectExpr("log", "offset", "output_place", f"{log_of('output_place')} AS target")
+    previous = "lag(output_place) OVER (PARTITION BY log, target ORDER BY offset)"
+    routes = pairs.selectExpr("*", f"{previous} > output_place AS overtook").groupBy("log", "target")
+    found = routes.agg(F.min("offset").alias("first"), F.count("*").alias("count"), F.bool_or("overtook").alias("any"))
+    is_cut = F.col("target").isin(sorted(cut))
+    by_log = found.groupBy("log").agg(
+        F.max(F.when(is_cut, F.col("first"))), F.count_if(is_cut), F.count("*"), F.sum("count"), F.bool_or("any")
+    )
+    return {
+        log: first
+        for log, first, reached, targets, count, overtook in rows(by_log)
+        if first is not None
+        and not overtook
+        and (reached == len(cut) or (targets == 1 and count >= _ALIGNED and len(comparison.sinks) == 1))
+    }
+
+
+def _first_output_ms(of: Measures | None) -> int:
+    if of is None or of.first_ms is None:
+        return NEVER
+    return (of.first_ms if of.first_output_ms is None else of.first_output_ms) + of.disorder_ms + of.jitter_ms
+
+
+def _oldest(of: Mapping[int, Measures], *, inputs: bool) -> int:
+    return min((each.first_ms for log, each in of.items() if (log >= 0) == inputs and each.first_ms), default=0)
+
+
+def _aged(begins: Mapping[Log, int], now_ms: int) -> int:
+    """Return the latest time of which the settings say that retention removes its records."""
+    known = (min(begin, now_ms - each.retention_ms) for each, begin in begins.items() if each.retention_ms is not None)
+    return max(known, default=-NEVER)
+
+
+def _steps(records: DataFrame, missing: str, begins: Mapping[Log, int], now_ms: int, oldest_ms: int) -> list[_Step]:
+    firsts = sorted(set(begins.values()))
+    span_ms = max(0, min(firsts[-1], now_ms) - oldest_ms)
+    even = (oldest_ms + span_ms * n // _EDGES for n in range(1, _EDGES))
+    edges = {*firsts[:: -(-len(firsts) // _EDGES)], *even, _aged(begins, now_ms), firsts[-1]}
+    ordered = sorted(each for each in edges if -NEVER < each <= firsts[-1])
+    step = "CASE " + " ".join(f"WHEN partner_ms <= {each}L THEN {each}L" for each in ordered) + " END AS step"
+    counted = records.where(f"partner_ms <= {firsts[-1]}L").groupBy(F.expr(step))
+    found = {row[0]: row for row in rows(counted.agg(F.count("*"), F.expr(f"count_if({missing})")))}
+    return [
+        _Step(until_ms=each, records=counts[1], missing=counts[2])
+        for each in ordered
+        for counts in [found.get(each, (each, 0, 0))]
+    ]
+
+
+def _dense(steps: Sequence[_Step], begins: Mapping[Log, int], partitions: int) -> int:
+    """Return the last beginning of a log up to which partners are missing throughout."""
+    firsts, found, records, missing = set(begins.values()), -NEVER, 0, 0
+    for step in steps:
+        records, missing = records + step.records, missing + step.missing
+        enough = missing * _SHARE * partitions >= records
+        if enough and step.until_ms in firsts and (step.until_ms < NEVER or missing):
+            found, records, missing = step.until_ms, 0, 0
+        elif records >= _PER_PARTITION * partitions:
+            if not enough:
+                break
+            records = missing = 0
+    return found

@@ -1,0 +1,148 @@
+"""What a reconciliation keeps in its folder, so that it is judged as a run's folder is, and can be judged again.
+
+tables/inputs/…, tables/outputs/…    `RECORDS`: ids and hashes, and no other part of a key or value
+tables/expected.parquet              with a model: how many outputs it gives for each input
+tables/differences.parquet           with a model: the outputs that differ from it
+tables/reconciliation.json           `Snapshot`
+"""
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from pydantic import ConfigDict, TypeAdapter
+
+from onceproof.harness.model.pipeline import Guarantee
+from onceproof.harness.model.reconciliation import Shape
+from onceproof.harness.record import documents, manifest
+from onceproof.harness.record.results import Reason
+
+SCHEMA_VERSION = 1
+# `digest` is a hash of the value or of the selected content, and of key and value if there is no id. `grouping` is a
+# hash of the key if a topic may be compacted. `comparison` is null unless the row is there for only one of them.
+RECORDS = (
+    "place bigint, timestamp_ms bigint, id string, digest bigint, grouping bigint, kind int, status int, comparison int"
+)
+COLUMNS = tuple(each.split()[0] for each in RECORDS.split(", "))
+EXPECTED = "place bigint, comparison int, outputs bigint"
+DIFFERENCES = (
+    "topic string, partition int, offset bigint, id string, model string, output string, differs_in array<string>"
+)
+NO_CONTENT = 42  # the digest of null
+# `kind`
+PLAIN, TOMBSTONE, UNDECODABLE = range(3)
+# `status`. An UNSTABLE record is at or behind the last stable offset. An earlier increment has judged those that are
+# CARRIED, and has reported that an input which is WRITTEN_OFF has no output.
+COMMITTED, UNSTABLE, ABORTED, CARRIED, WRITTEN_OFF = range(5)
+_CONFIG = ConfigDict(extra="forbid")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Log:
+    """A partition as it was read, or a table.
+
+    `start`          its log start offset
+    `removed`        the number of offsets below that which were never read
+    `window_from`    no record before it has a timestamp of the window
+    `first_end`      the last stable offset before the wait, and `end` that after it
+    `blocked`        whether one open transaction held that offset all the time
+    `committed`      the group's offset; None if it has none
+    `cleaned_below`  compaction has removed records below it; 0 if it has not
+    `retention_ms`   None unless it is known that age alone makes its records expire
+    """
+
+    __pydantic_config__ = _CONFIG
+    log: int
+    start: int = 0
+    removed: int = 0
+    window_from: int = 0
+    first_end: int = 0
+    end: int = 0
+    high: int = 0
+    blocked: bool = False
+    committed: int | None = None
+    cleaned_below: int = 0
+    retention_ms: int | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Side:
+    """The sources or the sinks: their topics or tables, and the numbers of those that are something special.
+
+    A `tracked` one has a group's offsets, and in a `keyed` one the id is the key.
+    """
+
+    __pydantic_config__ = _CONFIG
+    names: Sequence[str]
+    logs: Sequence[Log]
+    tables: Sequence[int] = ()
+    tracked: Sequence[int] = ()
+    keyed: Sequence[int] = ()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Comparison:
+    """Sinks on exactly one of which an input has its outputs, and their sources, by their numbers.
+
+    With `by_content`, a selector gives the digests, and with `arrays` a record may have several ids. Earlier increments
+    have seen that the pipeline `ran`, and below which offset of each log it has `processed` the inputs.
+    """
+
+    __pydantic_config__ = _CONFIG
+    number: int
+    name: str
+    sources: Sequence[int]
+    sinks: Sequence[int]
+    least: int = 1
+    most: int = 1
+    shape: Shape = "each"
+    by_content: bool = False
+    arrays: bool = False
+    ran: bool = False
+    processed: Mapping[int, int] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Snapshot:
+    """The content of reconciliation.json. Times are milliseconds since 1970, and 0 is none.
+
+    So many `records` were read, and not all of those before `read_from_ms`. `increment` counts from 1 with a state.
+    `kept` says what kept outputs from being readable. `model` is how a model is compared, which has compared so many
+    `keys` and has these `reasons` to be unsure.
+    """
+
+    __pydantic_config__ = _CONFIG
+    schema_version: int = SCHEMA_VERSION
+    subject: str
+    command: str
+    inputs: Side
+    outputs: Side
+    comparisons: Sequence[Comparison]
+    records: int
+    now_ms: int
+    max_lag_ms: int
+    since_ms: int = 0
+    until_ms: int = 0
+    began_ms: int = 0
+    read_from_ms: int = 0
+    increment: int = 0
+    group: str = ""
+    guarantee: Guarantee = "exactly-once"
+    accept: Sequence[str] = ()
+    kept: str = ""
+    model: str = ""
+    keys: int = 0
+    reasons: Sequence[Reason] = ()
+
+    def write(self, folder: Path) -> None:
+        """Write the file, and seal the folder. Raises OSError."""
+        (folder / manifest.RECONCILIATION).write_text(json.dumps(asdict(self)) + "\n")
+        manifest.seal(folder)
+
+
+def read(folder: Path) -> Snapshot:
+    """Return the snapshot of a folder. Raises BadInput when it is missing, damaged or too new."""
+    path = folder / manifest.RECONCILIATION
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof reconcile` writes it")
+    return documents.parse(path, raw, TypeAdapter(Snapshot))

@@ -1,0 +1,117 @@
+"""The folder of `--state`: its file, its lock, and the order of writing that lets it survive a kill.
+
+    state.json       `Stored`, which names the parts that belong to the state
+    parts/NAME/      tables of Parquet (`state.py`)
+    work/            the folder of the increment that is being made
+
+Parts are written under new names and synced, and then one rename of state.json makes the increment count. Whatever that
+file does not name is removed by the next start, so an increment that was killed is made again.
+"""
+
+import fcntl
+import json
+import os
+import shutil
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+
+from pydantic import ConfigDict, TypeAdapter
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.record import documents
+
+SCHEMA_VERSION = 1
+FILE, PARTS, WORK = "state.json", "parts", "work"
+_LOCK, _NEW = "lock", "state.json.new"
+_CONFIG = ConfigDict(extra="forbid")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Part:
+    """A table with so many `records`, of which the last was judged at `closed_ms`; each merge raises its `level`."""
+
+    __pydantic_config__ = _CONFIG
+    name: str
+    records: int
+    closed_ms: int = 0
+    level: int = 0
+
+
+@dataclass(frozen=True, kw_only=True)
+class Stored:
+    """The content of state.json.
+
+    `digest` is that of the description. `topic_ids` and `positions` are by "inputs/TOPIC" and "outputs/TOPIC".
+    `history` has the records that are judged, `open` those that wait, and `rows` the rows of databases as they were.
+    `ran` and `processed` are by comparison (`snapshot.Comparison`). `totals` has what all increments found, by class,
+    and `unreported` where the folder of the last one goes, until it has been reported.
+    """
+
+    __pydantic_config__ = _CONFIG
+    schema_version: int = SCHEMA_VERSION
+    digest: str
+    subject: str
+    increments: int = 0
+    topic_ids: Mapping[str, str] = field(default_factory=dict)
+    positions: Mapping[str, Mapping[int, int]] = field(default_factory=dict)
+    history: Sequence[Part] = ()
+    open: Part | None = None
+    rows: Part | None = None
+    ran: Sequence[int] = ()
+    processed: Mapping[int, Mapping[int, int]] = field(default_factory=dict)
+    totals: Mapping[str, int] = field(default_factory=dict)
+    unreported: str = ""
+
+    @property
+    def parts(self) -> list[Part]:
+        """All parts."""
+        return [each for each in (*self.history, self.open, self.rows) if each is not None]
+
+
+@contextmanager
+def locked(folder: Path) -> Iterator[None]:
+    """Hold a state's folder. Raises BadInput when it has other files, or another process holds it."""
+    if not (folder / _LOCK).exists() and not (folder / FILE).exists() and any(folder.iterdir()):
+        raise BadInput(f"--state {folder}: it has files of something else; allowed: a state, or a new or empty folder")
+    with (folder / _LOCK).open("a") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise BadInput(f"--state {folder}: another `onceproof reconcile` uses it; allowed: one at a time") from None
+        yield
+
+
+def read(folder: Path) -> Stored | None:
+    """Return the state in a folder; None if it has none yet. Raises BadInput when it is damaged or too new."""
+    if not (folder / FILE).exists():
+        return None
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="")
+    return documents.parse(folder / FILE, raw, TypeAdapter(Stored))
+
+
+def write(folder: Path, stored: Stored, *new: Path) -> None:
+    """Make this the state, once the `new` folders are on the disk. Raises OSError."""
+    (folder / _NEW).write_text(json.dumps(asdict(stored), indent=1) + "\n")
+    for each in (*(path for top in new for path in (*top.rglob("*"), top, top.parent)), folder / _NEW):
+        _sync(each)
+    (folder / _NEW).replace(folder / FILE)
+    _sync(folder)
+
+
+def tidy(folder: Path, stored: Stored) -> None:
+    """Remove what is no part of the state."""
+    names = {each.name for each in stored.parts}
+    for each in (each for each in (folder / PARTS).glob("*") if each.name not in names):
+        shutil.rmtree(each, ignore_errors=True)
+    if not stored.unreported:
+        shutil.rmtree(folder / WORK, ignore_errors=True)
+
+
+def _sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
