@@ -6,17 +6,18 @@
 A row of an application becomes a record: its value is a JSON object with a field for each column, and its column
 `key`, if there is one, is the key. Rows have no order, so `offset` only numbers them, in the order of their values. A
 PostgreSQL column `numeric` without a scale, of which Spark makes a decimal with 18 places, has no zeros at its end.
+A column `json` or `jsonb` is nested in the object, and a `timestamp` without a zone is taken to be in UTC.
 """
 
-from py4j.protocol import Py4JJavaError
-from pyspark.errors import AnalysisException
+import json
+from collections.abc import Mapping, Set
+from itertools import groupby
+
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.errors import HarnessError, WorkloadError
-from onceproof.harness.base.redaction import without_passwords
-from onceproof.harness.model.databases import SQLITE_URL, address
 from onceproof.harness.record.payload import NUMBER_DIGITS
+from onceproof.verifiers.collect import jdbc
 from onceproof.verifiers.spark.frames import rows
 
 _UNSCALED = "decimal(38,18)"
@@ -24,20 +25,33 @@ _MICROSECONDS = {
     "timestampFormat": "yyyy-MM-dd'T'HH:mm:ss.SSSSSSXXX",
     "timestampNTZFormat": "yyyy-MM-dd'T'HH:mm:ss.SSSSSS",
 }
-_SQLITE = {"driver": "org.sqlite.JDBC"}
-_POSTGRESQL = {"driver": "org.postgresql.Driver", "connectTimeout": "30", "socketTimeout": "30", "fetchsize": "10000"}
+_DOCUMENTS = ("json", "jsonb", "_json", "_jsonb")  # the name of the type of an array begins with _
+_IN_UTC = """'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'"""
+_TIMESTAMP = f"CASE WHEN isfinite(@) AND @ >= '0001-01-01' THEN to_char(@, {_IN_UTC}) ELSE @::text END"
+# What PostgreSQL is asked for in place of a column @. The driver and Spark would convert times in the JVM's zone.
+_SELECTED = {
+    "timestamp": _TIMESTAMP,
+    "timestamptz": _TIMESTAMP,
+    "time": f"to_char(DATE '1970-01-01' + @, {_IN_UTC})",
+    "_timestamp": "@::timestamptz[]",
+    "_time": "@::text[]",
+    **dict.fromkeys(_DOCUMENTS, "to_json(@)::text"),
+}
 
 
 def read(spark: SparkSession, url: str, table: str) -> DataFrame:
     """Return the rows of a table: partition (0), offset, key, value, digest, header, told_0 and told_1 (null).
 
-    Raises WorkloadError when the database has no such table, and HarnessError when it does not answer.
+    `table` may be `schema.table`. Raises WorkloadError when the database has no such table, and HarnessError when it
+    does not answer or refuses.
     """
-    frame = _table(spark, url, table)
-    key = "cast(key AS binary)" if "key" in frame.columns else "cast(NULL AS binary)"
-    fields = [F.col(f"`{name}`") if kind != _UNSCALED else _plain(name) for name, kind in frame.dtypes]
-    value = F.to_json(F.struct(*fields), _MICROSECONDS).cast("binary").alias("value")
-    return frame.select(F.expr(key).alias("key"), value).selectExpr(
+    found = jdbc.find(spark, url, table)
+    types = {} if jdbc.is_sqlite(url) else found.types
+    frame = _converted(spark, url, found) if types else _load(spark, url, found.sql)
+    kinds = dict(frame.dtypes)
+    key = "NULL" if "key" not in kinds else "key" if kinds["key"] == "binary" else "cast(key AS string)"
+    value = _object(kinds, {name for name, kind in types.items() if kind in _DOCUMENTS}).cast("binary").alias("value")
+    return frame.select(F.expr(key).cast("binary").alias("key"), value).selectExpr(
         "0 AS partition",
         "cast(row_number() OVER (ORDER BY value) - 1 AS bigint) AS offset",
         "key",
@@ -49,9 +63,34 @@ def read(spark: SparkSession, url: str, table: str) -> DataFrame:
     )
 
 
+def _converted(spark: SparkSession, url: str, table: jdbc.Table) -> DataFrame:
+    selected = (_SELECTED.get(kind, "@").replace("@", jdbc.quoted(name)) for name, kind in table.types.items())
+    columns = ", ".join(f"{each} AS c{at}" for at, each in enumerate(selected))  # Spark escapes no quote in a name
+    return _load(spark, url, f"(SELECT {columns} FROM {table.sql}) AS source").toDF(*table.types)
+
+
+def _object(kinds: Mapping[str, str], documents: Set[str]) -> Column:
+    """Return a row as a JSON object without its nulls. The columns `documents` hold JSON, which is put in as it is."""
+    members = []
+    for are_documents, names in groupby(kinds, documents.__contains__):
+        if are_documents:
+            members += [F.concat(F.lit(json.dumps(name, ensure_ascii=False) + ":"), _column(name)) for name in names]
+        else:
+            fields = [_plain(name) if kinds[name] == _UNSCALED else _column(name) for name in names]
+            whole = F.to_json(F.struct(*fields), _MICROSECONDS)
+            if not documents:
+                return whole
+            members.append(F.nullif(F.regexp_replace(whole, r"\A\{|\}\z", ""), F.lit("")))
+    return F.concat(F.lit("{"), F.concat_ws(",", *members), F.lit("}"))
+
+
+def _column(name: str) -> Column:
+    return F.col("`" + name.replace("`", "``") + "`")
+
+
 def _plain(name: str) -> Column:
     """Return a decimal as text, without the zeros at its end."""
-    return F.regexp_replace(F.col(f"`{name}`").cast("string"), r"\.?0+$", "").alias(name)
+    return F.regexp_replace(_column(name).cast("string"), r"\.?0+$", "").alias(name)
 
 
 def of_workers(spark: SparkSession, url: str, table: str) -> DataFrame:
@@ -77,11 +116,8 @@ def positions(spark: SparkSession, url: str, table: str) -> dict[int, int]:
 
 
 def _table(spark: SparkSession, url: str, table: str) -> DataFrame:
-    options = _SQLITE if address(url).startswith(SQLITE_URL) else _POSTGRESQL
-    try:
-        return spark.read.format("jdbc").options(url=address(url), dbtable=f'"{table}"', **options).load()
-    except (AnalysisException, Py4JJavaError) as error:
-        says = without_passwords(str(error).splitlines()[0])[:300]
-        if "does not exist" in says or "no such table" in says:
-            raise WorkloadError(f"table {table} does not exist") from None
-        raise HarnessError(f"the database of the table {table} does not answer: {says}") from None
+    return _load(spark, url, jdbc.find(spark, url, table).sql)
+
+
+def _load(spark: SparkSession, url: str, relation: str) -> DataFrame:
+    return spark.read.format("jdbc").options(dbtable=relation, **jdbc.options(url)).load()

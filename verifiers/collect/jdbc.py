@@ -1,0 +1,133 @@
+"""Find a table through the JDBC driver in Spark's JVM, and say in one line why a database refuses.
+
+    find(spark, url, "shop.orders")     Table(sql='"shop"."orders"', types={"id": "uuid", "payload": "jsonb"})
+
+A name is text, never SQL, and its case counts. It is first taken as the name of a table, dots included, and then as a
+schema and a table. `"shop"."orders"` is only the latter.
+"""
+
+import os
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import closing
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import unquote_plus
+
+from py4j.protocol import Py4JJavaError
+from pyspark.sql import SparkSession
+
+from onceproof.harness.base.errors import HarnessError, WorkloadError
+from onceproof.harness.base.redaction import Redaction, without_passwords
+from onceproof.harness.model.databases import SQLITE_URL, address
+
+_SQLITE = {"driver": "org.sqlite.JDBC"}
+_POSTGRESQL = {
+    "driver": "org.postgresql.Driver",
+    "connectTimeout": "30",
+    "socketTimeout": "30",
+    "fetchsize": "10000",
+    "sessionInitStatement": "SET TIME ZONE 'UTC'",  # the driver gives a session the JVM's zone
+}
+_UNDEFINED_TABLE = "42P01"  # an SQLSTATE, which PostgreSQL also gives for a schema that it does not have
+_QUALIFIED = re.compile(r'"(?:[^"]|"")+"\."(?:[^"]|"")+"')
+_PASSWORD = re.compile(r"password=([^&]+)|://[^/:@]*:(.+)@", re.IGNORECASE)
+_VARIABLE = re.compile(r"\{env:(\w+)\}")
+_LINE_MAX = 300
+
+
+@dataclass(frozen=True, kw_only=True)
+class Table:
+    """A table that can be read: its quoted name, and the database's name for the type of each column."""
+
+    sql: str
+    types: Mapping[str, str]
+
+
+def is_sqlite(url: str) -> bool:
+    """Return whether a URL is that of SQLite. Any other is taken for PostgreSQL's."""
+    return address(url).startswith(SQLITE_URL)
+
+
+def options(url: str) -> dict[str, str]:
+    """Return the options of Spark's source `jdbc` for a database."""
+    return {"url": address(url), **(_SQLITE if is_sqlite(url) else _POSTGRESQL)}
+
+
+def quoted(name: str) -> str:
+    """Return a name as an identifier of SQL."""
+    return '"' + name.replace('"', '""') + '"'
+
+
+def find(spark: SparkSession, url: str, table: str) -> Table:
+    """Return the table that a name stands for.
+
+    Raises WorkloadError when there is none, and HarnessError with the driver's words when the database does not answer
+    or refuses.
+    """
+    try:
+        connection = _connect(spark, url)
+    except Py4JJavaError as error:
+        raise HarnessError(f"the database of the table {table} does not answer: {_reason(error, url)}") from None
+    if connection is None:
+        allowed = "jdbc:postgresql://HOST:PORT/DATABASE?user=…, jdbc:sqlite:FILE"
+        raise HarnessError(f"the database of the table {table}: no driver reads its URL; allowed: {allowed}")
+    with closing(connection):
+        try:
+            for sql in _readings(table):
+                if (types := _types(connection, sql)) is not None:
+                    return Table(sql=sql, types=types)
+            raise WorkloadError(f"table {table} does not exist{_without_schema(connection, table)}")
+        except Py4JJavaError as error:
+            raise HarnessError(f"the database refuses to read the table {table}: {_reason(error, url)}") from None
+
+
+def _connect(spark: SparkSession, url: str) -> Any:
+    jvm: Any = spark._jvm
+    given, properties = options(url), jvm.java.util.Properties()
+    for name in given.keys() & {"connectTimeout", "socketTimeout"}:
+        properties.setProperty(name, given[name])
+    return getattr(jvm, given["driver"])().connect(given["url"], properties)
+
+
+def _readings(table: str) -> Iterator[str]:
+    if _QUALIFIED.fullmatch(table):
+        yield table
+    yield quoted(table)
+    for at in range(1, len(table) - 1):
+        if table[at] == ".":
+            yield f"{quoted(table[:at])}.{quoted(table[at + 1 :])}"
+
+
+def _types(connection: Any, sql: str) -> dict[str, str] | None:
+    try:
+        columns = connection.createStatement().executeQuery(f"SELECT * FROM {sql} WHERE 1 = 0").getMetaData()
+    except Py4JJavaError as error:
+        refusal = error.java_exception
+        if refusal.getSQLState() == _UNDEFINED_TABLE or "(no such table: " in refusal.getMessage():
+            return None
+        raise
+    return {columns.getColumnName(at): columns.getColumnTypeName(at) for at in range(1, columns.getColumnCount() + 1)}
+
+
+def _without_schema(connection: Any, table: str) -> str:
+    schema, dot, _ = table.partition(".")
+    if not dot or _QUALIFIED.fullmatch(table):
+        return ""
+    schemas = connection.getMetaData().getSchemas()
+    while schemas.next():
+        if table.startswith(f"{schemas.getString(1)}."):
+            return ""
+    return f": there is no schema {schema}"
+
+
+def _reason(error: Py4JJavaError, url: str) -> str:
+    """Return what the driver says, with its cause, and without passwords and the values of variables."""
+    refusal = error.java_exception
+    says, cause = str(refusal.getMessage() or refusal.toString()), refusal.getCause()
+    if cause is not None and str(cause.getMessage()) not in says:
+        says += f" ({cause.toString()})"
+    passwords = [each for found in _PASSWORD.findall(address(url)) for each in found if each]
+    secrets = [*passwords, *map(unquote_plus, passwords), *(os.environ.get(n, "") for n in _VARIABLE.findall(url))]
+    hidden = Redaction(*({"password": each} for each in secrets)).text(without_passwords(says))
+    return " ".join(hidden.split())[:_LINE_MAX]
