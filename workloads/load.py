@@ -14,7 +14,7 @@ from typing import Any, NamedTuple, Protocol
 
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.codecs import encoders
+from onceproof.harness.codecs import encoders, schema_ids
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model import registry
 from onceproof.harness.model.numbering import NUMBER
@@ -57,6 +57,15 @@ def load(config: Mapping[str, Any]) -> Load:
     return _Json(config) if what == "json" else _OfFunction(config) if ".py:" in what else _OfFile(config)
 
 
+def contents(config: Mapping[str, Any], record: Record) -> tuple[bytes | None, bytes | None]:
+    """Return the key and value of a source's input for the ledger, which has no headers: behind their schemas' ids."""
+    key, value = (
+        schema_ids.with_header_id(part, data, record.headers) if config.get(part, {}).get("registry") else data
+        for part, data in (("key", record.key), ("value", record.value))
+    )
+    return key, value
+
+
 class _Payload:
     """The payload of onceproof's own workloads."""
 
@@ -77,7 +86,7 @@ class _Encoding:
         self._codecs = {part: Codec(**config.get(part, {})) for part in ("key", "value")}
         url, topic = config.get("schema_registry", ""), config.get("input", "")
         self._encoders = {
-            part: encoders.encoder(codec, registry_url=url, subject=f"{topic}-{part}")
+            part: encoders.encoder(codec, registry_url=url, subject=schema_ids.subject(topic, part))
             for part, codec in self._codecs.items()
         }
 

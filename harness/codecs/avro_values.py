@@ -11,7 +11,7 @@ from datetime import date, datetime, time
 from fractions import Fraction
 from typing import Any
 
-from onceproof.harness.codecs import scalars
+from onceproof.harness.codecs import avro_schemas, scalars
 from onceproof.harness.codecs.avro_schemas import AvroSchema
 from onceproof.harness.codecs.scalars import FieldError, mismatch
 
@@ -147,8 +147,8 @@ def _integer(node: dict[str, Any], value: object, text: bool) -> int:
 def _binary(node: dict[str, Any], value: object, text: bool) -> bytes:
     size = node["size"] if node["type"] == "fixed" else None
     if not isinstance(value, bytes | bytearray):
-        if node.get("logicalType") == "decimal":
-            return _decimal(node, value, text, size)
+        if digits := avro_schemas.decimal(node):
+            return _decimal(*digits, value, text, size)
         if node.get("logicalType") == "uuid" and size == 16:
             try:
                 return uuid.UUID(str(value)).bytes
@@ -165,12 +165,11 @@ def _binary(node: dict[str, Any], value: object, text: bool) -> bytes:
     return bytes(value)
 
 
-def _decimal(node: dict[str, Any], value: object, text: bool, size: int | None) -> bytes:
-    precision, scale = node.get("precision", 0), node.get("scale", 0)
+def _decimal(precision: int, scale: int, value: object, text: bool, size: int | None) -> bytes:
     exact = scalars.number(value, text)
     if exact is not None and abs(exact.adjusted()) < _EXPONENT_MAX:
-        unscaled, remainder = divmod(Fraction(exact) * 10**scale, 1)
-        if not remainder and abs(unscaled) < 10**precision:
-            shortest = max(unscaled, ~unscaled).bit_length() // 8 + 1
+        unscaled, remainder = divmod(Fraction(exact) * Fraction(10) ** scale, 1)
+        shortest = max(unscaled, ~unscaled).bit_length() // 8 + 1
+        if not remainder and (not precision or abs(unscaled) < 10**precision) and shortest <= (size or shortest):
             return int(unscaled).to_bytes(size or shortest, "big", signed=True)
     raise mismatch(value, f"a number that fits decimal({precision},{scale})")

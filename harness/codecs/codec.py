@@ -15,7 +15,7 @@ class Codec:
     format: Format = "raw"
     """`raw` means that nothing was declared."""
     schema: str = ""
-    """Avro: the JSON of the schema. Protobuf: Base64 of a FileDescriptorSet with all imports, dependencies first."""
+    """Avro, JSON: the schema's JSON. Protobuf: Base64 of a FileDescriptorSet with all imports, dependencies first."""
     message: str = ""
     """Protobuf: the full name of the message."""
     registry: bool = False

@@ -20,6 +20,7 @@ from google.protobuf.descriptor_pool import DescriptorPool
 from google.protobuf.message import DecodeError
 
 from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.codecs import proto_printer, proto_repairs
 from onceproof.harness.codecs.codec import Codec
 
 Files = Mapping[str, FileDescriptorProto]
@@ -56,20 +57,29 @@ def built_in() -> Files:
 
 
 def compile_file(path: Path, imports: Files | None = None) -> dict[str, FileDescriptorProto]:
-    """Compile a .proto file with protoc. An import is found in the file's folder, in `imports`, or is built in."""
+    """Compile a .proto file with protoc. An import is found in the file's folder, in `imports`, or is built in.
+
+    A built-in file need not be imported.
+    """
     path = path.absolute()
+    text = path.read_text(encoding="utf-8", errors="surrogateescape")
     with tempfile.TemporaryDirectory(prefix="onceproof-protoc-") as folder:
         given, result = Path(folder, "imports.desc"), Path(folder, "result.desc")
         given.write_bytes(FileDescriptorSet(file={**built_in(), **(imports or {})}.values()).SerializeToString())
-        options = ["-I.", "--include_imports", f"--descriptor_set_in={given}", f"--descriptor_set_out={result}"]
+        source = Path(folder, "source", path.name)
+        source.parent.mkdir()
+        completed = proto_repairs.with_built_in_imports(text, built_in())
+        source.write_text(completed, encoding="utf-8", errors="surrogateescape")
+        options = [f"-I{source.parent}", "-I.", "--include_imports"]
+        options += [f"--descriptor_set_in={given}", f"--descriptor_set_out={result}"]
         # -P: a Python file beside the schema must not replace a module.
-        command = [sys.executable, "-P", "-m", "grpc_tools.protoc", *options, f"./{path.name}"]
+        command = [sys.executable, "-P", "-m", "grpc_tools.protoc", *options, str(source)]
         try:
             done = subprocess.run(command, cwd=path.parent, capture_output=True, timeout=_PROTOC_TIMEOUT_S, check=False)
         except subprocess.TimeoutExpired:
             raise DeadlineError(f"protoc did not compile {path} within {_PROTOC_TIMEOUT_S} s") from None
         if done.returncode:
-            lines = done.stderr.decode(errors="replace").splitlines()
+            lines = done.stderr.decode(errors="replace").replace(f"{source.parent}/", "").splitlines()
             errors = [line for line in lines if not re.match(r"WARNING: |[IW]\d{4} |\S+ warning: ", line)]
             raise ValueError(f"protoc: {errors[0] if errors else f'exit status {done.returncode}'}")
         return read_set(result.read_bytes())
@@ -93,13 +103,30 @@ def _from_text(schema: str, imports: Files) -> FileDescriptorProto:
     with tempfile.TemporaryDirectory(prefix="onceproof-schema-") as folder:
         path = Path(folder, "onceproof-registered.proto")
         path.write_text(schema, encoding="utf-8")
-        file = compile_file(path, imports)[path.name]
+        try:
+            file = compile_file(path, imports)[path.name]
+        except ValueError:
+            plain = proto_repairs.without_extras(schema, lambda name: name in imports or name in built_in())
+            if plain == schema:
+                raise
+            path.write_text(plain, encoding="utf-8")
+            file = compile_file(path, imports)[path.name]
     _move_map_entries_last(file)
     for _, _, message in messages(file):
         if message.name.endswith("Entry") and [each.start for each in message.reserved_range] == [_MAP_ENTRY_MARK]:
             message.ClearField("reserved_range")
             message.options.map_entry = True
     return file
+
+
+def as_text(schema: str, files: str) -> str:
+    """Return the text of a schema that a client has registered. `files` is its `schema_of`."""
+    try:
+        FileDescriptorProto.FromString(base64.b64decode(schema, validate=True))
+    except (ValueError, DecodeError):
+        return schema
+    ordered = list(read_set(base64.b64decode(files)).values())
+    return proto_printer.text(ordered[-1], _pool(ordered))
 
 
 def _move_map_entries_last(file: FileDescriptorProto) -> None:

@@ -1,8 +1,8 @@
 """A schema registry for one run: the part of Confluent's REST API that serializers and deserializers use.
 
 It needs no broker, so faults do not reach it. Every schema is compatible, whatever level is configured. A Protobuf
-schema is returned in the form in which it was first registered, or with `format=serialized` as a descriptor. Any other
-path is a 404, from which clients conclude that a topic has no associated subject.
+schema is returned as text, however it was registered, or with `format=serialized` as a descriptor. Any other path is a
+404, from which clients conclude that a topic has no associated subject.
 """
 
 import json

@@ -1,125 +1,42 @@
 """A client for the REST API of Confluent's Schema Registry: register a schema, and fetch writer schemas by id.
 
-`user:password@` in the URL is sent as basic authentication, only to that host, and appears in no message.
+confluent-kafka has a client too. It is not used, because it sends calls for 127.0.0.1 to HTTP_PROXY, takes no bearer
+token without a cluster id of Confluent Cloud, reads keys only from files, and ignores `Retry-After`.
 """
 
 import base64
-import http.client
-import json
-import urllib.error
-import urllib.request
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Mapping
 from typing import Any
-from urllib.parse import quote, unquote, urlsplit
+from urllib.parse import quote
 
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.harness.codecs import avro_schemas
+from onceproof.harness.codecs import avro_schemas, schema_ids
 from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.codecs.registry_http import Refused, Registry, Session
 
 TIMEOUT_S = 30.0
-_CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
 _SCHEMA_NOT_FOUND = 40403
-_MESSAGE_MAX = 300
+_ID_MAX = 2**31 - 1
+_CONTEXT = re.compile(r":\.[^:]*:")  # begins a subject outside the default context
 
 
-class _Refused(HarnessError):
-    """The registry answered with an error."""
-
-    def __init__(self, message: str, status: int = 0, code: object = None) -> None:
-        super().__init__(message)
-        self.status = status
-        self.code = code
-
-
-class _Registry:
-    def __init__(self, url: str) -> None:
-        try:
-            parts = urlsplit(url)
-            valid = parts.scheme in ("http", "https") and parts.hostname and parts.port != 0
-            valid = valid and "@" not in parts.path and not parts.query and not parts.fragment
-        except ValueError:
-            valid = False
-        if not valid:
-            raise BadInput(
-                "the URL of the schema registry is invalid; allowed: http(s)://[user:password@]host[:port][/path], "
-                "with special characters of user and password percent-encoded"
-            )
-        credentials, _, host = parts.netloc.rpartition("@")
-        self.url = f"{parts.scheme}://{host}{parts.path.rstrip('/')}"
-        self._local = parts.hostname in ("127.0.0.1", "localhost", "::1")
-        self._password = unquote(parts.password or "")
-        pair = f"{unquote(parts.username or '')}:{self._password}"
-        self._token = base64.b64encode(pair.encode()).decode() if credentials else ""
-        self._versions: dict[str, dict[str, Any]] = {}
-
-    def call(self, path: str, needs: str, body: object = None) -> dict[str, Any]:
-        """GET a path, or POST a body, and return an answer that has the key `needs`."""
-        data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(self.url + path, data, {"Content-Type": _CONTENT_TYPE})
-        request.add_header("Accept", f"{_CONTENT_TYPE}, application/json")
-        if self._token:
-            request.add_unredirected_header("Authorization", f"Basic {self._token}")
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({} if self._local else None))
-        where = f"schema registry {self.url}: {request.get_method()} {path}"
-        try:
-            try:
-                response = opener.open(request, timeout=TIMEOUT_S)
-            except urllib.error.HTTPError as error:
-                response = error
-            with response:
-                status, content = response.status, response.read()
-        except (OSError, http.client.HTTPException) as error:
-            reason = getattr(error, "reason", error)
-            why = f" within {TIMEOUT_S:g} s" if isinstance(reason, TimeoutError) else f": {self._line(reason)}"
-            raise HarnessError(f"{where}: no answer{why}") from None
-        try:
-            answer = json.loads(content)
-        except ValueError:
-            answer = None
-        answer = answer if isinstance(answer, dict) else {}
-        if status >= 300:
-            message = self._line(answer.get("message") or response.reason)
-            raise _Refused(f"{where}: HTTP {status}: {message}", status, answer.get("error_code"))
-        if needs not in answer:
-            raise HarnessError(f"{where}: the answer is not JSON with the key {needs}")
-        return answer
-
-    def _line(self, text: object) -> str:
-        line = str(text)
-        for secret in filter(None, (self._token, self._password)):
-            line = line.replace(secret, "***")
-        return " ".join(line.split())[:_MESSAGE_MAX]
-
-    def references(self, entry: dict[str, Any], above: tuple[str, ...] = ()) -> dict[str, str]:
-        """Return the schemas that an entry refers to, directly or not, by name and with dependencies first."""
-        found: dict[str, str] = {}
-        for reference in entry.get("references") or []:
-            path = f"{_subject(reference['subject'])}/versions/{reference['version']}?deleted=true"
-            if path in above:
-                raise ValueError(f"{reference['name']} refers to itself")
-            if path not in self._versions:
-                self._versions[path] = self.call(path, "schema")
-            found |= self.references(self._versions[path], (*above, path))
-            found.setdefault(reference["name"], self._versions[path]["schema"])
-        return found
-
-
-def register(url: str, subject: str, codec: Codec) -> int:
+def register(url: str | Registry, subject: str, codec: Codec) -> int:
     """Register the schema of a codec and return its id. JSON without a schema is registered as `{}`.
 
     A Protobuf import that is not built in is registered under its file name, as Confluent's serializers do.
     Raises BadInput if the registry finds the schema invalid or incompatible, and HarnessError for other failures.
     """
-    registry = _Registry(url)
+    session = Session(url, TIMEOUT_S)
     if not subject:
         raise ValueError("a schema cannot be registered without a subject")
     try:
         if codec.format == "protobuf":
-            body = _protobuf_request(registry, codec)
+            body = _protobuf_request(session, codec)
         else:
             body = {"schemaType": codec.format.upper(), "schema": codec.schema or "{}"}
-        return int(registry.call(f"{_subject(subject)}/versions", "id", body)["id"])
-    except _Refused as error:
+        return int(session.call(f"{_subject(subject)}/versions", "id", body)["id"])
+    except Refused as error:
         if error.status in (409, 422):
             raise BadInput(str(error)) from None
         raise
@@ -129,7 +46,7 @@ def _subject(name: str) -> str:
     return f"/subjects/{quote(name, safe='')}"
 
 
-def _protobuf_request(registry: _Registry, codec: Codec) -> dict[str, Any]:
+def _protobuf_request(session: Session, codec: Codec) -> dict[str, Any]:
     from onceproof.harness.codecs import descriptors
 
     files = descriptors.files_to_register(codec)
@@ -140,8 +57,8 @@ def _protobuf_request(registry: _Registry, codec: Codec) -> dict[str, Any]:
         for each in imports:
             if each not in versions:
                 body = request(each)
-                registry.call(f"{_subject(each)}/versions", "id", body)
-                versions[each] = registry.call(_subject(each), "version", body)["version"]
+                session.call(f"{_subject(each)}/versions", "id", body)
+                versions[each] = session.call(_subject(each), "version", body)["version"]
         return {
             "schemaType": "PROTOBUF",
             "schema": base64.b64encode(files[name].SerializeToString(deterministic=True)).decode(),
@@ -151,44 +68,93 @@ def _protobuf_request(registry: _Registry, codec: Codec) -> dict[str, Any]:
     return request(descriptors.message_of(codec).file.name)
 
 
-def schemas(url: str, ids: Iterable[int]) -> dict[int, Codec]:
-    """Return self-contained writer schemas by id, without the ids that the registry lacks.
+def schemas(url: str | Registry, ids: Iterable[int]) -> dict[int, Codec]:
+    """Return self-contained writer schemas by id or GUID (`schema_ids`), without those that the registry lacks.
 
     The registered file of a Protobuf schema is the last of its set, and `message` is empty. Raises HarnessError if the
     registry does not answer or a schema cannot be used.
     """
-    registry = _Registry(url)
-    found = {}
-    for schema_id in sorted(set(ids)):
-        try:
-            entry = registry.call(f"/schemas/ids/{schema_id}", "schema")
-        except _Refused as error:
-            # Any other 404 comes from a wrong URL, which must not make every record undecodable.
-            if error.status == 404 and error.code == _SCHEMA_NOT_FOUND:
-                continue
-            raise
-        try:
-            found[schema_id] = _codec(registry, schema_id, entry)
-        except ValueError as error:
-            raise HarnessError(f"schema registry {registry.url}: schema {schema_id} cannot be used: {error}") from None
+    return schemas_of_subjects(url, {"": ids})
+
+
+def schemas_of_subjects(url: str | Registry, ids: Mapping[str, Iterable[int]]) -> dict[int, Codec]:
+    """Return the same as `schemas` for the ids in the records of some subjects, also under `schema_ids.scoped` keys.
+
+    The subject tells the registry in which context an id is meant.
+    """
+    fetcher, found = _Fetcher(Session(url, TIMEOUT_S)), {}
+    for subject, keys in ids.items():
+        for key in sorted(set(keys)):
+            if codec := fetcher.codec(key, subject):
+                found[key] = found[schema_ids.scoped(subject, key)] = codec
     return found
 
 
-def _codec(registry: _Registry, schema_id: int, entry: dict[str, Any]) -> Codec:
-    kind = entry.get("schemaType") or "AVRO"
-    if kind == "JSON":
-        return Codec(format="json", registry=True)
-    if kind == "AVRO":
-        references = list(registry.references(entry).values())
-        schema = avro_schemas.inline(entry["schema"], references) if references else entry["schema"]
-        avro_schemas.parse(schema)
-        return Codec(format="avro", schema=schema, registry=True)
-    if kind != "PROTOBUF":
-        raise ValueError(f"its type is {kind}; allowed: AVRO, PROTOBUF, JSON")
-    from onceproof.harness.codecs import descriptors
+class _Fetcher:
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._versions: dict[str, dict[str, Any]] = {}
 
-    root = f"registry-schema-{schema_id}.proto"
-    files: dict[str, Any] = {}
-    for name, text in {**registry.references(entry), root: entry["schema"]}.items():
-        files[name] = descriptors.from_registry(name, text, files)
-    return Codec(format="protobuf", schema=descriptors.schema_of(root, files), registry=True)
+    def codec(self, key: int, subject: str) -> Codec | None:
+        guid = schema_ids.guid(key)
+        entry = self._by_guid(str(guid)) if guid else self._by_id(key, subject) if key <= _ID_MAX else None
+        try:
+            return None if entry is None else self._of_entry(entry, f"registry-schema-{guid or key}.proto")
+        except ValueError as error:
+            raise HarnessError(f"{self._session.name}: schema {guid or key} cannot be used: {error}") from None
+
+    def _by_id(self, schema_id: int, subject: str = "") -> dict[str, Any] | None:
+        try:
+            query = f"?subject={quote(subject, safe='')}" if subject else ""
+            return self._session.call(f"/schemas/ids/{schema_id}{query}", "schema")
+        except Refused as error:
+            if subject and error.status in (403, 404):  # serializers may name their subjects in another way
+                return self._by_id(schema_id)
+            # Any other 404 comes from a wrong URL, which must not make every record undecodable.
+            if error.status == 404 and error.code == _SCHEMA_NOT_FOUND:
+                return None
+            raise
+
+    def _by_guid(self, guid: str) -> dict[str, Any] | None:
+        try:
+            return self._session.call(f"/schemas/guids/{guid}", "schema")
+        except Refused as error:
+            if error.status != 404:
+                raise
+            if error.code != _SCHEMA_NOT_FOUND:  # a registry without GUIDs, or a wrong URL, for which this raises
+                self._by_id(_ID_MAX)
+            return None
+
+    def _references(self, entry: dict[str, Any], above: tuple[str, ...] = ()) -> dict[str, str]:
+        """Return the schemas that an entry refers to, directly or not, by name and with dependencies first."""
+        found: dict[str, str] = {}
+        context = _CONTEXT.match(entry.get("subject") or "")
+        for reference in entry.get("references") or []:
+            subject = reference["subject"]
+            subject = context[0] + subject if context and not _CONTEXT.match(subject) else subject
+            path = f"{_subject(subject)}/versions/{reference['version']}?deleted=true"
+            if path in above:
+                raise ValueError(f"{reference['name']} refers to itself")
+            if path not in self._versions:
+                self._versions[path] = self._session.call(path, "schema")
+            found |= self._references(self._versions[path], (*above, path))
+            found.setdefault(reference["name"], self._versions[path]["schema"])
+        return found
+
+    def _of_entry(self, entry: dict[str, Any], root: str) -> Codec:
+        kind = entry.get("schemaType") or "AVRO"
+        if kind == "JSON":
+            return Codec(format="json", registry=True)
+        if kind == "AVRO":
+            references = list(self._references(entry).values())
+            schema = avro_schemas.inline(entry["schema"], references) if references else entry["schema"]
+            avro_schemas.parse(schema)
+            return Codec(format="avro", schema=schema, registry=True)
+        if kind != "PROTOBUF":
+            raise ValueError(f"its type is {kind}; allowed: AVRO, PROTOBUF, JSON")
+        from onceproof.harness.codecs import descriptors
+
+        files: dict[str, Any] = {}
+        for name, text in {**self._references(entry), root: entry["schema"]}.items():
+            files[name] = descriptors.from_registry(name, text, files)
+        return Codec(format="protobuf", schema=descriptors.schema_of(root, files), registry=True)

@@ -13,7 +13,7 @@ _cache: dict[tuple[Format, Path, str, bool], tuple[_Stamps, Codec]] = {}
 
 
 def load(format: Format, path: Path | None, message: str, registry: bool) -> Codec:
-    """Return the codec for a format and its schema: an .avsc file, a .proto file, or a descriptor set.
+    """Return the codec for a format and its schema: an .avsc or .proto file, a descriptor set, or a JSON Schema.
 
     `message` may lack the package, and may be empty if the file has one top-level message. Avro and Protobuf without a
     file need `registry`, and can then only be decoded. A file is read again when it or one of its imports has changed.
@@ -29,14 +29,15 @@ def load(format: Format, path: Path | None, message: str, registry: bool) -> Cod
         if format in ("avro", "protobuf") and not registry:
             raise BadInput(f"format {format} needs a schema file or a schema registry")
         return Codec(format=format, message=message, registry=registry)
-    if format not in ("avro", "protobuf"):
-        raise BadInput(f"{path}: format {format} takes no schema file; allowed only with avro, protobuf")
+    if format not in ("avro", "protobuf") and not registry:
+        allowed = "avro, protobuf, and json with a registry"
+        raise BadInput(f"{path}: format {format} takes no schema file; allowed only with {allowed}")
     key = (format, path.absolute(), message, registry)
     if key in _cache and all(_stamp(source) == stamp for source, stamp in _cache[key][0].items()):
         return _cache[key][1]
     stamps = {path.absolute(): _stamp(path)}
     try:
-        schema, name = (_avro(path), "") if format == "avro" else _protobuf(path, message, stamps)
+        schema, name = _protobuf(path, message, stamps) if format == "protobuf" else (_json(path, format), "")
     except OSError as error:
         raise BadInput(f"{path}: cannot read the schema: {error.strerror}") from None
     except ValueError as error:
@@ -53,9 +54,10 @@ def _stamp(path: Path) -> tuple[int, int] | None:
     return status.st_mtime_ns, status.st_size
 
 
-def _avro(path: Path) -> str:
+def _json(path: Path, format: Format) -> str:
     text = path.read_text(encoding="utf-8-sig")
-    avro_schemas.parse(text)
+    if format == "avro":
+        avro_schemas.parse(text)
     return json.dumps(json.loads(text), separators=(",", ":"))
 
 

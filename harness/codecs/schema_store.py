@@ -28,7 +28,7 @@ class Schema:
     """A schema as it was first registered."""
 
     fields: dict[str, Any]
-    """`schema`, `schemaType`, `references`, and `metadata` and `ruleSet` if the request had them."""
+    """`schema` as text, `schemaType`, `references`, and `metadata` and `ruleSet` if the request had them."""
     guid: str
     """Derived from the content, so equal schemas have the same one."""
     serialized: str
@@ -108,7 +108,7 @@ class SchemaStore:
             if kind not in TYPES or not isinstance(text, str):
                 raise ValueError(f"a request needs a string as schema, and one of {', '.join(TYPES)} as schemaType")
             imports = self._imports(references)
-            serialized, canonical = _forms(kind, text, imports)
+            text, serialized, canonical = _forms(kind, text, imports)
         except (ValueError, RegistryError) as error:
             raise RegistryError(42201, f"invalid schema: {error}") from None
         extras = {key: request[key] for key in ("metadata", "ruleSet") if request.get(key)}
@@ -131,18 +131,19 @@ class SchemaStore:
         return imports
 
 
-def _forms(kind: str, text: str, imports: dict[str, str]) -> tuple[str, object]:
-    """Return `Schema.serialized`, and a value that is the same for each spelling of the schema."""
+def _forms(kind: str, text: str, imports: dict[str, str]) -> tuple[str, str, object]:
+    """Return the text, `Schema.serialized`, and a value that is the same for each spelling of the schema."""
     if kind == "JSON":
-        return text, json.loads(text)
+        return text, text, json.loads(text)
     if kind == "AVRO":
         inlined = avro_schemas.inline(text, list(imports.values()))
-        return text, json.loads(inlined, object_hook=lambda node: node["type"] if list(node) == ["type"] else node)
+        canonical = json.loads(inlined, object_hook=lambda node: node["type"] if list(node) == ["type"] else node)
+        return text, text, canonical
     from onceproof.harness.codecs import descriptors
 
     files = {name: descriptors.from_registry(name, schema, {}) for name, schema in imports.items()}
     file = descriptors.from_registry("registered-schema.proto", text, files)
-    descriptors.schema_of(file.name, {**files, file.name: file})
+    text = descriptors.as_text(text, descriptors.schema_of(file.name, {**files, file.name: file}))
     descriptors.strip(file)
     serialized = base64.b64encode(file.SerializeToString(deterministic=True)).decode()
-    return serialized, serialized
+    return text, serialized, serialized

@@ -66,9 +66,10 @@ def _avro(schema: AvroSchema, node: Any, enclosing: tuple[str, ...]) -> str:
         return f"array<{_avro(schema, node['items'], enclosing)}>"
     if kind == "map":
         return f"map<string,{_avro(schema, node['values'], enclosing)}>"
-    if kind in ("bytes", "fixed") and logical == "decimal" and "precision" in node:
-        fits = node["precision"] <= _DECIMAL_DIGITS_MAX
-        return f"decimal({node['precision']},{node.get('scale', 0)})" if fits else "string"
+    if declared := avro_schemas.decimal(node):
+        precision, scale = declared
+        digits = max(precision, scale, precision - scale)
+        return f"decimal({digits},{max(scale, 0)})" if precision and digits <= _DECIMAL_DIGITS_MAX else "string"
     if (kind, logical, node.get("size")) == ("fixed", "uuid", 16):
         return "string"
     return _AVRO_LOGICAL.get((kind, logical)) or _AVRO.get(kind, "string")

@@ -39,7 +39,8 @@ class FormatSpec(Strict):
 
     - `name`: `bytes`, `text` (UTF-8), `json`, the serdes of Kafka for numbers (`short`, `integer`, `long`, `float`,
       `double`), `avro` or `protobuf`. `raw` declares nothing.
-    - `schema`: the file of the schema: `.avsc`, `.proto`, or a descriptor set. An output with `registry` needs none.
+    - `schema`: the file of the schema: `.avsc`, `.proto`, a descriptor set, or with `registry` a JSON Schema. An output
+      with `registry` needs none.
     - `message`: the name of the Protobuf message, if the file has several.
     - `registry`: whether records are in the wire format of Confluent's Schema Registry, with the id of their schema.
     """
@@ -57,8 +58,8 @@ class FormatSpec(Strict):
 
     @model_validator(mode="after")
     def _fits(self) -> "FormatSpec":
-        if self.file and self.name not in ("avro", "protobuf"):
-            raise ValueError("schema: allowed with avro and protobuf")
+        if self.file and self.name not in ("avro", "protobuf") and not (self.name == "json" and self.registry):
+            raise ValueError("schema: allowed with avro and protobuf, and with json and registry")
         if self.message and self.name != "protobuf":
             raise ValueError("message: allowed with protobuf")
         if self.registry and self.name not in ("avro", "protobuf", "json"):

@@ -25,7 +25,7 @@ from onceproof.harness.cluster import pool, protocols, topology
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
-from onceproof.harness.context import databases
+from onceproof.harness.context import databases, subjects
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.load_settings import Replay
@@ -212,6 +212,7 @@ class Run:
         self._ageing.prepare()
         ready.make_topics(self.context)
         self.workers.processes.schema_registry = self._schema_registry()
+        subjects.register(self.names.pipeline.endpoints.values(), self.workers.processes.schema_registry)
         self.workers.processes.preload(self.context.created)
         self.workers.start()
         self._monitor.start()

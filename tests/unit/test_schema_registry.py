@@ -21,6 +21,9 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.codecs.encoders import encoder, from_text
 from onceproof.harness.codecs.spark_types import spark_type
+from onceproof.harness.context import subjects
+from onceproof.harness.model.endpoints import FormatSpec
+from onceproof.harness.model.pipeline import Sink
 from tests.unit.schemas import MONEY, ORDER, UNIT, avro, logical, message_class, record, write_protos
 
 pytestmark = pytest.mark.xdist_group("schema-registry")
@@ -265,3 +268,31 @@ def test_a_closed_registry_does_not_answer():
     registry.close()
     with pytest.raises(HarnessError, match="GET /schemas/ids/1: no answer"):
         registry_client.schemas(registry.url, [1])
+
+
+def test_protobuf_is_returned_as_text(url, client, topic, proto):
+    registry_client.register(url, topic.topic, schema_files.load("protobuf", proto, "Money", True))
+    assert client.get_latest_version(topic.topic).schema.schema_str == (
+        'syntax = "proto3";\npackage shop;\nimport "common/unit.proto";\n'
+        "message Money {\n  int64 cents = 1;\n  .shop.Unit unit = 2;\n}\n"
+    )
+
+
+@pytest.mark.parametrize("conf", [{}, {"use.latest.version": True}])
+@pytest.mark.parametrize("format", ["avro", "protobuf", "json"])
+def test_a_serializer_that_does_not_register_finds_the_schema_of_an_output(
+    url, client, topic, proto, tmp_path, format, conf
+):
+    text = json.dumps(record(number="int") if format == "avro" else {"title": "Refund", "type": "object"}, indent=1)
+    (tmp_path / "schema").write_text(text)
+    file = {"schema": str(proto), "message": "Refund"} if format == "protobuf" else {"schema": str(tmp_path / "schema")}
+    codec = FormatSpec.model_validate({"name": format, "registry": True, **file}).codec()
+    subjects.register([Sink(name="refunds", location=topic.topic, value=codec)], url)
+    conf = {"auto.register.schemas": False, **conf}
+    if format == "protobuf":
+        data = ProtobufSerializer(message_class(codec), client, conf)(message_class(codec)(number=4), topic)
+    else:
+        data = {"avro": AvroSerializer, "json": JSONSerializer}[format](
+            schema_registry_client=client, schema_str=text, conf=conf
+        )({"number": 4}, topic)
+    assert id_of(data) == client.get_latest_version(f"{topic.topic}-value").schema_id

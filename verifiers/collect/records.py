@@ -72,6 +72,7 @@ def outputs(
         if sink.kind == "topic":
             options: dict[str, Any] = {
                 "named": sink.header,
+                "schema_ids": schemas.parts_with_ids(sink),
                 "intermediate": bool(pipeline.traced),
                 "stored": source.stored,
             }

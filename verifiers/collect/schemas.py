@@ -1,6 +1,6 @@
 """Fetch the schemas that records in the Schema Registry's wire format name, and keep them in the run folder.
 
-    tables/schemas.json    id → codec; only if a source or sink has that format
+    tables/schemas.json    key (`schema_ids`) → codec; only if a source or sink has that format
 
 An id that the registry does not have is left out, and its records cannot be decoded.
 """
@@ -14,8 +14,9 @@ from pydantic import TypeAdapter
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.codecs import registry_client
+from onceproof.harness.codecs import registry_client, schema_ids
 from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.codecs.registry_http import Registry
 from onceproof.harness.model.pipeline import Endpoint, Pipeline
 from onceproof.harness.record import documents
 from onceproof.harness.record.tables import CONTENTS, LOAD, READ_AS_THEY_ARE, REFERENCES, SCHEMA_VERSION
@@ -28,17 +29,28 @@ _IDS_MAX = 1_000  # in one topic; records that are garbage have any id
 _SCHEMAS = TypeAdapter(dict[int, Codec])
 
 
-def of_records(url: str, frames: Iterable[tuple[Endpoint, DataFrame]]) -> dict[int, Codec]:
-    """Return the schemas that keys and values name. Raises HarnessError when the registry does not answer."""
-    ids = set()
+def of_records(url: str | Registry, frames: Iterable[tuple[Endpoint, DataFrame]]) -> dict[int, Codec]:
+    """Return the schemas that keys and values name, by the keys of `schema_ids`.
+
+    For ids in headers, the frames must have been read with `topics.read(…, schema_ids=parts_with_ids(endpoint))`.
+    Raises HarnessError when the registry does not answer.
+    """
+    ids: dict[str, list[int]] = {}
     for endpoint, frame in frames:
         for part in parts_with_ids(endpoint):
-            framed = frame.where(f"length({part}) >= 5 AND substring({part}, 1, 1) = X'00'")
-            counted = framed.groupBy(
-                F.expr(f"cast(conv(hex(substring({part}, 2, 4)), 16, 10) AS bigint) AS id")
-            ).count()
-            ids |= {row["id"] for row in rows(counted.orderBy(F.desc("count")).limit(_IDS_MAX))}
-    return registry_client.schemas(url, sorted(each for each in ids if each < 2**31)) if ids else {}
+            named = frame.selectExpr(f"hex({_prefix(part)}) AS id").where("id IS NOT NULL")
+            for row in rows(named.groupBy("id").count().orderBy(F.desc("count")).limit(_IDS_MAX)):
+                ids.setdefault(schema_ids.subject(endpoint.location, part), []).append(int(row["id"], 16))
+    return registry_client.schemas_of_subjects(url, ids) if ids else {}
+
+
+def _prefix(part: str) -> str:
+    """Return the SQL for the bytes with which a key or value names its schema; NULL if it names none."""
+    cases = (
+        f"WHEN substring({part}, 1, 1) = X'{first:02X}' AND length({part}) >= {size} THEN substring({part}, 1, {size})"
+        for first, size in schema_ids.LENGTHS.items()
+    )
+    return f"CASE {' '.join(cases)} END"
 
 
 def parts_with_ids(endpoint: Endpoint) -> list[str]:
@@ -48,9 +60,11 @@ def parts_with_ids(endpoint: Endpoint) -> list[str]:
 
 def names_another(endpoint: Endpoint, known: Collection[int]) -> Column:
     """Return whether the key or the value of a record may name a schema that is not known."""
-    headers = ", ".join(f"X'00{each:08X}'" for each in known) or "X'00'"
-    parts = parts_with_ids(endpoint)
-    other = (f"substring({part}, 1, 1) = X'00' AND substring({part}, 1, 5) NOT IN ({headers})" for part in parts)
+    other = []
+    for part in parts_with_ids(endpoint):
+        fetched = schema_ids.fetched_for(schema_ids.subject(endpoint.location, part), known)
+        prefixes = ", ".join(f"X'{schema_ids.prefix(each).hex()}'" for each in fetched) or "X'00'"
+        other.append(f"{_prefix(part)} NOT IN ({prefixes})")
     return F.expr(f"coalesce({' OR '.join(other) or 'false'}, false)")
 
 
@@ -64,7 +78,10 @@ def store(pipeline: Pipeline, registry_url: str, folder: Path, master: str) -> P
     for table in filter(Path.exists, (folder / "tables" / name for name in ("outputs.parquet", *REFERENCES))):
         outputs = spark.read.schema(CONTENTS.spark).parquet(str(table))
         frames += [(each, outputs.where(F.col("topic") == each.name)) for each in pipeline.sinks]
-    found = {id_: asdict(codec) for id_, codec in of_records(registry_url, frames).items()}
+    known = of_records(registry_url, frames)
+    plain = {key: codec for key, codec in known.items() if key == schema_ids.unscoped(key)}
+    differing = {key: codec for key, codec in known.items() if codec != plain[schema_ids.unscoped(key)]}
+    found = {key: asdict(codec) for key, codec in (plain | differing).items()}
     target = folder / "tables" / FILE
     target.write_text(json.dumps({"schema_version": SCHEMA_VERSION, "schemas": found}, indent=1) + "\n")
     return target

@@ -48,6 +48,7 @@ def read(
     intermediate: bool = False,
     named: str = "",
     all_headers: bool = False,
+    schema_ids: Sequence[str] = (),
     expiring: bool = False,
     deadline_s: int = 60,
     stored: Sequence[Replica] = (),
@@ -60,6 +61,9 @@ def read(
     more than one; timestamp_ms; and `header`, the value of the last header with the name `named`, or with
     `all_headers` all of them, as `HEADERS` reads them. Markers have no row; under read_committed, aborted records have
     none either.
+
+    `schema_ids` has `key`, `value` or both. Where a record has Confluent's header `__key_schema_id` or
+    `__value_schema_id`, that column begins with the header's bytes, as if the serializer had put the id there.
 
     A query over the frame fails if the log no longer holds the start of a range, unless it is `expiring`, or if no
     record arrives for `deadline_s` seconds before the end of the range is reached. If `stored` has a replica of each
@@ -74,6 +78,7 @@ def read(
         "number": str(NUMBER_DIGITS),
         "header": HEADER,
         "named": named,
+        "schema_ids": ",".join(schema_ids),
         "all_headers": str(all_headers).lower(),
         "in_place": str(not all_headers and sum(each["end"] - each["start"] for each in mine) > BY_CONSUMER).lower(),
         "expiring": str(expiring).lower(),

@@ -37,6 +37,7 @@ from pyspark.sql.types import DataType, StructType
 from onceproof.harness.artifacts import jars as fetched
 from onceproof.harness.artifacts import spark_modules
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.codecs import schema_ids
 from onceproof.harness.codecs.codec import Codec
 from onceproof.verifiers.spark import value_paths, value_types
 
@@ -60,7 +61,10 @@ _registered: WeakSet[SparkSession] = WeakSet()
 
 @dataclass(frozen=True)
 class Decoder:
-    """A codec, and for the Schema Registry's wire format the writers' schemas by id."""
+    """A codec, and for the Schema Registry's wire format the writers' schemas by id (`schema_ids`).
+
+    The Avro schema of the codec, if it has one, is the reader's: its aliases, defaults and promotions apply.
+    """
 
     codec: Codec
     schemas: Mapping[int, Codec] = field(default_factory=dict, hash=False)
@@ -204,7 +208,8 @@ def varying_paths(first: Column, second: Column, *, key: Decoder, value: Decoder
 
 
 def _decoder(decoder: Decoder) -> dict[str, Any]:
-    return {"codec": asdict(decoder.codec), "schemas": {id: asdict(each) for id, each in decoder.schemas.items()}}
+    schemas = {key: asdict(each) for key, each in decoder.schemas.items() if key == schema_ids.unscoped(key)}
+    return {"codec": asdict(decoder.codec), "schemas": schemas}
 
 
 def _decoders(key: Decoder, value: Decoder) -> dict[str, Any]:

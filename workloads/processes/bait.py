@@ -13,7 +13,7 @@ from confluent_kafka import KafkaException, Producer
 
 from onceproof.harness.model.numbering import BAIT
 from onceproof.harness.record.tables import LOAD
-from onceproof.workloads.load import Load
+from onceproof.workloads.load import Load, contents
 from onceproof.workloads.processes import parts
 
 _EVERY_S = 0.5
@@ -71,6 +71,6 @@ class Bait:
 
     def _send(self, number: int) -> None:
         record = self._load.record(number)
-        self._rows.append((self._first_number + number, record.key, record.value, None))
+        self._rows.append((self._first_number + number, *contents(self._config, record), None))
         partition = number % self._partitions
         self._producer.produce(self._config["input"], record.value, record.key, partition, headers=list(record.headers))

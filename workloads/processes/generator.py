@@ -101,7 +101,7 @@ class _Stream:
         self._destination.flush()
 
     def _keep(self, contents: Parts, number: int, record: load.Record, timestamp_ms: int) -> None:
-        contents.add(number, record.key, record.value, timestamp_ms)
+        contents.add(number, *load.contents(self._source, record), timestamp_ms)
         self._bytes += len(record.key or b"") + len(record.value or b"")
         if self._bytes > _PART_BYTES:
             contents.write()

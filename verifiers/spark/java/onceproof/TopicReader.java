@@ -26,6 +26,7 @@ final class TopicReader implements PartitionReader<InternalRow> {
     private final Map<String, String> options;
     private final TopicSource.Range range;
     private final Name headerName, named;
+    private final Name keySchemaId, valueSchemaId; // null unless the option schema_ids has this part
     private final int numberDigits;
     private final int[] widths;
     private final int headerBytes;
@@ -56,6 +57,9 @@ final class TopicReader implements PartitionReader<InternalRow> {
         toldFields = IntStream.range(0, told.length).map(index -> names.indexOf("told_" + index)).toArray();
         namedField = names.indexOf("header");
         named = name(options.get("named"));
+        List<String> withIds = Arrays.asList(options.getOrDefault("schema_ids", "").split(","));
+        keySchemaId = withIds.contains("key") ? name("__key_schema_id") : null;
+        valueSchemaId = withIds.contains("value") ? name("__value_schema_id") : null;
         headerAsked = Arrays.stream(toldFields).anyMatch(field -> field >= 0);
         allHeaders = "true".equals(options.get("all_headers"));
         row = new UnsafeRowWriter(columns.length, ROW_BYTES);
@@ -106,10 +110,10 @@ final class TopicReader implements PartitionReader<InternalRow> {
             row.write(timestampField, record.timestamp);
         }
         if (keyField >= 0) {
-            write(keyField, record.key);
+            write(keyField, record.key, keySchemaId);
         }
         if (valueField >= 0) {
-            write(valueField, record.value);
+            write(valueField, record.value, valueSchemaId);
         }
         if (numberField >= 0) {
             writeNumber(record.value);
@@ -127,6 +131,18 @@ final class TopicReader implements PartitionReader<InternalRow> {
             write(namedField, header);
         }
         return row.getRow();
+    }
+
+    /** The last header counts, and it wins over an id in the bytes, as in Confluent's Java deserializers. */
+    private void write(int field, Slice slice, Name schemaId) {
+        if (schemaId == null || slice.bytes == null || record.headers(schemaId, header) == 0 || header.bytes == null) {
+            write(field, slice);
+            return;
+        }
+        byte[] whole = new byte[header.length + slice.length];
+        System.arraycopy(header.bytes, header.at, whole, 0, header.length);
+        System.arraycopy(slice.bytes, slice.at, whole, header.length, slice.length);
+        row.write(field, whole);
     }
 
     private void write(int field, Slice slice) {

@@ -20,6 +20,7 @@ import org.apache.spark.sql.connector.read.PartitionReaderFactory;
  *     widths     18,18: the number of digits of the header that make told_0, told_1, told_2
  *     named      the name of the header whose value is the column `header`; null if a record has none
  *     all_headers true: the column `header` has all headers as JSON; neither with in_place nor with replicas
+ *     schema_ids key,value: these columns begin with the last header __key_schema_id or __value_schema_id, if any
  *     expiring   true: records that the brokers have deleted meanwhile are skipped
  *     in_place   true: records are read without Kafka's consumer as long as all goes well (FetchCursor)
  *     replicas   as for SegmentSource, one for each partition: the records are read from these, and not from a broker

@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import onceproof.values.Values.*;
 import org.apache.avro.LogicalTypes;
 import org.apache.avro.NameValidator;
@@ -18,7 +19,7 @@ import org.apache.avro.io.BinaryDecoder;
 import org.apache.avro.io.DecoderFactory;
 
 /**
- * Reads Avro's binary encoding with the writer's schema.
+ * Reads Avro's binary encoding with the writer's schema, as values of the reader's (AvroResolution).
  *
  * GenericDatumReader is too tolerant for a verdict: it replaces invalid UTF-8, reads any byte as a boolean, and
  * allocates whatever length a damaged record claims.
@@ -26,22 +27,30 @@ import org.apache.avro.io.DecoderFactory;
 final class AvroReader implements Decoder.Reader {
     private static final int EMPTY_ITEMS_MAX = 1_000_000; // items such as null take no bytes
 
-    private final Schema schema;
+    private final Schema schema, readerSchema;
     private final boolean registry;
+    private final AvroResolution resolution = new AvroResolution();
 
-    AvroReader(String json, boolean registry) {
-        schema = new Schema.Parser(NameValidator.NO_VALIDATION).setValidateDefaults(false).parse(json);
+    /** Without a reader's schema, which is then empty, values are as the writer's says. */
+    AvroReader(String writerJson, String readerJson, boolean registry) {
+        schema = parse(writerJson);
+        Schema declared = readerJson.isEmpty() ? schema : parse(readerJson);
+        readerSchema = declared.equals(schema) ? schema : declared;
         this.registry = registry;
+    }
+
+    private static Schema parse(String json) {
+        return new Schema.Parser(NameValidator.NO_VALIDATION).setValidateDefaults(false).parse(json);
     }
 
     @Override
     public Object read(byte[] payload) {
         try {
             if (registry && schema.getType() == Schema.Type.BYTES) { // Confluent's serializer writes no length
-                return binary(schema, payload);
+                return textOrBinary(schema, AvroResolution.match(schema, readerSchema), payload);
             }
             Input input = new Input(payload);
-            Object value = input.read(schema, 0);
+            Object value = input.read(schema, readerSchema, 0);
             if (input.stream.available() > 0) {
                 throw new DecodeException(input.stream.available() + " bytes follow the value");
             }
@@ -53,14 +62,30 @@ final class AvroReader implements Decoder.Reader {
         }
     }
 
-    private static Object binary(Schema schema, byte[] bytes) {
+    private static Object textOrBinary(Schema writer, Schema reader, byte[] bytes) {
+        if (reader.getType() == Schema.Type.STRING) {
+            return Values.requireUtf8(bytes);
+        }
+        Schema schema = AvroResolution.meaning(writer, reader);
         if (schema.getLogicalType() instanceof LogicalTypes.Decimal decimal) {
             return new BigDecimal(new BigInteger(bytes), decimal.getScale());
+        }
+        // Avro ignores a decimal with a scale below 0 or above the precision. Kafka Connect writes and reads them.
+        if ("decimal".equals(schema.getProp("logicalType")) && schema.getObjectProp("precision") instanceof Integer
+            && Objects.requireNonNullElse(schema.getObjectProp("scale"), 0) instanceof Integer scale) {
+            return new BigDecimal(new BigInteger(bytes), scale);
         }
         return new Bytes(bytes);
     }
 
-    private static Object integer(Schema schema, long value) {
+    private static Object integer(Schema writer, Schema reader, long value) {
+        if (reader.getType() == Schema.Type.FLOAT) {
+            return (float) value;
+        }
+        if (reader.getType() == Schema.Type.DOUBLE) {
+            return (double) value;
+        }
+        Schema schema = AvroResolution.meaning(writer, reader);
         String logical = schema.getLogicalType() == null ? "" : schema.getLogicalType().getName();
         Time.Kind kind = logical.startsWith("local-") ? Time.Kind.LOCAL : Time.Kind.INSTANT;
         return switch (logical) {
@@ -72,7 +97,7 @@ final class AvroReader implements Decoder.Reader {
         };
     }
 
-    private static final class Input {
+    private final class Input {
         final ByteArrayInputStream stream;
         private final BinaryDecoder decoder;
         private long itemsLeft;
@@ -83,26 +108,31 @@ final class AvroReader implements Decoder.Reader {
             itemsLeft = (long) payload.length + EMPTY_ITEMS_MAX;
         }
 
-        Object read(Schema schema, int depth) throws IOException {
+        Object read(Schema writer, Schema wanted, int depth) throws IOException {
             if (depth > Json.DEPTH_MAX) {
                 throw new DecodeException("more than " + Json.DEPTH_MAX + " levels of nesting");
             }
+            Schema schema = writer.isUnion() ? choice(writer.getTypes(), "union") : writer;
+            Schema reader = writer == wanted ? schema : AvroResolution.match(schema, wanted);
             return switch (schema.getType()) {
                 case NULL -> null;
                 case BOOLEAN -> bool();
-                case INT -> integer(schema, Math.toIntExact(decoder.readLong()));
-                case LONG -> integer(schema, decoder.readLong());
-                case FLOAT -> (Object) decoder.readFloat();
+                case INT -> integer(schema, reader, Math.toIntExact(decoder.readLong()));
+                case LONG -> integer(schema, reader, decoder.readLong());
+                case FLOAT -> real(reader, decoder.readFloat());
                 case DOUBLE -> (Object) decoder.readDouble();
-                case STRING -> string();
-                case BYTES -> binary(schema, bytes(decoder.readLong()));
-                case FIXED -> binary(schema, bytes(schema.getFixedSize()));
-                case ENUM -> choice(schema.getEnumSymbols(), "enum");
-                case UNION -> read(choice(schema.getTypes(), "union"), depth);
-                case ARRAY -> array(schema.getElementType(), depth + 1);
-                case MAP -> map(schema.getValueType(), depth + 1);
-                case RECORD -> struct(schema, depth + 1);
+                case STRING, BYTES -> textOrBinary(schema, reader, bytes(decoder.readLong()));
+                case FIXED -> textOrBinary(schema, reader, bytes(schema.getFixedSize()));
+                case ENUM -> AvroResolution.symbol(choice(schema.getEnumSymbols(), "enum"), reader);
+                case UNION -> throw new DecodeException("a union in a union");
+                case ARRAY -> array(schema.getElementType(), reader.getElementType(), depth + 1);
+                case MAP -> map(schema.getValueType(), reader.getValueType(), depth + 1);
+                case RECORD -> schema == reader ? struct(schema, depth + 1) : resolved(schema, reader, depth + 1);
             };
+        }
+
+        private static Object real(Schema reader, float value) {
+            return reader.getType() == Schema.Type.DOUBLE ? (Object) (double) value : (Object) value;
         }
 
         private boolean bool() throws IOException {
@@ -149,22 +179,22 @@ final class AvroReader implements Decoder.Reader {
             return count;
         }
 
-        private List<Object> array(Schema item, int depth) throws IOException {
+        private List<Object> array(Schema item, Schema wanted, int depth) throws IOException {
             List<Object> items = new ArrayList<>();
             for (long left = block(); left > 0; left = left > 1 ? left - 1 : block()) {
-                items.add(read(item, depth));
+                items.add(read(item, wanted, depth));
             }
             return items;
         }
 
-        private Map<String, Object> map(Schema value, int depth) throws IOException {
+        private Map<String, Object> map(Schema value, Schema wanted, int depth) throws IOException {
             Map<String, Object> entries = new LinkedHashMap<>();
             for (long left = block(); left > 0; left = left > 1 ? left - 1 : block()) {
                 String key = string();
                 if (entries.containsKey(key)) {
                     throw new DecodeException("duplicate map key " + Json.quote(key));
                 }
-                entries.put(key, read(value, depth));
+                entries.put(key, read(value, wanted, depth));
             }
             return entries;
         }
@@ -172,7 +202,24 @@ final class AvroReader implements Decoder.Reader {
         private Struct struct(Schema schema, int depth) throws IOException {
             Struct fields = new Struct();
             for (Schema.Field field : schema.getFields()) {
-                fields.put(field.name(), read(field.schema(), depth));
+                fields.put(field.name(), read(field.schema(), field.schema(), depth));
+            }
+            return fields;
+        }
+
+        private Struct resolved(Schema writer, Schema reader, int depth) throws IOException {
+            AvroResolution.Fields plan = resolution.fields(writer, reader);
+            Struct fields = new Struct();
+            for (Schema.Field field : reader.getFields()) {
+                byte[] absent = plan.defaults()[field.pos()];
+                fields.put(field.name(), absent == null ? null : new Input(absent).read(field.schema(), field.schema(), depth));
+            }
+            for (Schema.Field field : writer.getFields()) {
+                Schema.Field target = plan.targets()[field.pos()];
+                Object value = read(field.schema(), target == null ? field.schema() : target.schema(), depth);
+                if (target != null) {
+                    fields.put(target.name(), value);
+                }
             }
             return fields;
         }

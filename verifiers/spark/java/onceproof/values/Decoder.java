@@ -5,18 +5,20 @@ import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.ConcurrentHashMap;
 import onceproof.values.Values.*;
 
 /** Decodes keys or values by a codec. Instances are shared by the tasks of an executor. */
 final class Decoder {
-    private static final int HEADER_BYTES = 5; // of Confluent's wire format: a magic byte and the schema id
+    // Confluent's wire format: the magic byte 0 and the schema's id, or 1 and its GUID
+    private static final int ID_BYTES = 5, GUID_BYTES = 17;
 
     private final JsonNode codec;
     private final JsonNode writerCodecs;
     private final String format;
     private final boolean registry;
-    private final Map<Integer, Reader> readers = new ConcurrentHashMap<>(); // by schema id
+    private final Map<ByteBuffer, Reader> readers = new ConcurrentHashMap<>(); // by the bytes that name a schema
 
     /** Reads a payload with one schema. Throws DecodeException. */
     interface Reader {
@@ -102,30 +104,37 @@ final class Decoder {
     }
 
     private Document structured(byte[] data) {
-        int id = registry ? schemaId(data) : 0;
-        JsonNode writer = registry ? writerCodec(id) : codec;
-        byte[] payload = registry ? Arrays.copyOfRange(data, HEADER_BYTES, data.length) : data;
+        int length = registry ? prefixLength(data) : 0;
+        Reader reader = readers.get(ByteBuffer.wrap(data, 0, length));
+        if (reader == null) {
+            byte[] prefix = Arrays.copyOf(data, length);
+            reader = reader(registry ? writerCodec(prefix) : codec);
+            readers.put(ByteBuffer.wrap(prefix), reader);
+        }
+        Object value = reader.read(registry ? Arrays.copyOfRange(data, length, data.length) : data);
         if (format.equals("json")) {
-            String text = Values.requireUtf8(payload);
-            return new Document(Json.parse(text), data, text);
+            return new Document(Json.parse((String) value), data, (String) value);
         }
-        return new Document(readers.computeIfAbsent(id, absent -> reader(writer)).read(payload), data, null);
+        return new Document(value, data, null);
     }
 
-    private static int schemaId(byte[] data) {
-        if (data.length > 0 && data[0] != 0) {
+    private static int prefixLength(byte[] data) {
+        if (data.length > 0 && data[0] != 0 && data[0] != 1) {
             throw new DecodeException(
-                String.format("magic byte 0x%02x; the Schema Registry's wire format has 0x00", data[0]));
+                String.format("magic byte 0x%02x; the Schema Registry's wire format has 0x00 or 0x01", data[0]));
         }
-        if (data.length < HEADER_BYTES) {
-            throw new DecodeException(
-                data.length + " bytes; the Schema Registry's wire format has at least " + HEADER_BYTES);
+        int length = data.length > 0 && data[0] == 1 ? GUID_BYTES : ID_BYTES;
+        if (data.length < length) {
+            throw new DecodeException(data.length + " bytes; the Schema Registry's wire format has at least " + length);
         }
-        return ByteBuffer.wrap(data).getInt(1);
+        return length;
     }
 
-    private JsonNode writerCodec(int id) {
-        JsonNode writer = writerCodecs.get(Integer.toString(id));
+    /** The schemas are keyed by their prefix as an integer (schema_ids.py). */
+    private JsonNode writerCodec(byte[] prefix) {
+        ByteBuffer bytes = ByteBuffer.wrap(prefix);
+        Object id = prefix.length == ID_BYTES ? bytes.getInt(1) : new UUID(bytes.getLong(1), bytes.getLong(9));
+        JsonNode writer = writerCodecs.get(new BigInteger(1, prefix).toString());
         if (writer == null) {
             throw new DecodeException("unknown schema id " + id);
         }
@@ -137,10 +146,13 @@ final class Decoder {
     }
 
     private Reader reader(JsonNode writer) {
+        if (format.equals("json")) {
+            return Values::requireUtf8;
+        }
         String schema = writer.get("schema").asText();
         try {
             if (format.equals("avro")) {
-                return new AvroReader(schema, registry);
+                return new AvroReader(schema, codec.get("schema").asText(), registry);
             }
             return new ProtobufReader(schema, registry ? null : writer.get("message").asText());
         } catch (Exception error) {
