@@ -62,24 +62,32 @@ def compile_file(path: Path, imports: Files | None = None) -> dict[str, FileDesc
     A built-in file need not be imported.
     """
     path = path.absolute()
-    text = path.read_text(encoding="utf-8", errors="surrogateescape")
+    try:
+        return _protoc(path, path.parent, imports)
+    except ValueError:
+        text = path.read_text(encoding="utf-8", errors="replace") if path.is_file() else ""
+        completed = proto_repairs.with_built_in_imports(text, built_in())
+        if completed == text:
+            raise
+    with tempfile.TemporaryDirectory(prefix="onceproof-schema-") as folder:
+        Path(folder, path.name).write_text(completed, encoding="utf-8")
+        return _protoc(Path(folder, path.name), path.parent, imports)
+
+
+def _protoc(path: Path, include: Path, imports: Files | None) -> dict[str, FileDescriptorProto]:
     with tempfile.TemporaryDirectory(prefix="onceproof-protoc-") as folder:
         given, result = Path(folder, "imports.desc"), Path(folder, "result.desc")
         given.write_bytes(FileDescriptorSet(file={**built_in(), **(imports or {})}.values()).SerializeToString())
-        source = Path(folder, "source", path.name)
-        source.parent.mkdir()
-        completed = proto_repairs.with_built_in_imports(text, built_in())
-        source.write_text(completed, encoding="utf-8", errors="surrogateescape")
-        options = [f"-I{source.parent}", "-I.", "--include_imports"]
+        options = ["-I.", *([f"-I{include}"] if include != path.parent else []), "--include_imports"]
         options += [f"--descriptor_set_in={given}", f"--descriptor_set_out={result}"]
         # -P: a Python file beside the schema must not replace a module.
-        command = [sys.executable, "-P", "-m", "grpc_tools.protoc", *options, str(source)]
+        command = [sys.executable, "-P", "-m", "grpc_tools.protoc", *options, f"./{path.name}"]
         try:
             done = subprocess.run(command, cwd=path.parent, capture_output=True, timeout=_PROTOC_TIMEOUT_S, check=False)
         except subprocess.TimeoutExpired:
             raise DeadlineError(f"protoc did not compile {path} within {_PROTOC_TIMEOUT_S} s") from None
         if done.returncode:
-            lines = done.stderr.decode(errors="replace").replace(f"{source.parent}/", "").splitlines()
+            lines = done.stderr.decode(errors="replace").splitlines()
             errors = [line for line in lines if not re.match(r"WARNING: |[IW]\d{4} |\S+ warning: ", line)]
             raise ValueError(f"protoc: {errors[0] if errors else f'exit status {done.returncode}'}")
         return read_set(result.read_bytes())

@@ -24,8 +24,8 @@ def _block(head: str, lines: Iterable[str]) -> Iterator[str]:
     yield "}"
 
 
-def _quoted(text: str) -> str:
-    return f'"{text_encoding.CEscape(text, as_utf8=True)}"'
+def _quoted(text: str | bytes) -> str:
+    return f'"{text_encoding.CEscape(text.encode() if isinstance(text, str) else text, as_utf8=False)}"'
 
 
 class _Printer:
@@ -146,6 +146,6 @@ class _Printer:
                 elif field.enum_type is not None:
                     yield f"{name} = {field.enum_type.values_by_number[each].name}"
                 elif isinstance(each, str | bytes):
-                    yield f'{name} = "{text_encoding.CEscape(each, as_utf8=isinstance(each, str))}"'
+                    yield f"{name} = {_quoted(each)}"
                 else:
                     yield f"{name} = {str(each).lower()}"

@@ -6,6 +6,7 @@ message is encoded, or moves a line.
 
 import re
 from collections.abc import Callable, Mapping
+from typing import Any
 
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
@@ -24,7 +25,8 @@ def with_built_in_imports(text: str, built_in: Mapping[str, FileDescriptorProto]
         built_in[name].dependency[at] for name in imported & set(built_in) for at in built_in[name].public_dependency
     }
     for name, file in built_in.items():
-        declared = {f"{file.package}.{each.name}" for each in (*file.message_type, *file.enum_type, *file.extension)}
+        declarations: tuple[Any, ...] = (*file.message_type, *file.enum_type, *file.extension)
+        declared = {f"{file.package}.{each.name}" for each in declarations}
         if name not in imported and declared & names:
             text += f'\nimport "{name}";'
     return text

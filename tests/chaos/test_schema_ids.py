@@ -32,6 +32,7 @@ pytestmark = [pytest.mark.chaos, pytest.mark.long]
 IN_HEADER = {"schema.id.serializer": header_schema_id_serializer}
 SCENARIO = """
 name = "evolved-invoices"
+about = "Orders of an older schema; all ids are in headers."
 [app]
 command = ["{python}", "evolved_invoices.py"]
 schema_registry = "{env:EVOLVED_REGISTRY}"

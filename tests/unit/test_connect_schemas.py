@@ -32,6 +32,10 @@ PROTOS = {
         repeated int32 r = 2 [(acme.a) = 1, (confluent.field_meta) = { of_tomorrow: 1 }]; }""",
         "struct<`n`:int,`r`:array<int>>",
     ),
+    "an import in other letters": (
+        'import "google/type/Date.proto"; message V { google.type.Date d = 1; }',
+        "struct<`d`:struct<`year`:int,`month`:int,`day`:int>>",
+    ),
     "an import twice": (
         'import "google/type/date.proto"; import "google/type/date.proto"; message V { int32 n = 1; }',
         INT,
@@ -73,9 +77,18 @@ def test_an_error_is_not_hidden_by_an_unknown_option():
         registered("message V { int32 n = 1 [(acme.a) = 1];\nAbsent a = 2; }")
 
 
+@pytest.mark.long
 def test_a_schema_file_needs_no_built_in_import(tmp_path):
-    (tmp_path / "v.proto").write_text(f'syntax = "proto3"; message V {{ int32 n = 1 {SMALLINT}; }}')
+    (tmp_path / "own.proto").write_text('syntax = "proto3"; message Own {}')
+    message = f"message V {{ int32 n = 1 {SMALLINT}; Own own = 2; }}"
+    (tmp_path / "v.proto").write_text(f'syntax = "proto3"; import "own.proto"; {message}')
     assert encoder(schema_files.load("protobuf", tmp_path / "v.proto", "", False))({"n": 5}) == b"\x08\x05"
+
+
+def test_a_copy_of_a_built_in_file_is_not_imported_twice(tmp_path):
+    (tmp_path / "day.proto").write_text('syntax = "proto3"; package google.type; message Date { int32 year = 1; }')
+    (tmp_path / "v.proto").write_text('syntax = "proto3"; import "day.proto"; message V { google.type.Date d = 1; }')
+    assert list(descriptors.compile_file(tmp_path / "v.proto")) == ["day.proto", "v.proto"]
 
 
 def test_every_file_that_confluents_registry_has_built_in_is_built_in():
