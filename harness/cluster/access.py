@@ -35,14 +35,15 @@ def connection(bootstrap: str, properties: Path | None) -> Connection:
     servers = [each.strip() for each in bootstrap.split(",")]
     if not all((found := _ADDRESS.fullmatch(each)) and 0 < int(found[1]) < 2**16 for each in servers):
         raise BadInput(f"bootstrap {bootstrap!r:.100}: allowed: HOST:PORT, or several of them with commas")
-    settings = {} if properties is None else _read(properties)
+    settings = {} if properties is None else read_properties(properties)
     security = {name: value for name, value in settings.items() if name.startswith(_SETTINGS)}
     # Other processes, which have other working directories, use them as well.
     security |= {name: str(Path(security[name]).absolute()) for name in _PATHS if security.get(name, "$")[:1] != "$"}
     return Connection(bootstrap=",".join(servers), security=security)
 
 
-def _read(path: Path) -> dict[str, str]:
+def read_properties(path: Path) -> dict[str, str]:
+    """Return the settings of a properties file, as Java reads it. Raises BadInput."""
     try:
         if files.regular(path) > _FILE_BYTES_MAX:
             raise BadInput(f"{path}: allowed: a properties file of at most {_FILE_BYTES_MAX} bytes")

@@ -32,7 +32,7 @@ def registry(url: str, properties: Path | None) -> Registry:
     if not url or properties is None:
         return Registry(url=url)
     registry_http.servers(url)
-    given = settings = access._read(properties)
+    given = settings = access.read_properties(properties)
     try:
         used = (_PREFIX, "basic.auth.", "bearer.auth.", "sasl.", "config.providers")
         config = _java("common.config.AbstractConfig")(

@@ -65,7 +65,7 @@ class _File(Strict):
 class Reconciliation:
     """Sources and sinks by their real names, and what is right. `group` is empty if no committed offsets are used.
 
-    `shapes` are by the names of sinks. `contents` and `times` say where records have these, by the names of their
+    `shapes` has those that are given, by the names of sinks. `contents` and `times` say where records have these, by the names of their
     tables, such as `outputs.invoices`.
     """
 
@@ -94,7 +94,13 @@ class Reconciliation:
         sources = [(each.location, at(each.id)) for each in self.sources]
         sinks = [(each.location, at(each.input), each.sources, each.instead_of) for each in self.sinks]
         contents = sorted((name, at(each)) for name, each in self.contents.items())
-        told = sources, sinks, sorted(self.shapes.items()), contents, hashed and self.id_is_payload
+        told = (
+            sources,
+            sinks,
+            sorted(each for each in self.shapes.items() if each[1] != "each"),
+            contents,
+            hashed and self.id_is_payload,
+        )
         return hashlib.sha256(repr(told).encode()).hexdigest()
 
     @property
@@ -226,7 +232,7 @@ def _compiled(file: _File) -> Reconciliation:
         group=file.app.group,
         guarantee=file.app.guarantee,
         schema_registry=registry,
-        shapes={name: each.shape for name, each in file.outputs.items() if each.shape != "each"},
+        shapes={name: each.shape for name, each in file.outputs.items() if "shape" in each.model_fields_set},
         contents=_contents(file, tuple(sources), sinks),
         times={f"outputs.{name}": compiler.selector_of(each.time) for name, each in file.outputs.items() if each.time},
     )

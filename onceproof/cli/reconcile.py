@@ -216,11 +216,8 @@ def _of_options(options: argparse.Namespace) -> dict[str, Any]:
             raise BadInput(f"reconcile: --{name.replace('_', '-')}: {error}") from None
     output = {"input": options.output_id or options.id, "each": options.each or "1", "from_inputs": options.input}
     output |= {"jdbc": options.output_jdbc} if options.output_jdbc else form(options.output_format or options.format)
-    output |= {
-        "shape": options.shape or "each",
-        "content": options.output_content or "",
-        "time": options.output_time or "",
-    }
+    further = {"shape": options.shape, "content": options.output_content, "time": options.output_time}
+    output |= {key: text for key, text in further.items() if text}
     return {
         "inputs": {
             name: {"id": options.id, "content": options.content or "", **form(options.format)} for name in options.input

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, WorkloadError
 from onceproof.harness.base.progress import Progress
-from onceproof.harness.cluster import access
+from onceproof.harness.cluster import access, registry_access
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.model import reconciliation
 from onceproof.harness.model.reconciliation import Reconciliation
@@ -188,11 +188,12 @@ def prepared(
         raise BadInput(f"reconcile: accept: {unknown[0]!r:.60}; allowed: {', '.join(ACCEPTABLE)}")
     preflight.machine(master)
     inputs = access.connection(*source)
+    registry = registry_access.registry(wanted.schema_registry, source[1]) if wanted.schema_registry else None
     return Reconciler(
         wanted=wanted,
         source=inputs,
         target=access.connection(target[0], target[1]) if target[0] else inputs,
-        options=replace(options, say=progress.say),
+        options=replace(options, say=progress.say, registry=registry),
         runs=preflight.writable(runs),
         master=master,
         progress=progress,

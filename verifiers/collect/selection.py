@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.harness.codecs import schema_ids
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model.numbering import BAIT, STRIDE
 from onceproof.harness.model.pipeline import Endpoint, Source
@@ -22,7 +23,8 @@ def of_source(inputs: DataFrame, source: Source) -> DataFrame:
 def decoders(endpoint: Endpoint, schemas: Schemas) -> dict[str, values.Decoder]:
     """Return the decoders of a source's or sink's `key` and `value`."""
     codecs = {"key": endpoint.key, "value": endpoint.value}
-    return {part: values.Decoder(codec, schemas if codec.registry else {}) for part, codec in codecs.items()}
+    known = {part: schema_ids.of_subject(schema_ids.subject(endpoint.location, part), schemas) for part in codecs}
+    return {part: values.Decoder(codec, known[part] if codec.registry else {}) for part, codec in codecs.items()}
 
 
 def text(selector: Selector, endpoint: Endpoint, schemas: Schemas) -> Column:

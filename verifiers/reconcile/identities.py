@@ -26,7 +26,7 @@ class Ids:
 
     `repeated` ids have several inputs, and `vague` ones among them have different contents. With `reused`, inputs that
     are gone may have had the ids of others. `told_apart` says that contents are compared, and `contents` that an input
-    has one.
+    has one. If nobody has said what is right, and no id that repeats has two outputs, they may be `deduplicated`.
     """
 
     repeated: int
@@ -34,6 +34,7 @@ class Ids:
     reused: bool
     told_apart: bool
     contents: bool
+    deduplicated: bool
 
 
 def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> Ids:
@@ -42,14 +43,16 @@ def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> I
     by_id = by_content.agg(F.expr("count_if(input) AS inputs"), F.expr("count_if(NOT input) AS outputs")).groupBy("id")
     ids = by_id.agg(
         F.expr("sum(inputs) AS inputs"),
+        F.expr("sum(outputs) AS outputs"),
         F.expr("least(sum(inputs), sum(outputs)) AS pairs"),
         F.expr("sum(least(inputs, outputs)) AS equal"),
         F.expr("count_if(inputs > 0) AS digests"),
         F.expr(f"bool_or(inputs > 0 AND digest != {NO_CONTENT}) AS content"),
     )
     sums = (f"coalesce(sum(IF(inputs > {n}, {name}, 0)), 0)" for n in (0, 1) for name in ("1", "pairs", "equal"))
-    [found] = rows(ids.selectExpr(*sums, "count_if(digests > 1)", "count_if(content) > 0 OR count_if(inputs > 0) = 0"))
-    count, pairs, equal, repeated, repeated_pairs, repeated_equal, vague, contents = found
+    others = "count_if(digests > 1)", "count_if(content) > 0 OR count_if(inputs > 0) = 0"
+    [found] = rows(ids.selectExpr(*sums, *others, "max(IF(inputs > 1, outputs, NULL))"))
+    count, pairs, equal, repeated, repeated_pairs, repeated_equal, vague, contents, most_outputs = found
     cleaned = [each.log for each in evidence.logs(comparison, inputs=True) if each.cleaned_below]
     reused = repeated * _REUSED > count or any(
         places.endpoint(log) in evidence.snapshot.inputs.keyed for log in cleaned
@@ -57,17 +60,23 @@ def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> I
     pairs, equal = (pairs, equal) if reused else (repeated_pairs, repeated_equal)
     told_apart = comparison.by_content or (comparison.shape == "each" and equal >= _COPIED * pairs > 0)
     vague = vague if comparison.shape == "each" and not told_apart else 0
-    return Ids(repeated=repeated, vague=vague, reused=reused, told_apart=told_apart, contents=contents)
+    once = most_outputs == comparison.most == 1 and not (comparison.shape_given or comparison.by_content)
+    return Ids(
+        repeated=repeated, vague=vague, reused=reused, told_apart=told_apart, contents=contents, deduplicated=once
+    )
 
 
 def with_identity(evidence: Evidence, comparison: Comparison, records: DataFrame, ids: Ids) -> DataFrame:
-    """Add `identity`, and `other_ms`: the latest timestamp of an output with this id whose content no input has."""
-    plain = records.withColumn("other_ms", F.lit(None).cast("bigint"))
-    if comparison.shape == "last-per-key" or not ids.told_apart:
-        return plain.withColumn("identity", F.expr(OF_ID))
-    if comparison.by_content:
-        return plain.withColumn("identity", F.expr(_WITH_CONTENT))
+    """Add `identity`, and `other_ms`: the latest timestamp of an output with this id whose content no input has.
+
+    `shares` says that ids may be deduplicated, and that this one has an output.
+    """
     of_id, of_content = f"OVER (PARTITION BY {OF_ID})", f"OVER (PARTITION BY {OF_ID}, digest)"
+    shares = f"id IS NOT NULL AND bool_or(NOT input) {of_id}" if ids.deduplicated else "false"
+    records = records.selectExpr("*", f"{shares} AS shares")
+    if comparison.shape == "last-per-key" or not ids.told_apart or comparison.by_content:
+        identity = _WITH_CONTENT if comparison.by_content and comparison.shape != "last-per-key" else OF_ID
+        return records.selectExpr("*", "bigint(NULL) AS other_ms", f"{identity} AS identity")
     counted = records.selectExpr(
         "*",
         f"count_if(input AND status != {ABORTED}) {of_id} > 1 OR {ids.reused} AS repeats",

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from pyspark.sql import SparkSession
 
+from onceproof.harness.codecs.registry_http import Registry
 from onceproof.harness.model.pipeline import Sink, Source
 from onceproof.harness.model.reconciliation import Reconciliation
 from onceproof.harness.model.selector import Selector
@@ -36,6 +37,7 @@ class Options:
     began_ms: int = 0
     accept: Sequence[str] = ()
     payloads: bool = True
+    registry: Registry | None = field(default=None, repr=False)  # with the credentials for that of the description
 
 
 @dataclass(kw_only=True)
@@ -77,7 +79,7 @@ class Reading:
                 topics,
                 endpoints,
                 tables / side,
-                registry=wanted.schema_registry,
+                registry=options.registry or wanted.schema_registry,
                 contents=bool(wanted.expectation.model),
                 selectors={each.name: _selectors(wanted, side, each) for each in endpoints},
                 keys=keys,

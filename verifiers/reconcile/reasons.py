@@ -63,6 +63,11 @@ _SAYS = {
         "another content than the last output of their key, as most have; --content says what to compare",
         "",
     ),
+    ("undecided", "deduplicated"): (
+        "no output of their own in {output}, where each id that repeats has one; "
+        "--shape one-per-id says that this is right, and --shape each that it is not",
+        "",
+    ),
     ("undecided", "changed"): (
         "no output with the same value in {output}, but one with another value; --content says what to compare",
         "",
@@ -159,8 +164,18 @@ def _blocker(evidence: Evidence, account: Account, log: Log, stalled: Tally, *, 
 
 
 def _unread(evidence: Evidence, account: Account) -> Iterator[_Open]:
-    """Yield what retention has removed before the group, or the last increment, came to it."""
+    """Yield what retention has removed before the window, the group or the last increment came to it."""
     snapshot = evidence.snapshot
+    cut = [each for each in evidence.logs(account.comparison, inputs=True) if each.removed]
+    recent_ms = snapshot.now_ms - snapshot.since_ms
+    if (
+        snapshot.since_ms
+        and cut
+        and not any(it.window_from > it.start or (it.retention_ms or 0) >= recent_ms for it in cut)
+    ):
+        names = ["/".join(map(str, places.partition(snapshot.inputs.names, each.log))) for each in cut]
+        says = f"retention has removed all that is older than --since from {first_of(names)}, and maybe inputs of the window"
+        yield _Open("expired", says, read=False)
     for inputs, side in ((True, snapshot.inputs), (False, snapshot.outputs)):
         for log in evidence.logs(account.comparison, inputs=inputs):
             topic, partition = places.partition(side.names, log.log)

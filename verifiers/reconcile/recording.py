@@ -85,6 +85,7 @@ def _snapshot(
                 least=min(each.least for each in sinks),
                 most=max(each.most for each in sinks),
                 shape=wanted.shapes.get(sinks[0].name, "each"),
+                shape_given=sinks[0].name in wanted.shapes,
                 by_content=f"outputs.{sinks[0].name}" in wanted.contents,
                 arrays=any(each is not None and selects_many(each) for each in selectors),
                 ran=state is not None and number in state.stored.ran,

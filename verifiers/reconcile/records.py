@@ -11,6 +11,7 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.cluster.described import Isolation, Partition
 from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.codecs.registry_http import Registry
 from onceproof.harness.model.pipeline import Endpoint, Sink, Source
 from onceproof.verifiers.collect import database, schemas
 from onceproof.verifiers.collect import topics as source
@@ -44,7 +45,7 @@ class Records:
         endpoints: Sequence[Source] | Sequence[Sink],
         folder: Path,
         *,
-        registry: str,
+        registry: str | Registry,
         contents: bool,
         selectors: Mapping[str, Selectors] | None = None,
         keys: bool = False,
@@ -190,7 +191,7 @@ class Records:
         for each in (each for each in self.endpoints if each.kind == "topic"):
             if empty or any(one["topic"] == each.location for one in pinned):
                 header = self._selectors[each.name].header or (each.header if isinstance(each, Sink) else "")
-                frame = self._read(each, pinned, isolation, named=header)
+                frame = self._read(each, pinned, isolation, named=header, schema_ids=schemas.parts_with_ids(each))
                 if self._registry and each.value.format == "json" and not each.value.registry:
                     frame = frame.withColumn("value", F.expr(_UNFRAMED))
                 frames.append((each, frame))

@@ -64,6 +64,7 @@ def labelled(
         ("cleaned IS NULL AND NOT differs", "undecided:compaction"),
         (f"{bool(snapshot.kept)}", "undecided:open"),
         (f"differs AND kind != {TOMBSTONE} AND {not _comparable(comparison, records)}", "undecided:contents"),
+        ("shares", "undecided:deduplicated"),
         ("other_ms >= timestamp_ms + skew_ms", "undecided:changed"),
         (_among_nameless(comparison, records, of), "undecided:without-id"),
         (straddles, "undecided:window"),

@@ -97,6 +97,7 @@ class Comparison:
     least: int = 1
     most: int = 1
     shape: Shape = "each"
+    shape_given: bool = False
     by_content: bool = False
     arrays: bool = False
     ran: bool = False
