@@ -265,16 +265,47 @@ def producer_id_rotated(run: RunData) -> Expected:
 def coordinator_epoch_below_that_for_another_producer(run: RunData) -> Expected:
     """Two producers have one coordinator. A marker of one is of an older coordinator epoch than a marker of the other
     that stands before it."""
-    for each in run.batches:
-        each["coordinator_epoch"] = None if each["control"] is None else 0
-    [log, *_] = sorted({each["log"] for each in run.states})
-    for each in run.states:
-        each |= {"offset": each["offset"] + (0 if each["log"] == log else 5_000), "log": log}
+    _one_coordinator(run)
+    return {"zombie-write": {("stock", 2, _overtaken(run))}}
+
+
+def _overtaken(run: RunData) -> int:
+    """Raise the coordinator epoch of the last markers of stock/2, but for one; returns its offset."""
     last = markers(run, "stock", 2, _COMMITTER)[-1]
     old, *later = [each for each in markers(run, "stock", 2, _KILLED) if each > last]
     for offset in (last, *later):
         for each in at(run, "stock", 2, offset):
             each["coordinator_epoch"] = 7
+    return old
+
+
+def _one_coordinator(run: RunData) -> None:
+    """Give all producers the same coordinator, at epoch 0."""
+    for each in run.batches:
+        each["coordinator_epoch"] = None if each["control"] is None else 0
+    [log, *_] = sorted({each["log"] for each in run.states})
+    for each in run.states:
+        each |= {"offset": each["offset"] + (0 if each["log"] == log else 5_000), "log": log}
+
+
+@mutant(ABORTS)
+def late_copy_of_a_marker_after_the_coordinator_moved(run: RunData) -> Expected:
+    """Harmless: a retry of the old coordinator arrives behind its successor's marker for another producer."""
+    _one_coordinator(run)
+    old, new = sorted(markers(run, "stock", 2, producer)[-1] for producer in (_COMMITTER, _KILLED))
+    for each in at(run, "stock", 2, new):
+        each["coordinator_epoch"] = 7
+    _append_marker(run, "stock", 2, at(run, "stock", 2, old))
+    return {}
+
+
+@mutant(ABORTS)
+def overtaken_marker_that_only_its_own_coordinator_repeats(run: RunData) -> Expected:
+    """The old coordinator ends a transaction behind a marker of its successor, which never sends that one again."""
+    _one_coordinator(run)
+    old = _overtaken(run)
+    run._shift("stock", 2, old + 1, 1)
+    run.batches += [{**each, "first": old + 1, "last": old + 1} for each in at(run, "stock", 2, old)]
     return {"zombie-write": {("stock", 2, old)}}
 
 

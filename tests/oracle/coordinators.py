@@ -148,26 +148,32 @@ def _epochs(case: Case, log: Log, span: Span, decided: Decided) -> Iterator[tupl
 
 
 def _older_coordinators(case: Case, known: Coordinators, log: Log) -> None:
-    """Markers of a coordinator epoch below that of an earlier marker of the same coordinator."""
+    """Markers of a coordinator epoch below that of an earlier marker: of the same producer, which a broker refuses, or
+    of the same coordinator, if they end batches and no successor repeats them."""
     highest: dict[int, int] = {}
+    of_producer: dict[int, int] = {}
     markers = [batch for batch in log.batches if batch.control and batch.coordinator is not None]
     for number, batch in enumerate(markers):
         coordinator = known.log_of.get(batch.producer)
         if coordinator is None:
             continue
         epoch, before = batch.coordinator or 0, highest.get(coordinator, -1)
-        coming = batch.span is not None and batch.span.decision in known.coming
-        if epoch < before and not coming and not _sent_again(batch, markers[number + 1 :], before):
+        ends = batch.span is not None and batch.span.batches and batch.span.decision not in known.coming
+        overtaken = epoch < before and ends and not _sent_again(batch, markers[number + 1 :])
+        if overtaken or epoch < of_producer.get(batch.producer, -1):
             case.add("zombie-write", log.topic, log.partition, batch.first)
         highest[coordinator] = max(epoch, before)
+        of_producer[batch.producer] = max(epoch, of_producer.get(batch.producer, -1))
 
 
-def _sent_again(batch: Batch, later: list[Batch], epoch: int) -> bool:
-    """Whether the next marker of the producer only repeats this one, and is of the newer coordinator."""
-    following = next((each for each in later if each.producer == batch.producer), None)
-    if following is None or following.span is None or following.span.batches:
-        return False
-    return following.control == batch.control and (following.coordinator or 0) >= epoch
+def _sent_again(batch: Batch, later: list[Batch]) -> bool:
+    """Whether one of the copies that follow a marker is of a newer coordinator."""
+    for each in (each for each in later if each.producer == batch.producer):
+        if each.span is None or each.span.batches or each.control != batch.control:
+            return False
+        if (each.coordinator or 0) > (batch.coordinator or 0):
+            return True
+    return False
 
 
 def sequences(case: Case, touched: set[Partition]) -> None:

@@ -102,8 +102,9 @@ def _older_coordinators(matched: DataFrame) -> DataFrame:
     """Return the markers that stand behind another producer's marker of a higher epoch of the same coordinator.
 
     A marker that an old coordinator sent may come in behind the first one of its successor. But the successor then
-    sends it again, since the old one can no longer record that it is written. So a marker is only wrong if it stays
-    the last one of its decision, and the coordinator has recorded that the markers are written.
+    sends it again, since the old one can no longer record that it is written. So a marker is only wrong if no successor
+    repeats it, and the coordinator has recorded that the markers are written. One that ends no batch is never wrong
+    here: a copy of a marker may come at any time, since a broker compares coordinator epochs for each producer.
     """
     markers = matched.where("kind = 'markers' AND markers.log >= 0").select(*_ORDER, "sample", "markers.*")
     firsts = markers.groupBy(*PARTITION, "log", F.col("epoch").alias("newer")).agg(F.min("offset").alias("since"))

@@ -22,7 +22,7 @@ import onceproof.markers.ProducerLog.Span;
  *     aborted                       a hung transaction that an operator has aborted, in the same form
  *     open                          batches without a marker that no known transaction explains; `sample` has `producer`
  *     markers                       markers from `offset` on with one coordinator epoch; `sample` is that of `last`, which
- *                                   is the last of them that was not sent again
+ *                                   is the last of them that ends batches and that no later coordinator sent again
  *     owner                         the marker at `offset` ends batches of the decision with this `number`, and of its epoch
  *     log                           the numbers in `tally`
  *     producer                      the `number` of the decisions of a producer id; it has no partition
@@ -150,16 +150,23 @@ final class Rules {
                 first = span;
                 last = null;
             }
-            last = isFinal(index) ? span : last;
+            last = span.batches() > 0 && !sentAgain(index) ? span : last;
         }
         markers(first, last);
     }
 
-    private boolean isFinal(int index) {
-        if (index + 1 < spans.size()) {
-            return spans.get(index + 1).batches() > 0 || !spans.get(index + 1).repeats(spans.get(index));
+    /** Whether a later coordinator has repeated a marker, or may yet. A copy by the same one is only a retry. */
+    private boolean sentAgain(int index) {
+        Span span = spans.get(index);
+        for (Span next : spans.subList(index + 1, spans.size())) {
+            if (next.batches() > 0 || !next.repeats(span)) {
+                return false;
+            }
+            if (next.coordinatorEpoch() > span.coordinatorEpoch()) {
+                return true;
+            }
         }
-        return !log.partition.endsEarly() && log.decisions.stream().allMatch(Decision::done);
+        return log.partition.endsEarly() || !log.decisions.stream().allMatch(Decision::done);
     }
 
     private void markers(Span first, Span last) {
