@@ -141,3 +141,12 @@ def test_cells_between_the_outputs_of_a_duplicate_were_read_again():
     twice = finding("duplicate", *({"topic": "out", "offset": each, "number": 1} for each in (23, 12)))
     clock = suspects.Clock([appended(1, 0), appended(3, 11), appended(9, 22)], Events(), "in")
     assert suspects.read_again([0, 2, 4, 6, 8, 10], SimpleNamespace(findings=[twice]), clock) == {1, 2, 3}
+
+
+@pytest.mark.parametrize(
+    ("cluster", "tried"), [({"version": "4.0.0"}, True), ({"version": "3.9.2"}, False), ({"bootstrap": "h:1"}, False)]
+)
+def test_an_answer_is_tried_only_on_releases_that_give_it(cluster, tried):
+    found = singles([*copier(), request("SyncGroup")], APP | {"cluster": cluster})
+    assert ("SyncGroup:COORDINATOR_LOAD_IN_PROGRESS:refused" in found) == tried
+    assert "SyncGroup:NOT_COORDINATOR:refused" in found

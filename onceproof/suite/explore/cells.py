@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from onceproof.harness.artifacts import versions
 from onceproof.harness.model import answers
 from onceproof.harness.model.answers import READ_ONLY, Answer
 from onceproof.harness.model.scenario import Scenario
@@ -31,6 +32,8 @@ _UNTIL_GIVEN_UP = (
     ("EndTxn", "COORDINATOR_NOT_AVAILABLE", "refused"),
     ("EndTxn", "close", "applied"),  # a commit that is left in doubt
 )
+# Answers that older releases never give, although they have the same versions of the request.
+_SINCE_KAFKA = {("SyncGroup", "COORDINATOR_LOAD_IN_PROGRESS"): (4, 0)}
 
 
 @dataclass
@@ -94,7 +97,7 @@ def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[C
             of_group = keys["answer"] in ("unknown-member", "rebalancing")
             if api in (*_AT_START, *_AT_REBALANCE):
                 keys["provoke"] = "rebalance" if api in _AT_REBALANCE and of_group and rebalanced else "restart"
-            if _possible(api, keys["answer"], sent, rebalanced=rebalanced):
+            if _possible(api, keys["answer"], sent, rebalanced=rebalanced) and _given(scenario, api, keys["answer"]):
                 cells.append(_cell(api, _column(keys), {"name": "answer-with", "api": api, **keys}, worker))
                 cells[-1].one_instance = scalable and not of_group
     for phase in _phases(sent, transactional=transactional):
@@ -135,6 +138,12 @@ def _possible(api: str, answer: str, sent: Mapping[str, Sent], *, rebalanced: bo
     if api == "OffsetFetch" and "JoinGroup" in sent:  # it names a member only under KIP-848
         return False
     return rebalanced or answer != "rebalancing"
+
+
+def _given(scenario: Scenario, api: str, answer: str) -> bool:
+    """Return whether the release of the brokers is known to give an answer. That of an existing cluster is unknown."""
+    since, cluster = _SINCE_KAFKA.get((api, answer)), scenario.cluster
+    return since is None or (not cluster.bootstrap and versions.numbers(cluster.release) >= since)
 
 
 def _phases(sent: Mapping[str, Sent], *, transactional: bool) -> list[str]:
