@@ -19,7 +19,14 @@ _SHORT = 4  # a shorter value is replaced only where it is a whole word
 _LINE = 8  # a line of a value, such as one of a key in PEM format, is replaced from this length on
 # username="me" password="hush" of a JAAS configuration, and user:hush@ of an address
 _PARTS = re.compile(r"""=\s*"([^"]+)"|=\s*'([^']+)'|=\s*([^\s;,"']+)|://[^/\s:@]*:([^/\s@]+)@""")
-_IN_URL = re.compile(r"""(://[^/\s:@"]*:)[^/\s@"]+(?=@)|([?&;]password=)[^&;\s"]+""")
+# A quote as shlex.join writes it, an escape of JSON, or a quote that does not close the text.
+_QUOTED = r"""'"'"'|\\.|'(?![.,:)\]}]*(?:\s|$))"""
+_IN_URL = re.compile(
+    rf"""(://[^/\s:@"]*:)((?:{_QUOTED}|[^/\s@"'\\])+)(?=@)"""
+    rf"""|([?&]\w*password=)((?:{_QUOTED}|[^&\s"'\\])+)|(;\w*password=)((?:{_QUOTED}|[^&;\s"'\\])+)""",
+    re.IGNORECASE,
+)
+_VARIABLE = re.compile(r"\{env:\w+\}")
 
 Value = str | int | float | bool
 
@@ -36,8 +43,13 @@ def shown(settings: Mapping[str, Value]) -> dict[str, Value]:
 
 
 def without_passwords(text: str) -> str:
-    """Return a text in whose URLs each password is replaced by `***`."""
-    return _IN_URL.sub(lambda found: (found[1] or found[2]) + HIDDEN, text)
+    """Return a text in whose URLs each password is replaced by `***`. Quotes around a URL stay, and `{env:NAME}`."""
+
+    def hidden(found: re.Match[str]) -> str:
+        before, password = filter(None, found.groups())
+        return found[0] if _VARIABLE.fullmatch(password) else before + HIDDEN
+
+    return _IN_URL.sub(hidden, text)
 
 
 class Redaction:

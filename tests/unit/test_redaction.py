@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 import stat
 import threading
 from pathlib import Path
@@ -162,3 +163,19 @@ def test_only_its_owner_reads_the_folder_of_a_run(tmp_path: Path) -> None:
 def test_passwords_in_urls_are_hidden():
     text = '{"a": "https://me:hush@127.0.0.1:8081/x", "b": "jdbc:postgresql://h/d?user=u&password=hush&ssl=true"}'
     assert without_passwords(text) == text.replace("hush", "***")
+
+
+@pytest.mark.parametrize("password", ["hush", "hu'sh", "hush'", "hu;sh", "hu\\sh", "$hush"])
+@pytest.mark.parametrize(
+    "url", ["jdbc:postgresql://h/d?user=u&password={}", "jdbc:postgresql:d?sslpassword={}&a=b", "https://me:{}@h/?a"]
+)
+def test_a_command_and_json_can_be_read_without_their_passwords(url, password):
+    given, hidden = (["onceproof", url.format(each), "--id", "json: $.id"] for each in (password, "***"))
+    for words in (2, 4):
+        assert shlex.split(without_passwords(shlex.join(given[:words]))) == hidden[:words]
+    assert json.loads(without_passwords(json.dumps(given))) == hidden
+
+
+def test_the_name_of_a_variable_is_no_password():
+    line = "onceproof 'jdbc:postgresql://h/d?password={env:SHOP}' 'https://me:{env:REGISTRY}@h'"
+    assert without_passwords(line) == line
