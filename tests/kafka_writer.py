@@ -134,3 +134,12 @@ def transaction_state(
     if client_version is None:
         return prefixed(0, value)
     return prefixed(1, value.setClientTransactionVersion(jpype.JShort(client_version)))
+
+
+def old_batches(base: int, records: Sequence[tuple[bytes, bytes | None]], magic: int, codec: str) -> bytes:
+    """Records in message format 0 or 1: a batch for each, or one wrapper if they are compressed."""
+    kind = java("org.apache.kafka.common.record.TimestampType").CREATE_TIME
+    memory = java(f"{RECORDS}.MemoryRecords")
+    return as_bytes(
+        memory.withRecords(jpype.JByte(magic), jpype.JLong(base), compression(codec), kind, simple_records(records))
+    )

@@ -3,7 +3,7 @@
 import socket
 import subprocess
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import jpype
@@ -32,6 +32,17 @@ class Theirs:
     folder: Path
     ports: dict
     admin: Admin = None
+    command: list = field(default_factory=list)
+    processes: dict = field(default_factory=dict)
+
+    def launch(self, node):
+        broker = host.ending_with_parent([*self.command, "kafka.Kafka", str(self.folder / f"{node}.properties")])
+        with (self.folder / f"{node}.log").open("a") as log:
+            self.processes[node] = subprocess.Popen(broker, stdout=log, stderr=log)
+
+    def kill(self, node):
+        self.processes[node].kill()
+        self.processes[node].wait(30)
 
     def bootstrap(self, listener="CLIENTS"):
         return f"127.0.0.1:{next(iter(self.ports.values()))[listener]}"
@@ -96,8 +107,11 @@ def _ports(count):
 
 
 @contextmanager
-def started(folder, ids=(0, 1001), **settings):
-    """Yield a cluster with brokers of these ids, of which the first is also the controller."""
+def started(folder, ids=(0, 1001), *, version=DEFAULT_KAFKA, options=(), plugins=(), **settings):
+    """Yield a cluster with brokers of these ids, of which the first is also the controller.
+
+    `options` are those of the JVMs, and `plugins` further jars.
+    """
     for name in ("broker", "other"):
         keytool = f"keytool -genkeypair -keyalg EC -alias {name} -dname CN=mutual -ext san=ip:127.0.0.1"
         subprocess.run(
@@ -108,13 +122,14 @@ def started(folder, ids=(0, 1001), **settings):
         )
     controller, closed, *free = _ports(2 + len(_LISTENERS) * len(ids))
     theirs = Theirs(folder, {node: {name: free.pop() for name in _LISTENERS} for node in ids})
-    command = [
+    theirs.command = command = [
         "java",
         "-Xmx512m",
         "-XX:+UseSerialGC",
         "-XX:TieredStopAtLevel=1",
+        *options,
         "-cp",
-        f"{jars.kafka(DEFAULT_KAFKA)}/*",
+        ":".join(map(str, [jars.kafka(version) / "*", *plugins])),
     ]
     users = [each for user in _USERS for each in ("--add-scram", f"SCRAM-SHA-512=[name={user},password={PASSWORD}]")]
     with ExitStack() as stack:
@@ -130,9 +145,8 @@ def started(folder, ids=(0, 1001), **settings):
                 file,
             ]
             subprocess.run([*command, *formatting, *users], check=True, capture_output=True, timeout=60)
-            log = stack.enter_context((folder / f"{node}.log").open("w"))
-            broker = host.ending_with_parent([*command, "kafka.Kafka", str(file)])
-            stack.callback(stack.enter_context(subprocess.Popen(broker, stdout=log, stderr=log)).kill)
+            theirs.launch(node)
+            stack.callback(theirs.kill, node)
         theirs.admin = stack.enter_context(closing(Admin(theirs.bootstrap("INSIDE"), name="theirs", patient=True)))
         until("the brokers", lambda: theirs.admin.brokers() == sorted(ids), deadline_s=120)
         for user in ("reader", "CN=mutual"):

@@ -112,7 +112,8 @@ _WHOLE = batch(0, 3, body=bytes(20))
     [
         pytest.param(batch(3, 3, body=bytes(20))[:-4], id="a body that is cut off"),
         pytest.param(batch(3, 3)[:-4], id="a header that is cut off"),
-        pytest.param(batch(3, 3)[:16] + b"\1" + batch(3, 3)[17:], id="an older message format"),
+        pytest.param(batch(3, 3)[:16] + b"\1" + batch(3, 3)[17:], id="a damaged magic byte"),
+        pytest.param(batch(3, 3)[:16] + b"\3" + batch(3, 3)[17:], id="an unknown message format"),
         pytest.param(struct.pack(">qiib", 3, 0, 0, 2) + bytes(60), id="a batch without a length"),
         pytest.param(struct.pack(">qiib", 3, -70, 0, 2) + bytes(60), id="a negative length"),
         pytest.param(struct.pack(">qiib", 3, 48, 0, 2) + bytes(60), id="a batch that is shorter than its header"),

@@ -43,7 +43,7 @@ class Replica:
 def read(spark: SparkSession, replicas: Iterable[Replica]) -> DataFrame:
     """Return the batches of these replicas, with the columns of the table `batches`.
 
-    A segment ends at the first batch that is not complete, or that has another message format than 2. Raises BadInput
+    A segment ends at the first batch that is not complete, or that has an unknown message format. Raises BadInput
     for a folder with a tab or a line break in its path.
     """
     return spark.read.format("onceproof.SegmentSource").options(**options(replicas)).load().select(*BATCHES.columns)

@@ -28,6 +28,7 @@ BY_CONSUMER = 500_000  # offsets of a topic, up to which Kafka's own consumer re
 # Larger fetches outlive the young generation and are copied by the garbage collector. A fetch at the end of a partition
 # waits for new records, half a second by default, and closing the consumer waits for that fetch. The system sizes the
 # receive buffer: a fixed buffer of 2 MiB took a tenth to a third longer for records of one kilobyte.
+# `ConsumerCursor.java` raises the wait where remote storage needs that.
 _SETTINGS = {
     "allow.auto.create.topics": "false",
     "max.partition.fetch.bytes": str(8 << 20),

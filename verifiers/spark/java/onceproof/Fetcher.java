@@ -10,6 +10,7 @@ import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -57,8 +58,14 @@ import org.apache.kafka.common.utils.Time;
  * </pre>
  *
  * What retention or compaction removes meanwhile is skipped, and shows as missing offsets.
+ *
+ * Kafka 3.6 and 3.7 cancel a read from remote storage when the wait of its Fetch is over (KAFKA-15776), and answer without
+ * a batch. After such an answer the wait is `REMOTE_WAIT_MS`.
  */
 public final class Fetcher implements Closeable {
+    static final int REMOTE_WAIT_MS = 15_000;
+    static final String REMOTE = "remote storage may need a higher remote.fetch.max.wait.ms of the brokers";
+    private static final String ALLOWED = "org.apache.kafka.sasl.oauthbearer.allowed.";
     private static final short VERSION = 12; // the last one that names topics, and not their ids
     private static final int BYTES = 4 << 20, WAIT_MS = 100, REQUEST_MS = 20_000, PAUSE_MS = 200;
 
@@ -70,6 +77,7 @@ public final class Fetcher implements Closeable {
     private Range range;
     private long position;
     private Node broker;
+    private int waitMs;
     /** The highest log start offset that the broker has told since `begin`. */
     long logStart;
 
@@ -101,7 +109,7 @@ public final class Fetcher implements Closeable {
         }
     }
 
-    /** The options that begin with `kafka.`, without that prefix. */
+    /** The options that begin with `kafka.`, without that prefix. The lists of `oauth.py` among them become system properties. */
     static Map<String, Object> settings(Map<String, String> options) {
         Map<String, Object> settings = new HashMap<>();
         options.forEach((name, value) -> {
@@ -109,13 +117,25 @@ public final class Fetcher implements Closeable {
                 settings.put(name.substring("kafka.".length()), value);
             }
         });
+        settings.forEach((name, value) -> {
+            if (name.startsWith(ALLOWED)) {
+                allow(name, (String) value);
+            }
+        });
         return settings;
+    }
+
+    /** Adds to a list, since other tasks may be reading another cluster. */
+    private static synchronized void allow(String property, String values) {
+        String both = System.getProperty(property, values) + "," + values;
+        System.setProperty(property, String.join(",", new LinkedHashSet<>(List.of(both.split(",")))));
     }
 
     void begin(Range wanted) {
         range = wanted;
         position = logStart = wanted.start();
         broker = null;
+        waitMs = WAIT_MS;
     }
 
     /** The next complete batches that begin before the end of the range; null at its end. */
@@ -130,6 +150,7 @@ public final class Fetcher implements Closeable {
                     Time.SYSTEM.sleep(bytesPerSecond == 0 ? 0 : Math.max(0, beganMs + 1000 * bytes / bytesPerSecond - now()));
                     return batches;
                 }
+                seen += waitMs == REMOTE_WAIT_MS ? "; " + REMOTE : "";
             } catch (IOException | RetriableException error) {
                 seen = error.getMessage();
                 broker = null;
@@ -154,12 +175,23 @@ public final class Fetcher implements Closeable {
     }
 
     private FetchResponseData.PartitionData answer(long offset, IsolationLevel isolation) throws IOException {
+        FetchResponseData.PartitionData data = request(offset, isolation);
+        long readable = isolation == IsolationLevel.READ_COMMITTED ? data.lastStableOffset() : data.highWatermark();
+        if (waitMs == WAIT_MS && data.errorCode() == Errors.NONE.code() && offset < readable
+            && FetchResponse.recordsSize(data) == 0) {
+            waitMs = REMOTE_WAIT_MS;
+            return request(offset, isolation);
+        }
+        return data;
+    }
+
+    private FetchResponseData.PartitionData request(long offset, IsolationLevel isolation) throws IOException {
         if (broker == null) {
             broker = find();
         }
         int most = (int) (bytesPerSecond == 0 ? BYTES : Math.min(BYTES, bytesPerSecond));
         var wanted = new FetchRequest.PartitionData(Uuid.ZERO_UUID, offset, -1, most, Optional.empty());
-        var request = FetchRequest.Builder.forConsumer(VERSION, WAIT_MS, 1, Map.of(range.place(), wanted));
+        var request = FetchRequest.Builder.forConsumer(VERSION, waitMs, 1, Map.of(range.place(), wanted));
         FetchResponse response = (FetchResponse) send(broker, request.setMaxBytes(most).isolationLevel(isolation));
         response.error().maybeThrow();
         if (response.data().responses().isEmpty()) { // as when a quota throttles this client
@@ -172,8 +204,9 @@ public final class Fetcher implements Closeable {
         FetchResponseData.PartitionData data = answer(position, IsolationLevel.READ_UNCOMMITTED);
         if (data.errorCode() == Errors.OFFSET_OUT_OF_RANGE.code()) {
             logStart = Math.max(logStart, earliest());
+            String why = position < logStart ? "" : ": the log ends before this offset, so it was truncated";
             position = Math.max(position, logStart);
-            throw new IOException(Errors.OFFSET_OUT_OF_RANGE.name());
+            throw new IOException(Errors.OFFSET_OUT_OF_RANGE.name() + why);
         }
         Errors.forCode(data.errorCode()).maybeThrow();
         logStart = Math.max(logStart, data.logStartOffset());

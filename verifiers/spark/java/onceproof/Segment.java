@@ -13,17 +13,17 @@ import org.apache.kafka.common.utils.ByteUtils;
 
 /**
  * The record batches of a segment file or of a Fetch response, one after the other, by their headers: message format 2,
- * "Record Batch" in Kafka's documentation of the message format.
+ * "Record Batch" in Kafka's documentation of the message format. `OldBatch` reads the formats 0 and 1.
  *
  * Only the header of a batch is read, unless its CRC is asked for, and the record of a control batch. The segment ends
- * at the first batch that is not complete, or of another format: `rest` is the number of bytes from there.
+ * at the first batch that is not complete, or of an unknown format: `rest` is the number of bytes from there.
  */
 final class Segment implements Closeable {
     private static final int PREFIX = 12; // base offset and length, which the length does not count
     private static final int LENGTH = 8, LEADER_EPOCH = 12, MAGIC = 16, CRC = 17, ATTRIBUTES = 21, LAST = 23, TIME = 35;
     private static final int PRODUCER = 43, EPOCH = 51, SEQUENCE = 53, RECORDS = 57, HEADER = 61;
     private static final int TRANSACTIONAL = 0x10, CONTROL = 0x20, DELETE_HORIZON = 0x40;
-    private static final byte FORMAT = 2;
+    private static final byte FORMAT = 2, NONE = -1;
     private static final int WINDOW = 4 << 10, WHOLE_WINDOW = 1 << 20; // bytes that are read at a time
 
     private final FileChannel file; // null: the window has everything
@@ -34,6 +34,7 @@ final class Segment implements Closeable {
     private long following; // the place of the next batch in the file
     private int length; // of the present batch, with its prefix
     private int header; // the place of the present batch in the window
+    private OldBatch old; // null: the present batch has format 2
 
     /** `whole` says that the bytes of all batches will be asked for. */
     Segment(Path path, boolean whole) throws IOException {
@@ -53,13 +54,22 @@ final class Segment implements Closeable {
 
     /** Moves to the next batch; false if there is no complete one. */
     boolean next() throws IOException {
-        if (following + HEADER > size) {
+        if (rest() < OldBatch.MIN_BYTES) {
             return false;
         }
-        header = load(following, HEADER);
+        header = load(following, (int) Math.min(HEADER, rest()));
         long bytes = PREFIX + (long) window.getInt(header + LENGTH);
-        if (window.get(header + MAGIC) != FORMAT || bytes < HEADER || following + bytes > size) {
+        byte format = window.get(header + MAGIC);
+        if (format < 0 || format > FORMAT || bytes < (format == FORMAT ? HEADER : OldBatch.MIN_BYTES) || bytes > rest()) {
             return false;
+        }
+        old = null;
+        if (format < FORMAT) {
+            header = load(following, (int) bytes);
+            old = OldBatch.of(window.slice(header, (int) bytes));
+            if (old == null) {
+                return false;
+            }
         }
         length = (int) bytes;
         following += bytes;
@@ -87,57 +97,64 @@ final class Segment implements Closeable {
     }
 
     long first() {
-        return window.getLong(header);
+        return old != null ? old.first() : window.getLong(header);
     }
 
     long last() {
-        return first() + window.getInt(header + LAST);
+        return old != null ? old.last() : first() + window.getInt(header + LAST);
     }
 
     int records() {
-        return window.getInt(header + RECORDS);
+        return old != null ? old.records() : window.getInt(header + RECORDS);
     }
 
     long producer() {
-        return window.getLong(header + PRODUCER);
+        return old != null ? NONE : window.getLong(header + PRODUCER);
     }
 
     short epoch() {
-        return window.getShort(header + EPOCH);
+        return old != null ? NONE : window.getShort(header + EPOCH);
     }
 
     int sequence() {
-        return window.getInt(header + SEQUENCE);
+        return old != null ? NONE : window.getInt(header + SEQUENCE);
     }
 
     int leaderEpoch() {
-        return window.getInt(header + LEADER_EPOCH);
+        return old != null ? NONE : window.getInt(header + LEADER_EPOCH);
     }
 
     /** The highest timestamp of its records, in milliseconds. */
     long timestamp() {
-        return window.getLong(header + TIME);
+        return old != null ? old.timestamp() : window.getLong(header + TIME);
     }
 
     /** Whether the cleaner has rewritten it, to note when its tombstones or its marker may be removed (KIP-534). */
     boolean rewritten() {
-        return (window.getShort(header + ATTRIBUTES) & DELETE_HORIZON) != 0;
+        return has(DELETE_HORIZON);
     }
 
     long crc() {
-        return Integer.toUnsignedLong(window.getInt(header + CRC));
+        return old != null ? old.crc() : Integer.toUnsignedLong(window.getInt(header + CRC));
     }
 
     boolean transactional() {
-        return (window.getShort(header + ATTRIBUTES) & TRANSACTIONAL) != 0;
+        return has(TRANSACTIONAL);
     }
 
     boolean control() {
-        return (window.getShort(header + ATTRIBUTES) & CONTROL) != 0;
+        return has(CONTROL);
+    }
+
+    private boolean has(int attribute) {
+        return old == null && (window.getShort(header + ATTRIBUTES) & attribute) != 0;
     }
 
     /** Whether the bytes have the CRC of the header, which covers a batch from its attributes to its end. */
     boolean intact() throws IOException {
+        if (old != null) {
+            return old.intact();
+        }
         ByteBuffer bytes = bytes();
         CRC32C found = new CRC32C();
         found.update(bytes.position(bytes.position() + ATTRIBUTES));
