@@ -40,10 +40,14 @@ _PEM_LINE = re.compile(".{1,64}")
 
 @dataclass(frozen=True, kw_only=True)
 class Connection:
-    """The `bootstrap.servers` of a cluster, and the security settings of its clients by their Java names."""
+    """The `bootstrap.servers` of a cluster, and the security settings of its clients by their Java names.
+
+    `command_config` is the path of the file that they are from, for the commands that are printed.
+    """
 
     bootstrap: str
     security: Mapping[str, str] = field(default_factory=dict, repr=False, hash=False)
+    command_config: str = field(default="", repr=False, compare=False)
 
     @classmethod
     def of(cls, bootstrap: "str | Connection") -> "Connection":

@@ -19,15 +19,17 @@ from onceproof.harness.base import files
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
+from onceproof.harness.cluster import oauth
 from onceproof.harness.cluster.admin import start_jvm
 
 _ADDRESS = re.compile(r"(?:\w+://)?(?:[\w.-]+|\[[0-9a-fA-F:.%]+\]):([0-9]{1,5})")
 _FILE_BYTES_MAX = 1 << 20
 _DEADLINE_S = 10.0  # for the bootstrap servers, and again for the brokers
+_PROVIDERS = "config.providers"
 # The file may be that of an application. What makes its clients members of groups, or changes what they read, stays
 # out.
-_SETTINGS = ("security.", "ssl.", "sasl.", "config.providers", "client.dns.lookup", "socket.connection.setup.")
-_PATHS = ("ssl.truststore.location", "ssl.keystore.location")
+_SETTINGS = ("security.", "ssl.", "sasl.", _PROVIDERS, "client.dns.lookup", "socket.connection.setup.")
+_PATHS = ("ssl.truststore.location", "ssl.keystore.location", *oauth.FILES)
 
 
 def connection(bootstrap: str, properties: Path | None) -> Connection:
@@ -35,11 +37,30 @@ def connection(bootstrap: str, properties: Path | None) -> Connection:
     servers = [each.strip() for each in bootstrap.split(",")]
     if not all((found := _ADDRESS.fullmatch(each)) and 0 < int(found[1]) < 2**16 for each in servers):
         raise BadInput(f"bootstrap {bootstrap!r:.100}: allowed: HOST:PORT, or several of them with commas")
-    settings = {} if properties is None else _read(properties)
-    security = {name: value for name, value in settings.items() if name.startswith(_SETTINGS)}
-    # Other processes, which have other working directories, use them as well.
-    security |= {name: str(Path(security[name]).absolute()) for name in _PATHS if security.get(name, "$")[:1] != "$"}
-    return Connection(bootstrap=",".join(servers), security=security)
+    if properties is None:
+        return Connection(bootstrap=",".join(servers))
+    security = {name: value for name, value in _read(properties).items() if name.startswith(_SETTINGS)}
+    # Other processes use them as well, which have other working directories and may be on other machines.
+    security = _resolved(security, properties)
+    security |= {name: str(Path(security[name]).absolute()) for name in _PATHS if security.get(name)}
+    security |= oauth.allow(security)
+    return Connection(bootstrap=",".join(servers), security=security, command_config=str(properties.absolute()))
+
+
+def _resolved(security: dict[str, str], path: Path) -> dict[str, str]:
+    """Return settings with the values of their configuration providers (KIP-297) in place of `${file:…}`."""
+    config = jpype.JPackage("org.apache.kafka.common.config")
+    try:
+        values = config.AbstractConfig(config.ConfigDef(), jpype.java.util.HashMap(security), False).originals()
+    except jpype.JException as error:
+        parameters = {name: value for name, value in security.items() if ".param." in name}
+        raise BadInput(f"{path}: {_PROVIDERS}: {Redaction(parameters).text(_causes(error))[:400]}") from None
+    found = {name: str(values[name]) for name in security if not name.startswith(_PROVIDERS)}
+    for provider in filter(None, map(str.strip, security.get(_PROVIDERS, "").split(","))):
+        if name := next((name for name, value in found.items() if f"${{{provider}:" in value), None):
+            allowed = f"a key that it has, and its class in {_PROVIDERS}.{provider}.class"
+            raise BadInput(f"{path}: {name}: the provider {provider} gives no value; allowed: {allowed}")
+    return found
 
 
 def _read(path: Path) -> dict[str, str]:
@@ -77,7 +98,7 @@ def brokers(reached: Connection) -> dict[int, tuple[str, int]]:
             return {int(node.id()): (str(node.host()), int(node.port())) for node in nodes}
     except jpype.JException as error:
         says = Redaction(reached.security).text(_causes(error))
-        raise BadInput(f"{reached.bootstrap}: {says[:400]}; {_advice(error, reached)}") from None
+        raise BadInput(f"{reached.bootstrap}: {says[:500]}; {_advice(error, reached)}") from None
 
 
 def _causes(error: Any) -> str:
@@ -95,6 +116,8 @@ def _advice(error: Any, reached: Connection) -> str:
         return (
             "allowed: a truststore with the brokers' CA, host names that their certificates have, a key that they trust"
         )
+    if reached.security.get("sasl.mechanism") == "OAUTHBEARER":
+        return "allowed: a token endpoint that answers, a client that it knows, and a token that the cluster accepts"
     if kind == "SaslAuthenticationException":
         return "allowed: a user and password in sasl.jaas.config that the cluster knows"
     return f"check the address and the properties file (security.protocol is {_protocol(reached)})"

@@ -123,6 +123,7 @@ def _audit(copies: LogCopies, count: int) -> Audit:
         of_run=copies.own,
         committers=copies.committers,
         bootstrap=copies.bootstrap,
+        command_config=copies.command_config,
         now_ms=copies.now_ms,
     )
     matched = matching.match(transactions)

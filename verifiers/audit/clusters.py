@@ -91,6 +91,7 @@ def of_cluster(
         stopped=True,
         done_below={number: end for (_, number), end in done_below.items()},
         bootstrap=connection.bootstrap,
+        command_config=connection.command_config,
         now_ms=round(time.time() * 1000),
         limits=[Limit(classes=_OF_REPLICAS, says="only the leaders were read, so no replicas were compared")]
         * leaders_only,

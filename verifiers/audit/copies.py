@@ -52,7 +52,7 @@ class LogCopies:
     `own`        whether only the states of one run's transactional ids were read, so that other producers' transactions
                  in the internal topics are not judged, but for those of the `committers` of its offsets
     `removed`    the number of records that are gone from each partition of __transaction_state, of such a run
-    `bootstrap`  the address of the cluster, if it is known
+    `bootstrap`  the address of the cluster, if it is known, and `command_config` the path of its clients' settings
     `now_ms`     the time at which the logs end, if it is known
     `of_topics`  gives the reasons that follow from the names of the topics in transactions, if there can be any
     `read_keys`  reads the replicas of partitions on these brokers again. `last_values.with_differences` replaces it by
@@ -71,6 +71,7 @@ class LogCopies:
     committers: Sequence[int] = ()
     removed: Mapping[int, int] = field(default_factory=dict)
     bootstrap: str = ""
+    command_config: str = ""
     now_ms: int = 0
     of_topics: Callable[[Set[str]], Iterable[Reason]] | None = None
     read_keys: Callable[[Mapping[Place, Sequence[str]]], Reading] | None = None

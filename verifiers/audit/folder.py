@@ -50,6 +50,7 @@ class LogSnapshot:
     keys: int = 0
     overwritten: int = 0
     differ: bool = False
+    command_config: str = ""
 
 
 _SHARED = {each.name for each in fields(LogSnapshot)} & {each.name for each in fields(LogCopies)}

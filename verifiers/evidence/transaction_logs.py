@@ -26,6 +26,7 @@ def logs(tables: Tables) -> TransactionLogs:
         of_run=True,
         committers=commits.producers(tables.folder),
         bootstrap=tables.plan.scenario.cluster.bootstrap or "",
+        command_config=tables.plan.scenario.cluster.command_config,
     )
 
 

@@ -44,7 +44,8 @@ class TransactionLogs:
     `missing`     whether partitions of __transaction_state may be missing
     `of_run`      whether only the states of one run's transactional ids were read. Of other producer ids, only
                   `committers`, which committed its offsets, are judged in __consumer_offsets.
-    `bootstrap`   the address of the cluster, and `now_ms` the time at which the logs end, if they are known
+    `bootstrap`   the address of the cluster, `command_config` the path of its clients' settings, and `now_ms` the time
+                  at which the logs end, if they are known
     """
 
     batches: DataFrame
@@ -56,6 +57,7 @@ class TransactionLogs:
     of_run: bool = False
     committers: Collection[int] = ()
     bootstrap: str = ""
+    command_config: str = ""
     now_ms: int = 0
 
 

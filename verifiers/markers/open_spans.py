@@ -75,9 +75,9 @@ def hung_sample(logs: TransactionLogs, span: OpenSpan) -> Sample:
     now_ms = max(logs.now_ms, span.end_ms, *(log.end_ms or 0 for log in logs.coordinators.values()))
     age = {"since": iso(begun_ms), "age_s": max(0, now_ms - begun_ms) // 1000} if iso(begun_ms) else {}
     place = "--topic", sample["topic"], "--partition", str(sample["partition"]), "--start-offset", str(sample["offset"])
-    command = shlex.join(
-        ("kafka-transactions.sh", "--bootstrap-server", logs.bootstrap or "HOST:PORT", "abort", *place)
-    )
+    access = ["--bootstrap-server", logs.bootstrap or "HOST:PORT"]
+    access += ["--command-config", logs.command_config] if logs.command_config else []
+    command = shlex.join(("kafka-transactions.sh", *access, "abort", *place))
     kept = {key: value for key, value in sample.items() if key not in ("timestamp_ms", "producer")}
     return {**kept, **age, "abort": command}
 

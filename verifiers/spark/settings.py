@@ -64,7 +64,7 @@ def _addresses(master: str) -> dict[str, str]:
 
 
 def _everywhere(few: bool) -> dict[str, str]:
-    own = *sources.jars(), *values.jars(), *values.module_jars()
+    own = *sources.jars(), *sources.login_jars(), *values.jars(), *values.module_jars()
     return {
         "spark.jars": ",".join(map(str, [*own, *jars.jdbc(), *paths.client_jars()])),
         "spark.driver.extraJavaOptions": jvm.options(few=few),

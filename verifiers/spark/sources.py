@@ -16,3 +16,8 @@ def jars() -> list[Path]:
     [client] = fetched.kafka(DEFAULT_JAVA).glob("kafka-clients-*.jar")
     sources = sorted([*_SOURCES.glob("*.java"), *_SOURCES.glob("markers/*.java"), *_SOURCES.glob("tables/*.java")])
     return [fetched.compiled("sources", sources, [*fetched.of_pyspark(), client]), client]
+
+
+def login_jars() -> list[Path]:
+    """Return what Kafka's client needs for OAUTHBEARER and Spark lacks. Raises as `jars` does."""
+    return sorted(fetched.kafka(DEFAULT_JAVA).glob("jose4j-*.jar"))

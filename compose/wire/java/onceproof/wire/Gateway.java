@@ -36,6 +36,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
  */
 public final class Gateway {
     private static final int BACKLOG = 1_000;
+    private static final String ALLOWED = "org.apache.kafka.sasl.oauthbearer.allowed."; // the lists of oauth.py
     private static final ByteBuffer END = ByteBuffer.allocate(0);
 
     private final Map<Integer, InetSocketAddress> brokers = new ConcurrentHashMap<>();
@@ -47,6 +48,11 @@ public final class Gateway {
         config.get("settings").fields().forEachRemaining(each -> settings.put(each.getKey(), each.getValue().asText()));
         config.get("brokers").fields().forEachRemaining(each -> brokers.put(Integer.valueOf(each.getKey()),
             InetSocketAddress.createUnresolved(each.getValue().get(0).asText(), each.getValue().get(1).asInt())));
+        settings.forEach((name, value) -> {
+            if (name.startsWith(ALLOWED)) {
+                System.setProperty(name, (String) value);
+            }
+        });
         upstream = new Brokers(settings);
     }
 
