@@ -65,8 +65,8 @@ class _File(Strict):
 class Reconciliation:
     """Sources and sinks by their real names, and what is right. `group` is empty if no committed offsets are used.
 
-    `shapes` has those that are given, by the names of sinks. `contents` and `times` say where records have these, by the names of their
-    tables, such as `outputs.invoices`.
+    `shapes` has those that are given, by the names of sinks. `contents` and `times` say where records have these,
+    by the names of their tables, such as `outputs.invoices`.
     """
 
     sources: tuple[Source, ...]

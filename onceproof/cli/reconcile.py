@@ -11,8 +11,9 @@ from __future__ import annotations
 import argparse
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, Any, NoReturn, get_args
@@ -126,7 +127,8 @@ def command(options: argparse.Namespace) -> int:
     if options.prometheus is not None:
         preflight.writable_file(options.prometheus)
     with spark_turn(), Progress(quiet=options.quiet or machine.alone(options)) as progress, ExitStack() as stack:
-        reconciler = reconciling.prepared(
+        prepare = partial(
+            reconciling.prepared,
             _tables(options),
             where=str(options.file or "reconcile"),
             source=(options.bootstrap, options.command_config),
@@ -145,6 +147,7 @@ def command(options: argparse.Namespace) -> int:
             progress=progress,
             command=options.line,
         )
+        reconciler = prepare()
         reporter = Reporter(options, ",".join(each.location for each in reconciler.wanted.sinks))
         if options.state is None and not options.every:
             with _failure_noted(reporter, {}):
@@ -153,11 +156,9 @@ def command(options: argparse.Namespace) -> int:
             return commands.status(results)
         path = options.state or Path(stack.enter_context(TemporaryDirectory(prefix=".state-", dir=options.runs)))
         state = stack.enter_context(reconciler.state(path, options.horizon))
-        return (
-            _repeat(reconciler, state, reporter, options.every)
-            if options.every
-            else _increment(reconciler, state, reporter)
-        )
+        if options.every:
+            _repeat(prepare, state, reporter, options.every)
+        return _increment(lambda: reconciler, state, reporter)
 
 
 @contextmanager
@@ -169,20 +170,23 @@ def _failure_noted(reporter: Reporter, totals: Mapping[str, int]) -> Iterator[No
         raise
 
 
-def _increment(reconciler: Reconciler, state: State, reporter: Reporter) -> int:
-    with _failure_noted(reporter, state.stored.totals), reconciler.increment(state) as (folder, results):
+def _increment(prepare: Callable[[], Reconciler], state: State, reporter: Reporter) -> int:
+    with _failure_noted(reporter, state.stored.totals), prepare().increment(state) as (folder, results):
         reporter.report(folder, results, state.stored.totals)
         sys.stdout.flush()
     return commands.status(results)
 
 
-def _repeat(reconciler: Reconciler, state: State, reporter: Reporter, every_s: float) -> NoReturn:
-    """Make an increment in each period, until a signal comes. Only the first one ends the command by failing."""
+def _repeat(prepare: Callable[[], Reconciler], state: State, reporter: Reporter, every_s: float) -> NoReturn:
+    """Make an increment in each period, until a signal comes. Only the first one ends the command by failing.
+
+    Each reads the clients' properties anew, since secrets are rotated.
+    """
     first = True
     while True:
         began = time.monotonic()
         try:
-            _increment(reconciler, state, reporter)
+            _increment(prepare, state, reporter)
         except (BadInput, HarnessError, OSError) as error:
             if first:
                 raise

@@ -7,8 +7,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
+from pyspark.sql import SparkSession
+
 from onceproof.harness.base.connection import Connection
-from onceproof.harness.base.errors import BadInput, WorkloadError
+from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import access, registry_access
 from onceproof.harness.cluster.admin import Admin
@@ -21,6 +23,7 @@ from onceproof.report import report
 from onceproof.run.room import new_folder
 from onceproof.suite import preflight
 from onceproof.verifiers import examining, judge
+from onceproof.verifiers.collect import jdbc
 from onceproof.verifiers.reconcile import evidence, state_file
 from onceproof.verifiers.reconcile.export import export
 from onceproof.verifiers.reconcile.reading import Options
@@ -125,6 +128,13 @@ class Reconciler:
                 inputs.committed(wanted.group)
             yield inputs, outputs
 
+    def _check_tables(self, spark: SparkSession) -> None:
+        for each in (each for each in self.wanted.sinks if each.kind == "table"):
+            try:
+                jdbc.find(spark, each.url, each.location)
+            except HarnessError as error:
+                raise BadInput(str(error)) from None
+
     def _compare(
         self, topics: tuple[Topics, Topics], folder: Path, state: State | None
     ) -> tuple[Results, Stored | None]:
@@ -139,6 +149,7 @@ class Reconciler:
             evidence.adapt(spark, records)
             if masters.elsewhere(self.master):
                 executors.check_folder(spark, folder)
+            self._check_tables(spark)
             limit = limit_s(records, read_bytes=records * _RECORD_BYTES) + _WAITS * self.options.wait_s
             running, secured, say = spark, (self.source, self.target), self.progress.far
 
@@ -152,10 +163,8 @@ class Reconciler:
             in_spark(lambda: export(found, reading, payloads=self.options.payloads))
             report.write(folder)
             return judged, in_spark(lambda: state.advanced(found, reading, judged.findings)) if state else None
-        except BaseException as error:
+        except BaseException:
             shutil.rmtree(folder, ignore_errors=True)
-            if isinstance(error, WorkloadError):  # a table does not exist
-                raise BadInput(str(error)) from None
             raise
         finally:
             if spark is not None:

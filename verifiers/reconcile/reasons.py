@@ -168,13 +168,10 @@ def _unread(evidence: Evidence, account: Account) -> Iterator[_Open]:
     snapshot = evidence.snapshot
     cut = [each for each in evidence.logs(account.comparison, inputs=True) if each.removed]
     recent_ms = snapshot.now_ms - snapshot.since_ms
-    if (
-        snapshot.since_ms
-        and cut
-        and not any(it.window_from > it.start or (it.retention_ms or 0) >= recent_ms for it in cut)
-    ):
-        names = ["/".join(map(str, places.partition(snapshot.inputs.names, each.log))) for each in cut]
-        says = f"retention has removed all that is older than --since from {first_of(names)}, and maybe inputs of the window"
+    reach_back = (each.window_from > each.start or (each.retention_ms or 0) >= recent_ms for each in cut)
+    if snapshot.since_ms and cut and not any(reach_back):
+        names = first_of(["/".join(map(str, places.partition(snapshot.inputs.names, each.log))) for each in cut])
+        says = f"inputs of the window may have expired: what retention has left of {names} begins after --since"
         yield _Open("expired", says, read=False)
     for inputs, side in ((True, snapshot.inputs), (False, snapshot.outputs)):
         for log in evidence.logs(account.comparison, inputs=inputs):
