@@ -31,7 +31,7 @@ from onceproof.report.table import Bold, Table
 from onceproof.run import ready
 from onceproof.verifiers.spark import values
 
-AT_MOST = 0.7
+AT_MOST = 0.6
 _PARTITIONS, _AT_ONCE = 6, 100_000
 _FLUSH_DEADLINE_S = 120.0
 _ID = "order-%012d"

@@ -120,6 +120,7 @@ def command(options: argparse.Namespace) -> int:
     from onceproof.run.spark_turn import spark_turn
     from onceproof.suite import preflight, reconciling
     from onceproof.verifiers.reconcile.reading import Options
+    from onceproof.verifiers.reconcile.state import totals
 
     if options.bootstrap is None:
         raise BadInput("reconcile: --bootstrap: missing; allowed: HOST:PORT")
@@ -152,7 +153,7 @@ def command(options: argparse.Namespace) -> int:
         if options.state is None and not options.every:
             with _failure_noted(reporter, {}):
                 folder, results = reconciler.whole()
-            reporter.report(folder, results, {each.cls: each.surplus or each.count for each in results.findings})
+            reporter.report(folder, results, totals(results.findings))
             return commands.status(results)
         path = options.state or Path(stack.enter_context(TemporaryDirectory(prefix=".state-", dir=options.runs)))
         state = stack.enter_context(reconciler.state(path, options.horizon))

@@ -20,7 +20,8 @@ class Bar:
 
 def timeline(examined: Examination) -> tuple[str, str, list[Bar]]:
     """Return the first and the last time of the window and its incidents, and a bar for each of these."""
-    times = [time for each in (examined.window, *examined.incidents) for time in (each.since, each.until) if time]
+    spans = [(examined.window.since, examined.window.until), *((it.since, it.until) for it in examined.incidents)]
+    times = [time for span in spans for time in span if time]
     first, last = min(times, default=""), max(times, default="")
 
     def percent(time: str) -> float:

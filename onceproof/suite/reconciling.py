@@ -144,7 +144,7 @@ class Reconciler:
                 each.records_from(read)
                 for each, read in zip(topics, state.positions() if state else ({}, {}), strict=True)
             )
-            records += state.stored.open.records if state and state.stored.open else 0
+            records += state.waiting if state else 0
             spark = session(self.master, records=records)
             evidence.adapt(spark, records)
             if masters.elsewhere(self.master):

@@ -1,6 +1,10 @@
-"""A transactional pipeline: python billing.py BOOTSTRAP INPUT OUTPUT GROUP [DROPPED DOUBLED]."""
+"""A transactional pipeline: python billing.py BOOTSTRAP INPUT OUTPUT GROUP [DROPPED DOUBLED].
+
+The last two are patterns of ids.
+"""
 
 import json
+import re
 import sys
 
 from confluent_kafka import Consumer, Producer
@@ -19,7 +23,7 @@ def main(bootstrap, source, target, group, dropped="", doubled=""):
         producer.begin_transaction()
         for order in orders:
             name = json.loads(order.value())["id"]
-            for _ in range({dropped: 0, doubled: 2}.get(name, 1)):
+            for _ in range(0 if re.fullmatch(dropped, name) else 2 if re.fullmatch(doubled, name) else 1):
                 producer.produce(target, order.value(), name)
         positions = [each for each in consumer.position(consumer.assignment()) if each.offset >= 0]
         producer.send_offsets_to_transaction(positions, consumer.consumer_group_metadata(), 60)

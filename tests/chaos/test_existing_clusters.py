@@ -191,7 +191,7 @@ def test_tables_and_a_duplicate_that_comes_during_the_wait(theirs, tmp_path):
         done = onceproof.reconcile({"inputs": {"rows-in": {}}, "outputs": outputs, "app": {"group": "rows"}}, **how)
     found = {"folder": done.folder}
     assert (ids(found, "lost"), sorted(ids(found, "duplicate"))) == (["o3"], ["o2", "o2", "o8", "o8"])
-    assert "1 inputs have no id, and are not judged" in [each.says for each in done.results.limits]
+    assert [each.says[:17] for each in done.results.reasons] == ["1 input has no id"]
     with pytest.raises(onceproof.BadInput, match="nothing"):
         onceproof.reconcile({"inputs": {"rows-in": {}}, "outputs": {"rows-out": {"input": "sql: nothing"}}}, **how)
 

@@ -35,7 +35,7 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "judge": ("unit/test_verifiers", "unit/test_broken_runs", "unit/test_audit_of_old_logs"),
     "lints": ("unit/test_lints*", "unit/test_transactions_of_requests"),
     "markers": ("unit/test_audit*", "mutants/test_one_matcher"),
-    "reconcile": ("chaos/test_existing_clusters",),
+    "reconcile": ("chaos/test_reconcile*", "chaos/test_existing_clusters"),
     "served": ("unit/test_last_values",),
     "run_summary": ("unit/test_verifiers", "unit/test_broken_runs"),
     **{

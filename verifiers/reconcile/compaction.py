@@ -41,7 +41,7 @@ def _reach(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures
     logs = [each.log for each in evidence.logs(comparison, inputs=inputs) if each.cleaned_below]
     times = []
     for each in (of.get(log if inputs else ~log) for log in logs):
-        time_ms = each and (each.cleaned_output_ms if inputs else each.cleaned_ms)
+        time_ms = None if each is None else each.cleaned_output_ms if inputs else each.cleaned_ms
         times.append(NEVER if each is None or time_ms is None else time_ms + each.jitter_ms + each.disorder_ms)
     keys_stay = any(each.singles for each in of.values()) and not any(each.rekeyed for each in of.values())
     is_id = all(places.endpoint(log) in side.keyed for log in logs)

@@ -86,7 +86,7 @@ def _by_key(wanted: Reconciliation, reading: Reading, evidence: Evidence) -> tup
         return 0, [], ["the inputs are compacted, and the model depends on more than the last value of each key"]
     if reading.kept:
         return 0, [], [f"outputs may still come: {reading.kept}; see --wait"]
-    keys, parts, unsure = 0, [], []
+    keys, parts, unsure = 0, list[DataFrame](), []
     for comparison, sink in ((each, wanted.sinks[n]) for each in snapshot.comparisons for n in each.sinks):
         count, wrong = models.wrong_keys(wanted, reading.inputs, reading.outputs, sink, committed, whole=True)
         if any(each.removed for each in evidence.logs(comparison, inputs=False)):

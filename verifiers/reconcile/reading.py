@@ -94,6 +94,11 @@ class Reading:
         self._pinned_at = time.monotonic()
         self._extents = {self.outputs: _Extent(resumed=resumed[1]), self.inputs: _Extent(resumed=resumed[0])}
 
+    @property
+    def records(self) -> int:
+        """The number of committed records that have been read."""
+        return sum(count for each in self._extents for count in each.counts.values())
+
     def window(self) -> None:
         """Read from a little before the window on. A model gets all inputs, since it may look at earlier ones."""
         since_ms = self._options.since_ms
@@ -124,6 +129,8 @@ class Reading:
         self._options.say(f"waiting up to {wait_s:g} s for outputs that may be in flight")
         until, deadline_s = self._pinned_at + wait_s, max(wait_s, _TRANSACTION_S)
         self.kept = settle(self._spark, *topics, self._wanted.group, until=until, deadline_s=deadline_s)
+        if grown := self.outputs.topics.grown():
+            self.kept = self.kept or f"{grown[0]} has got partitions meanwhile"
 
     def later(self) -> None:
         """Read what has come since the window was read."""
@@ -146,7 +153,7 @@ class Reading:
         starts, stable = topics.starts(), topics.stable()
         retention = {name: topics.retention_ms(name) for name in {t for (t, _), start in starts.items() if start}}
         logs = []
-        for log in records.logs(extent.end):
+        for log in sorted(records.logs(extent.end)):
             at = records.partition(log)
             # What expired after the first offset was chosen may have gone unread. An increment has read it at once.
             unread = extent.first[at] if at in extent.resumed else starts[at]

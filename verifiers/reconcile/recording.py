@@ -46,7 +46,7 @@ def record(
     if wanted.by_key:
         reading.settle()
     reading.window()
-    if state is not None:  # later increments need the older ids
+    if state is not None or set(wanted.shapes.values()) - {"each"}:  # any older id may come again
         reading.older()
     if wanted.by_key:
         reading.gaps()
@@ -98,7 +98,7 @@ def _snapshot(
         inputs=reading.side(reading.inputs),
         outputs=reading.side(reading.outputs),
         comparisons=comparisons,
-        records=sum(count for each in (reading.inputs, reading.outputs) for count in each.counts.values()),
+        records=reading.records,
         now_ms=reading.now_ms,
         max_lag_ms=round(options.max_lag_s * 1000),
         since_ms=options.since_ms,

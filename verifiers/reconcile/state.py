@@ -52,6 +52,11 @@ class State:
             self._check(part)
         state_file.tidy(folder, self.stored)
 
+    @property
+    def waiting(self) -> int:
+        """The number of records that wait."""
+        return self.stored.open.records if self.stored.open else 0
+
     def check(self, topics: Sequence[Topics]) -> None:
         """Raise BadInput unless these are the topics that were read, with all that was read of them."""
         for side, each, positions in zip(_SIDES, topics, self.positions(), strict=True):
@@ -84,17 +89,12 @@ class State:
         if not (self.stored.history or self.stored.open):
             return
         waiting = self._read(spark, [self.stored.open] if self.stored.open else [], _HISTORY)
-        new = (
-            spark.read.schema(RECORDS).option("recursiveFileLookup", "true").parquet(*(str(it.folder) for it in sides))
-        )
+        tables = [str(each.folder) for each in sides]
+        new = spark.read.schema(RECORDS).option("recursiveFileLookup", "true").parquet(*tables)
         hashes = new.where(f"status != {CARRIED}").selectExpr(f"{_HASH} AS hash").unionAll(waiting.select("hash"))
-        few = (
-            sum(count for each in sides for count in each.counts.values())
-            + sum(each.records for each in [self.stored.open] if each)
-            <= _BROADCAST
-        )
+        few = reading.records + self.waiting <= _BROADCAST
         history = self._read(spark, self.stored.history, _HISTORY)
-        known = history.join(F.broadcast(hashes) if few else hashes, "hash", "left_semi")
+        known = history.join(F.broadcast(hashes) if few else hashes, "hash", "left_semi").distinct()
         found = known.unionByName(waiting).localCheckpoint()
         for each in sides:
             write(found.where(f"input = {each is reading.inputs}").select(*COLUMNS), each.folder / "carried")
@@ -105,33 +105,24 @@ class State:
             return
         before = self._read(spark, [self.stored.rows], _ROWS).withColumn("known", F.lit(True))
         found = _numbered(spark.read.schema(RECORDS).parquet(str(table))).join(before, ["hash", "sink", "nth"], "left")
-        marked = (
-            found.withColumn("status", F.expr(f"IF(known, {CARRIED}, {COMMITTED})")).select(*COLUMNS).localCheckpoint()
-        )
+        marked = found.withColumn("status", F.expr(f"IF(known, {CARRIED}, {COMMITTED})"))
+        marked = marked.select(*COLUMNS).localCheckpoint()
         shutil.rmtree(table)
         write(marked, table)
 
     def advanced(self, evidence: Evidence, reading: Reading, findings: Sequence[Finding]) -> Stored:
         """Write the parts of the state after an increment, and return that state, which does not count yet."""
         snapshot, found, spark = evidence.snapshot, accounts.of(evidence), evidence.spark
-        labelled = reduce(
-            DataFrame.unionAll,
-            (each.records.withColumn("comparison", F.lit(each.comparison.number)) for each in found if each.records),
-        )
+        frames = (it.records.withColumn("comparison", F.lit(it.comparison.number)) for it in found if it.records)
         tables = ", ".join(map(str, [-1, *snapshot.outputs.tables]))
-        new = labelled.where(f"status != {UNSTABLE} AND (input OR {endpoint_of('place')} NOT IN ({tables}))")
-        unpaired = "input AND row NOT IN ('matched', 'duplicate')"
-        status = f"CASE WHEN status = {ABORTED} THEN status WHEN {unpaired} THEN {WRITTEN_OFF} ELSE {CARRIED} END"
-        first_read = f"status = {COMMITTED} OR status = {ABORTED} AND offset >= first_read"
-        starts = {
-            each.log: [self.positions()[0].get(reading.inputs.partition(each.log), 0)] for each in snapshot.inputs.logs
-        }
-        closed = new.join(evidence.by_log(starts, "first_read"), "log", "left").where(
-            f"({first_read}) AND NOT ({_WAITS}) AND NOT extra"
-        )
+        of_topics = f"input OR {endpoint_of('place')} NOT IN ({tables})"
+        records = reduce(DataFrame.unionAll, frames).where(f"status != {UNSTABLE} AND ({of_topics})")
         history = [each for each in self.stored.history if each.closed_ms >= snapshot.now_ms - self._horizon_ms]
-        part = self._write("history", _kept(closed.withColumn("status", F.expr(status))), closed_ms=snapshot.now_ms)
-        rows = reading.outputs.folder / ROWS
+        part = self._write("history", _kept(self._closed(evidence, reading, records)), closed_ms=snapshot.now_ms)
+        rows = None
+        if (table := reading.outputs.folder / ROWS).exists():
+            numbered = _numbered(spark.read.schema(RECORDS).parquet(str(table)))
+            rows = self._write("rows", numbered.select("hash", "sink", "nth"))
         positions: dict[str, dict[int, int]] = {}
         for side, offsets in zip(_SIDES, reading.positions(), strict=True):
             for (topic, partition), offset in offsets.items():
@@ -143,18 +134,28 @@ class State:
             topic_ids={f"{side}/{name}": id_ for side, each in sides for name, id_ in each.topics.ids().items()},
             positions=positions,
             history=self._merged(spark, [*history, part] if part else history),
-            open=self._write("open", _kept(new.where(_WAITS))),
-            rows=self._write(
-                "rows", _numbered(spark.read.schema(RECORDS).parquet(str(rows))).select("hash", "sink", "nth")
-            )
-            if rows.exists()
-            else None,
+            open=self._write("open", _kept(records.where(_WAITS))),
+            rows=rows,
             ran=[each.comparison.number for each in found if each.ran],
             processed={each.comparison.number: each.processed for each in found},
-            totals=dict(
-                Counter(self.stored.totals) + Counter({each.cls: each.surplus or each.count for each in findings})
-            ),
+            totals=dict(Counter(self.stored.totals) + Counter(totals(findings))),
         )
+
+    def _closed(self, evidence: Evidence, reading: Reading, records: DataFrame) -> DataFrame:
+        """Return the records that this increment adds to the history, with their status there.
+
+        The one output of an id that has come again is added anew, so that it stays for another horizon.
+        """
+        snapshot, resumed = evidence.snapshot, reading.inputs.logs(self.positions()[0])
+        starts = evidence.by_log({each.log: [resumed.get(each.log, 0)] for each in snapshot.inputs.logs}, "resumed")
+        once = ", ".join(str(each.number) for each in snapshot.comparisons if each.shape == "one-per-id") or "-1"
+        new = (
+            f"status = {COMMITTED} OR status = {ABORTED} AND offset >= resumed OR NOT input AND comparison IN ({once})"
+        )
+        unpaired = "input AND row NOT IN ('matched', 'duplicate')"
+        status = f"CASE WHEN status = {ABORTED} THEN status WHEN {unpaired} THEN {WRITTEN_OFF} ELSE {CARRIED} END"
+        closed = records.join(starts, "log", "left").where(f"({new}) AND NOT ({_WAITS}) AND NOT extra")
+        return closed.withColumn("status", F.expr(status))
 
     def commit(self, stored: Stored, *new: Path) -> None:
         """Make this the state, together with these folders. Raises OSError."""
@@ -197,6 +198,11 @@ class State:
             raise BadInput(
                 f"--state {self.folder}: {PARTS}/{part.name:.80} is damaged; allowed: a whole state, or another folder"
             )
+
+
+def totals(findings: Sequence[Finding]) -> dict[str, int]:
+    """Return the number of lost inputs and of wrong outputs, by class."""
+    return {each.cls: each.surplus or each.count for each in findings}
 
 
 def _kept(records: DataFrame) -> DataFrame:

@@ -79,6 +79,11 @@ class Topics:
         """Return the id of each topic."""
         return {name: each.id for name, each in self.admin.describe({topic for topic, _ in self.partitions}).items()}
 
+    def grown(self) -> list[str]:
+        """Return the topics that have more partitions by now."""
+        found = self.admin.describe({topic for topic, _ in self.partitions})
+        return sorted(name for name, each in found.items() if not set(each.partitions) <= set(self.partitions))
+
     def compacted(self) -> set[str]:
         """Return the topics that are not known to be free of compaction."""
         names = {topic for topic, _ in self.partitions}

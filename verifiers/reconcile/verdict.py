@@ -21,7 +21,7 @@ def judge(evidence: Evidence) -> tuple[CheckResult, Examination]:
     snapshot, found = evidence.snapshot, accounts.of(evidence)
     every = [findings.finding(evidence, cls, wrong) for cls, wrong in findings.records(evidence, found).items()]
     allowed = ALLOWED[snapshot.guarantee]
-    unsure, limits = list(snapshot.reasons), []
+    unsure, limits = list(snapshot.reasons), list[Limit]()
     for each in found:
         more, notes = reasons.of(evidence, each)
         unsure, limits = unsure + more, limits + notes

@@ -1,0 +1,36 @@
+"""Reconcile drawn pipelines whose truth is known. ONCEPROOF_SEEDS=100:200 draws others."""
+
+import os
+
+import pytest
+
+from tests.chaos import past as pasts
+from tests.chaos.drawn_pipelines import draw
+
+pytestmark = pytest.mark.long
+SEEDS = range(*map(int, os.environ.get("ONCEPROOF_SEEDS", "0:60").split(":")))
+
+
+def test_a_right_pipeline_is_never_invalid_and_a_wrong_one_never_valid(tmp_path, capsys):
+    def say(line):
+        with capsys.disabled():
+            print(line)  # noqa: T201
+
+    wrong, verdicts = [], []
+    with pasts.broker(tmp_path) as cluster:
+        for seed in SEEDS:
+            past = pasts.Past(cluster, tmp_path)
+            drawn = draw(past, seed, faulty=seed % 2)
+            found = past.reconcile(*drawn.arguments, group="no group" not in drawn.traits)
+            whole = drawn.clear and "late events" not in drawn.traits
+            adds_up = not whole or sum(found.inputs.values()) == drawn.inputs_inside
+            verdicts.append((drawn, found.verdict))
+            if found.verdict == ("valid" if drawn.fault else "invalid") or not adds_up:
+                wrong.append(seed)
+            say(f"{'WRONG ' * (seed in wrong)}{found.verdict}: {drawn}")
+            say(f"  {found.inputs} {found.outputs} {found.reasons}")
+    # A stuck partition is `unknown: stalled` by design.
+    clear = [verdict for drawn, verdict in verdicts if drawn.clear and drawn.fault != "stuck"]
+    unknown = [verdict for _, verdict in verdicts].count("unknown")
+    say(f"unknown: {unknown} of {len(verdicts)}, and {clear.count('unknown')} of {len(clear)} clear ones")
+    assert wrong == [] and clear.count("unknown") * 10 < len(clear)
