@@ -36,6 +36,7 @@ _PARTITIONS, _AT_ONCE = 6, 100_000
 _FLUSH_DEADLINE_S = 120.0
 _ID = "order-%012d"
 _ORDER = {"id": _ID % 0, "customer": "customer-004711", "sku": "sku-0815", "quantity": 3, "cents": 12_999, "paid": True}
+FIRST_JSON = json.dumps(_ORDER).encode()
 _TYPES = {str: "string", int: "long", bool: "boolean"}
 _FIELDS = [{"name": name, "type": _TYPES[type(value)]} for name, value in _ORDER.items()]
 _SCHEMA = json.dumps({"type": "record", "name": "Order", "fields": _FIELDS})
@@ -64,7 +65,7 @@ def reconcile(*, records: int, rounds: int, progress: Progress, keep: bool) -> l
         found, bootstrap = [], cluster.bootstrap(topology.OBSERVER_LANE)
         for codec in (Codec(format="json"), Codec(format="avro", schema=_SCHEMA, registry=True)):
             topics = [f"bench-{codec.format}-{records}-{name}" for name in ("orders", "invoices")]
-            _fill(
+            fill(
                 cluster, topics, records, encoder(codec, registry_url=registry.url, subject="orders")(_ORDER), progress
             )
             progress.phase(f"measure {records:,} records of {codec.format}")
@@ -76,7 +77,7 @@ def reconcile(*, records: int, rounds: int, progress: Progress, keep: bool) -> l
         return found
 
 
-def _fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | None, progress: Progress) -> None:
+def fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | None, progress: Progress) -> None:
     """Write the orders into those of the topics that do not have them all. `first` is the value of the first one."""
     assert first is not None
     admin, (before, _, after) = cluster.patient_admin, first.partition((_ID % 0).encode())

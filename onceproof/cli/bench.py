@@ -18,7 +18,7 @@ def add(subcommands: Any) -> None:
     bench = subcommands.add_parser(
         "bench", help="measure verdicts, reconciliations, the request proxy, copies, or transactions"
     )
-    bench.add_argument("what", choices=["verify", "reconcile", "wire", "transactions", "copy"])
+    bench.add_argument("what", choices=["verify", "reconcile", "increments", "wire", "transactions", "copy"])
     bench.add_argument(
         "--records",
         type=values.records,
@@ -36,8 +36,8 @@ def add(subcommands: Any) -> None:
         "--rounds",
         type=values.positive,
         metavar="N",
-        help="measurements of each reader of verify and reconcile, or pairs of copy and of each cell of transactions, "
-        "at least 6 (default: 3; copy and transactions: 9)",
+        help="measurements of each reader of verify and reconcile and of increments, or pairs of copy and of each cell "
+        "of transactions, at least 6 (default: 3; copy and transactions: 9)",
     )
     bench.add_argument(
         "--runs", type=Path, default=Path("runs/bench"), help="parent of the runs' folders (default: runs/bench)"
@@ -90,6 +90,8 @@ def command(options: argparse.Namespace) -> int:
     options.rounds = options.rounds or 3
     if options.what == "reconcile":
         return _reconcile(options)
+    if options.what == "increments":
+        return _increments(options)
     if options.what == "wire":
         with Progress(quiet=options.quiet) as progress:
             rates = wire.wire(
@@ -130,6 +132,16 @@ def _reconcile(options: argparse.Namespace) -> int:
     commands.say(reconcile.table(found))
     held = all(each.ratio <= reconcile.AT_MOST for each in found)
     return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
+
+
+def _increments(options: argparse.Namespace) -> int:
+    """Measure increments of `reconcile` after a short and a long history, and print their table."""
+    from onceproof.bench import increments
+
+    with Progress(quiet=options.quiet) as progress:
+        found = increments.increments(records=options.records, rounds=options.rounds, progress=progress)
+    commands.say(increments.table(found))
+    return commands.AS_EXPECTED if increments.ratio(found) <= increments.AT_MOST else commands.NOT_AS_EXPECTED
 
 
 def _transactions(options: argparse.Namespace) -> int:

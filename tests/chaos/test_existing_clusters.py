@@ -25,6 +25,7 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.codecs.encoders import encoder
 from tests.chaos import their_cluster
+from tests.chaos.past import Past, copies, payments
 from tests.chaos.their_cluster import PASSWORD, STORE_PASSWORD
 
 LONG = pytest.mark.long
@@ -126,6 +127,17 @@ def test_a_dropped_and_a_doubled_record_are_found_while_the_pipeline_runs(theirs
     assert [(each["cls"], each["inputs"]) for each in found["results"]["findings"]] == [("duplicate", 1), ("lost", 1)]
     assert found["results"]["counts"]["inputs"] > records and "o1234" in Path(found["report"]).read_text()
     assert done.verdict == "valid" and done.compared["spans"] > 0
+
+
+def test_the_balance_of_topics_with_a_past(theirs, tmp_path):
+    past, inputs = Past(theirs, tmp_path), payments()
+    past.commit(past.write(past.inputs, inputs)[:-3])
+    again = [each.output(ms=inputs[-1].ms) for each in inputs[300:310]]
+    outputs = past.write(past.outputs, [*copies(inputs[:-3], without=[500]), *again])
+    past.delete(past.outputs, outputs[:150])
+    found = past.reconcile("--id", ID)
+    assert found.inputs == {"matched": 736, "lost": 1, "duplicate": 10, "in-flight": 3, "expired": 150}
+    assert found.incidents == [("lost", "", 1), ("duplicate", "rewind", 10)] and found.lost == [inputs[500].place]
 
 
 @LONG
