@@ -170,7 +170,7 @@ def reconcile(
     accept: Sequence[str] = (),
     payloads: bool = True,
     state: StrPath | None = None,
-    horizon_s: float = 7 * 86_400,
+    horizon_s: float | None = None,
 ) -> CompletedRun:
     """Compare inputs and outputs as `onceproof reconcile` does; `description` is its file, or that file's tables.
 

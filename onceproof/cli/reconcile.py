@@ -108,8 +108,8 @@ def _add_service(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--every", type=clusters.age_s, metavar="AGE", help="go on at this interval, such as 5m, until stopped"
     )
-    horizon = "how long a state keeps an id, and so finds a late duplicate (default: 7d)"
-    parser.add_argument("--horizon", type=clusters.age_s, default=7 * 86_400, metavar="AGE", help=horizon)
+    horizon = "how long a state keeps an id, and so finds a late duplicate (default: 7d; of one-per-id: for good)"
+    parser.add_argument("--horizon", type=clusters.age_s, metavar="AGE", help=horizon)
     parser.add_argument(
         "--prometheus", type=Path, metavar="FILE", help="write the balance and the lag as a text file of Prometheus"
     )

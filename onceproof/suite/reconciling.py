@@ -37,6 +37,7 @@ from onceproof.verifiers.spark.session import let_go, session
 from onceproof.verifiers.spark.time_limit import limit_s
 
 _RECORD_BYTES = 1_000  # for the time limit
+_HORIZON_S, _FOR_GOOD_S = 7 * 86_400, 100 * 365 * 86_400
 _WAITS = 10  # the limit has room for so many waits
 T = TypeVar("T")
 
@@ -74,8 +75,9 @@ class Reconciler:
             return folder, self._compare(topics, folder, None)[0]
 
     @contextmanager
-    def state(self, folder: Path, horizon_s: float) -> Iterator[State]:
-        """Hold the state in a folder, which is made if it is not there."""
+    def state(self, folder: Path, horizon_s: float | None) -> Iterator[State]:
+        """Hold the state in a folder, which is made if it is not there. By default, deduplicated ids stay for good."""
+        horizon_s = horizon_s or (_FOR_GOOD_S if "one-per-id" in self.wanted.shapes.values() else _HORIZON_S)
         if self.wanted.expectation.model or self.options.until_ms:
             raise BadInput("reconcile: --state and --every: allowed without a model, and without --until")
         if self.runs.resolve().is_relative_to(folder.resolve()):

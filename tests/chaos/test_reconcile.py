@@ -105,6 +105,38 @@ def test_a_sparse_output_excuses_no_loss(past, retention_ms, verdict):
     }
 
 
+@pytest.mark.parametrize("retention_ms", [-1, 4 * HOUR])
+def test_an_outage_at_the_edge_of_the_retention_has_not_expired(past, retention_ms):
+    inputs = payments()
+    past.create(past.outputs, retention_ms=str(-1))
+    past.processed(inputs, outputs := copies(inputs, without=range(400, 650)))
+    past.delete(past.inputs, inputs[:250])  # as many as were lost
+    past.delete(past.outputs, [*outputs[:390], *(each for each in outputs[:400] if each.partition == 2)])
+    past.cluster.admin.set_topic_config(past.outputs, "retention.ms", str(retention_ms))
+    found = past.reconcile(*ID)
+    assert found.verdict != "valid" and found.inputs.get("expired", 0) <= 255
+    assert retention_ms < 0 or set(found.lost) >= set(places(inputs[510:650]))
+
+
+def test_a_loss_after_all_outputs_have_expired_is_not_before_the_pipeline(past):
+    inputs = [*payments()[:300], *payments()[700:]]
+    past.create(past.outputs, retention_ms=str(5 * HOUR))
+    past.processed(inputs, outputs := copies(inputs, without=range(300, 400)))
+    past.delete(past.outputs, outputs[:300])
+    assert past.reconcile(*ID).inputs == {"matched": 100, "lost": 100, "expired": 300}
+
+
+def test_outputs_that_were_deleted_before_their_retention_have_expired(past):
+    past.create(past.outputs, retention_ms=str(100 * HOUR))
+    past.commit(inputs := past.write(past.inputs, payments()))
+    outputs = copies(inputs)
+    past.transact(past.outputs, [(outputs[n : n + 90], True) for n in range(0, 900, 90)])
+    past.delete(past.inputs, inputs[:100])
+    past.delete(past.outputs, outputs[:400])
+    found = past.reconcile(*ID)
+    assert found.verdict == "valid" and found.inputs == {"matched": 500, "expired": 300}
+
+
 def test_a_late_event_has_not_expired_and_one_that_is_dated_ahead_has(past):
     inputs = payments()
     inputs[600].ms, inputs[100].ms = inputs[0].ms, inputs[800].ms
@@ -329,6 +361,16 @@ def test_a_model_of_compacted_inputs_must_need_only_last_values(past, value, ver
         past.described(f'[inputs.IN]\n[outputs.OUT]\n[model]\ncompare = "final-per-key"\nsql = "{sql}"')
     )
     assert found.verdict == verdict and (verdict == "unknown" or found.findings["wrong-aggregate"]["count"] == 1)
+
+
+def test_a_value_whose_tombstone_was_in_another_partition_is_not_lost(past):
+    inputs = changes()[:300]
+    moved = [Record(3, f"row{n}", {"version": 5}, now_ms()) for n in range(10)]
+    past.create(past.inputs, 4, **COMPACTED)
+    past.processed([*inputs, *moved], copies([*(each for each in inputs if each.key != "row20"), *moved]))
+    past.roll(past.inputs)
+    past.await_cleaner(past.inputs, inputs[180])
+    assert "keys have moved" in past.reconcile("--id", "key", "--shape", "last-per-key").reasons
 
 
 def test_a_table_with_upserts_a_schema_and_jsonb(past, url):  # noqa: F811

@@ -145,6 +145,8 @@ def test_an_id_that_keeps_coming_stays_within_the_horizon(past):
     for _ in range(4):
         assert past.reconcile(*with_state(past, "--horizon", "1s", "--shape", "one-per-id")).verdict == "valid"
         past.commit(past.write(past.inputs, [inputs[0].output(ms=now_ms())]))
+    past.commit(past.write(past.inputs, [inputs[1].output(ms=now_ms())]))
+    assert past.reconcile(*with_state(past, "--shape", "one-per-id")).inputs == {"matched": 1, "undecided": 1}
 
 
 def test_what_expires_between_two_increments_is_unknown(past):

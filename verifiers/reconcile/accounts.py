@@ -53,8 +53,9 @@ def by_record(evidence: Evidence, comparison: Comparison) -> Account:
     )
     of_outputs = retention.of_outputs(evidence, comparison, records, measures) if outputs_cut else Boundary()
     of_inputs = retention.of_inputs(evidence, comparison, records, measures) if inputs_cut else Boundary()
+    may_skip = bool(evidence.snapshot.began_ms) or not of_outputs.ran
     records = _with_expired(records, of_outputs, of_inputs).selectExpr(
-        "*", f"coalesce(offset < skipped_below AND {older}, false) AS skipped"
+        "*", f"coalesce(offset < skipped_below AND {older} AND {may_skip}, false) AS skipped"
     )
     records = compaction.with_cleaned(evidence, comparison, records, measures)
     ran = comparison.ran or any(each.first_paired is not None for each in measures.values())

@@ -11,7 +11,7 @@ from onceproof.harness.record.examination import iso
 from onceproof.harness.record.results import SAMPLES_MAX, Finding
 from onceproof.verifiers.reconcile import places
 from onceproof.verifiers.reconcile.evidence import Account, Evidence
-from onceproof.verifiers.reconcile.snapshot import DIFFERENCES
+from onceproof.verifiers.reconcile.snapshot import DIFFERENCES, TOMBSTONE
 from onceproof.verifiers.spark.frames import rows
 
 _SAYS = {
@@ -69,7 +69,8 @@ def _sample(evidence: Evidence, cls: str, row: Row) -> dict[str, Any]:
     if timestamp := iso(found.get("timestamp_ms")):
         sample["timestamp"] = timestamp
     if cls == "lost":
-        return sample | {"missing_from": found["missing_from"]}
+        other = "a record, which the input deletes" if found["kind"] == TOMBSTONE else "another last value of this id"
+        return sample | {"missing_from": found["missing_from"]} | ({"which_has": other} if found["differs"] else {})
     if "of_input" in found:
         return sample | {"input": places.in_words(evidence.snapshot.inputs.names, found["of_input"])}
     return sample | {name: found[name] for name in ("model", "output", "differs_in")}

@@ -27,6 +27,7 @@ class Ids:
     `repeated` ids have several inputs, and `vague` ones among them have different contents. With `reused`, inputs that
     are gone may have had the ids of others. `told_apart` says that contents are compared, and `contents` that an input
     has one. If nobody has said what is right, and no id that repeats has two outputs, they may be `deduplicated`.
+    A reused id has `moved` if it is in several partitions. `return_ms` is the longest time between inputs with one id.
     """
 
     repeated: int
@@ -35,12 +36,27 @@ class Ids:
     told_apart: bool
     contents: bool
     deduplicated: bool
+    moved_inputs: bool
+    moved_outputs: bool
+    return_ms: int
 
 
 def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> Ids:
     """Return how the ids of these records are used."""
     by_content = records.where(f"id IS NOT NULL AND {STABLE}").groupBy("id", "digest")
-    by_id = by_content.agg(F.expr("count_if(input) AS inputs"), F.expr("count_if(NOT input) AS outputs")).groupBy("id")
+    extremes = {
+        f"{name}_{which}": f"{which}({sql})"
+        for name, sql in (
+            ("input", "IF(input, log, NULL)"),
+            ("output", "IF(input, NULL, log)"),
+            ("ms", "IF(input, timestamp_ms, NULL)"),
+        )
+        for which in ("min", "max")
+    }
+    counts = "count_if(input) AS inputs", "count_if(NOT input) AS outputs"
+    by_id = by_content.agg(*map(F.expr, (*counts, *(f"{sql} AS {name}" for name, sql in extremes.items())))).groupBy(
+        "id"
+    )
     ids = by_id.agg(
         F.expr("sum(inputs) AS inputs"),
         F.expr("sum(outputs) AS outputs"),
@@ -48,11 +64,13 @@ def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> I
         F.expr("sum(least(inputs, outputs)) AS equal"),
         F.expr("count_if(inputs > 0) AS digests"),
         F.expr(f"bool_or(inputs > 0 AND digest != {NO_CONTENT}) AS content"),
+        *(F.expr(f"max({name}_max) - min({name}_min) AS {name}_span") for name in ("input", "output", "ms")),
     )
     sums = (f"coalesce(sum(IF(inputs > {n}, {name}, 0)), 0)" for n in (0, 1) for name in ("1", "pairs", "equal"))
     others = "count_if(digests > 1)", "count_if(content) > 0 OR count_if(inputs > 0) = 0"
-    [found] = rows(ids.selectExpr(*sums, *others, "max(IF(inputs > 1, outputs, NULL))"))
-    count, pairs, equal, repeated, repeated_pairs, repeated_equal, vague, contents, most_outputs = found
+    spans = (f"coalesce(max({name}_span), 0)" for name in ("input", "output", "ms"))
+    [found] = rows(ids.selectExpr(*sums, *others, "max(IF(inputs > 1, outputs, NULL))", *spans))
+    count, pairs, equal, repeated, repeated_pairs, repeated_equal, vague, contents, most_outputs, *spread = found
     cleaned = [each.log for each in evidence.logs(comparison, inputs=True) if each.cleaned_below]
     reused = repeated * _REUSED > count or any(
         places.endpoint(log) in evidence.snapshot.inputs.keyed for log in cleaned
@@ -62,7 +80,15 @@ def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> I
     vague = vague if comparison.shape == "each" and not told_apart else 0
     once = most_outputs == comparison.most == 1 and not (comparison.shape_given or comparison.by_content)
     return Ids(
-        repeated=repeated, vague=vague, reused=reused, told_apart=told_apart, contents=contents, deduplicated=once
+        repeated=repeated,
+        vague=vague,
+        reused=reused,
+        told_apart=told_apart,
+        contents=contents,
+        deduplicated=once,
+        moved_inputs=reused and spread[0] > 0,
+        moved_outputs=reused and spread[1] > 0,
+        return_ms=spread[2],
     )
 
 

@@ -36,16 +36,17 @@ def of(evidence: Evidence, account: Account) -> list[Incident]:
     """Return the incidents of a comparison, the oldest first."""
     assert account.records is not None
     by_class = defaultdict(list)
-    for run in _runs(account.records.where("input AND reported"), increment=bool(evidence.snapshot.increment)):
+    cleaned = any(each.cleaned_below for each in evidence.logs(account.comparison, inputs=True))
+    for run in _runs(account.records.where("input AND reported"), holed=cleaned or bool(evidence.snapshot.increment)):
         by_class[_CLASSES[run["row"]]].append(run)
     found = [_incident(evidence, account, cls, runs) for cls, all_ in by_class.items() for runs in _grouped(all_)]
     return sorted(found, key=lambda each: (each.since, each.cls))
 
 
-def _runs(inputs: DataFrame, *, increment: bool) -> list[Row]:
-    """Return the runs of consecutive inputs; of too many, one for each partition. An increment lacks earlier inputs."""
+def _runs(inputs: DataFrame, *, holed: bool) -> list[Row]:
+    """Return the runs of consecutive inputs; of too many, one for each partition. `holed`: not all inputs are there."""
     in_order = "OVER (PARTITION BY row, log ORDER BY place)"
-    follows = f"nth - lag(nth) {in_order} <= 1" + f" AND offset - lag(offset) {in_order} <= 2" * increment
+    follows = f"nth - lag(nth) {in_order} <= 1" + f" AND offset - lag(offset) {in_order} <= 2" * holed
     marked = inputs.selectExpr("*", f"coalesce({follows}, false) AS follows")
     numbered = marked.selectExpr("*", f"count_if(NOT follows) {in_order} AS run")
     found = rows(numbered.groupBy("row", "log", "run").agg(*map(F.expr, _OF_A_RUN)).limit(_RUNS_MAX + 1))

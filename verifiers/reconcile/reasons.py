@@ -35,10 +35,10 @@ _SAYS = {
     ),
     ("without-input", ""): (
         "",
-        "an id that no input has, as with another producer, a wrong id, or inputs that are gone",
+        "an id that no input has, as with another producer, a wrong id, or a missed delete",
     ),
     ("undecided", "no-match"): (
-        "no output, but no record of {output} has the id of any input; check the ids and the formats",
+        "no output, and no record of {output} has the id of any input; if it has any, check the ids and the formats",
         "",
     ),
     ("undecided", "no-content"): ("no content where --content says", ""),
@@ -51,11 +51,20 @@ _SAYS = {
         f"no input of their own, and their ids have inputs inside and outside of the window; {_CONTENT}",
     ),
     ("undecided", "retention"): (
-        "no output in {output}, which has a partition that was cut and has no record that is as old",
-        "no input of their own, but an earlier one with that id may have expired",
+        "no output in {output}, and none that old is left in {cut}; they are lost unless those were deleted, "
+        "the pipeline began later, or retention.ms is that short, and a later --since leaves them out",
+        "no input of their own, which may have expired; a later --since leaves them out",
     ),
     ("undecided", "compaction"): (
         "no output in {output}, which is compacted by other keys than those of the inputs",
+        "",
+    ),
+    ("undecided", "moved"): (
+        "another last value in {output}, but keys have moved to other partitions, whose tombstones may be gone",
+        "",
+    ),
+    ("undecided", "forgotten"): (
+        "no output in {output}, unless an earlier input with that id had one, which has expired or passed --horizon",
         "",
     ),
     ("undecided", "open"): ("no output in {output}, which may still come: {kept}; see --wait", ""),
@@ -106,18 +115,26 @@ def of(evidence: Evidence, account: Account) -> tuple[list[Reason], list[Limit]]
 
 
 def _rows(snapshot: Snapshot, account: Account) -> Iterator[_Open]:
+    logs = [
+        each for each in snapshot.outputs.logs if each.removed and places.endpoint(each.log) in account.comparison.sinks
+    ]
+    cut = "one of " * (len(logs) > 1) + first_of([_name(snapshot.outputs.names, each) for each in logs])
     grouped = defaultdict(list)
     for each in account.tallies:
         if each.row in ACCEPTABLE and each.row != "stalled":
             grouped[each.row, each.why, each.input].append(each)
     for (row, why, inputs), tallies in grouped.items():
         count, names = sum(each.count for each in tallies), (snapshot.inputs if inputs else snapshot.outputs).names
-        what = _SAYS[row, why][not inputs].format(output=account.comparison.name, kept=snapshot.kept)
+        what = _SAYS[row, why][not inputs].format(output=account.comparison.name, kept=snapshot.kept, cut=cut)
         if row == "before-pipeline" and snapshot.began_ms:
             what = f"no output in {account.comparison.name}, and the pipeline began later"
         has = f"{counted(count, 'input' if inputs else 'output')} {'has' if count == 1 else 'have'}"
         what, _, remedy = what.partition("; ")
         yield _Open(row, f"{has} {what} ({_where(names, tallies)})" + f"; {remedy}" * bool(remedy))
+
+
+def _name(names: Sequence[str], log: Log) -> str:
+    return "/".join(map(str, places.partition(names, log.log)))
 
 
 def _where(names: Sequence[str], tallies: Sequence[Tally]) -> str:
@@ -170,7 +187,7 @@ def _unread(evidence: Evidence, account: Account) -> Iterator[_Open]:
     recent_ms = snapshot.now_ms - snapshot.since_ms
     reach_back = (each.window_from > each.start or (each.retention_ms or 0) >= recent_ms for each in cut)
     if snapshot.since_ms and cut and not any(reach_back):
-        names = first_of(["/".join(map(str, places.partition(snapshot.inputs.names, each.log))) for each in cut])
+        names = first_of([_name(snapshot.inputs.names, each) for each in cut])
         says = f"inputs of the window may have expired: what retention has left of {names} begins after --since"
         yield _Open("expired", says, read=False)
     for inputs, side in ((True, snapshot.inputs), (False, snapshot.outputs)):

@@ -89,6 +89,7 @@ def _snapshot(
                 by_content=f"outputs.{sinks[0].name}" in wanted.contents,
                 arrays=any(each is not None and selects_many(each) for each in selectors),
                 ran=state is not None and number in state.stored.ran,
+                forgot=state is not None and state.stored.forgot,
                 processed=state.stored.processed.get(number, {}) if state else {},
             )
         )

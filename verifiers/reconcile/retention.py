@@ -10,10 +10,12 @@ beginning, it is *undecided*.
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.verifiers.reconcile import places
 from onceproof.verifiers.reconcile.evidence import NEVER, Evidence
 from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT, SINGLE, Measures
 from onceproof.verifiers.reconcile.places import log_of
@@ -23,15 +25,20 @@ from onceproof.verifiers.spark.frames import rows
 _EDGES = 64
 _PER_PARTITION = 20  # so many records for each partition are looked at together
 _SHARE = 4  # a partition holds at least this part of its even share
+_GAPS = 3  # what is gone had at most so many times the share of offsets without a record
 _ALIGNED = 100  # so many outputs in one partition show that an input partition has all of them there
 
 
 @dataclass(frozen=True, kw_only=True)
 class Boundary:
-    """Up to `expired_ms` a missing partner has expired, and up to `undecided_ms` it may have."""
+    """Up to `expired_ms` a missing partner has expired, and up to `undecided_ms` it may have.
+
+    `ran` says that outputs have expired by their age, so that the pipeline began before any later input.
+    """
 
     expired_ms: int = -NEVER
     undecided_ms: int = -NEVER
+    ran: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -53,26 +60,37 @@ def of_outputs(evidence: Evidence, comparison: Comparison, records: DataFrame, o
     }
     due = records.where(f"{INPUT} AND processed AND least > 0 AND NOT spared")
     steps = _steps(due, "outputs = 0", begins, now_ms, _oldest(of, inputs=True))
-    last_ms, dense_ms, aged_ms = max(begins.values()), _dense(steps, begins, len(logs)), _aged(begins, now_ms)
-    removed = sum(each.removed for each in begins) * (NEVER if comparison.arrays else 1)
+    last_ms, aged_ms = max(begins.values()), _aged(begins, now_ms)
+    dense_ms = _dense(steps, begins, len(logs), _covered_from(logs, of))
+    least, most = _removed(logs, of, inputs=False)
+    gone = _removed(evidence.logs(comparison, inputs=True), of, inputs=True)
+    orphans = sum(each.unpaired for log, each in of.items() if log < 0)
+    counts = comparison.shape == "each" and not comparison.arrays  # an input that lacks its output stands for one
 
-    def missing(after_ms: int, until_ms: int) -> int:
+    def missing(until_ms: int, after_ms: int = -NEVER) -> int:
         return sum(each.missing for each in steps if after_ms < each.until_ms <= until_ms)
 
-    if missing(-NEVER, last_ms) == removed:  # each offset that is gone has its input
+    def adds_up(until_ms: int) -> bool:
+        """Return whether the outputs that are gone are as many as the inputs without one up to a time."""
+        return (
+            counts and missing(until_ms) + gone[0] - orphans <= most and missing(until_ms) + gone[1] - orphans >= least
+        )
+
+    if counts and not gone[1] and missing(last_ms) == least == most:
         return Boundary(expired_ms=last_ms)
-    if comparison.shape == "each" and missing(-NEVER, max(dense_ms, aged_ms)) > removed:  # not all have expired
-        return Boundary(undecided_ms=max(dense_ms, aged_ms))
     if all(each.retention_ms is not None for each in begins):
-        # What is younger than the retention was lost, unless the offsets that are gone show that it was deleted.
-        gone = sum(each.removed for each in evidence.logs(comparison, inputs=True))
-        orphans = sum(each.unpaired for log, each in of.items() if log < 0)
-        deleted = missing(-NEVER, dense_ms) + gone <= removed + orphans
-        return Boundary(expired_ms=max(aged_ms, dense_ms if deleted else -NEVER), undecided_ms=dense_ms)
+        # What is younger than the retention was lost, unless somebody may have deleted it.
+        if missing(dense_ms, aged_ms) and adds_up(dense_ms) != adds_up(aged_ms):
+            return Boundary(expired_ms=dense_ms) if adds_up(dense_ms) else Boundary(expired_ms=aged_ms, ran=True)
+        by_age = counts and missing(aged_ms) >= most
+        return Boundary(expired_ms=aged_ms, undecided_ms=-NEVER if by_age else dense_ms, ran=by_age)
     expired_ms = max(dense_ms, aged_ms)
+    if counts and missing(expired_ms) > most:  # not all of them have expired
+        return Boundary(undecided_ms=last_ms)
     room = sum(each.removed for each, begin_ms in begins.items() if begin_ms > expired_ms)
-    too_many = missing(expired_ms, last_ms) > room and not comparison.arrays
-    return Boundary(expired_ms=expired_ms, undecided_ms=-NEVER if too_many else last_ms)
+    return Boundary(
+        expired_ms=expired_ms, undecided_ms=-NEVER if counts and missing(last_ms, expired_ms) > room else last_ms
+    )
 
 
 def of_inputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]) -> Boundary:
@@ -81,8 +99,9 @@ def of_inputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of
     begins = {each: _first_output_ms(of.get(each.log)) for each in logs if each.removed}
     outputs = records.where(f"{OUTPUT} AND id IS NOT NULL")
     steps = _steps(outputs, "outputs > all_most", begins, now_ms, _oldest(of, inputs=False))
-    last_ms = max(begins.values())
-    if sum(each.missing for each in steps) == sum(each.removed for each in begins):
+    last_ms, (least, most) = max(begins.values()), _removed(logs, of, inputs=True)
+    whole = not any(each.removed for each in evidence.logs(comparison, inputs=False))
+    if whole and sum(each.missing for each in steps) == least == most:
         return Boundary(expired_ms=last_ms)
     return Boundary(expired_ms=max(_dense(steps, begins, len(logs)), _aged(begins, now_ms)), undecided_ms=last_ms)
 
@@ -142,12 +161,33 @@ def _steps(records: DataFrame, missing: str, begins: Mapping[Log, int], now_ms: 
     ]
 
 
-def _dense(steps: Sequence[_Step], begins: Mapping[Log, int], partitions: int) -> int:
-    """Return the last beginning of a log up to which partners are missing throughout."""
-    firsts, found, records, missing = set(begins.values()), -NEVER, 0, 0
-    for step in steps:
+def _removed(logs: Sequence[Log], of: Mapping[int, Measures], *, inputs: bool) -> tuple[int, int]:
+    """Return the least and the greatest number of records that are gone; other offsets had markers or were aborted."""
+    offsets, removed = sum(max(0, each.end - each.start) for each in logs), sum(each.removed for each in logs)
+    records = sum(each.records for log, each in of.items() if (log >= 0) == inputs)
+    return round(removed * max(0.0, 1 - _GAPS * max(0, offsets - records) / max(1, offsets))), removed
+
+
+def _covered_from(logs: Sequence[Log], of: Mapping[int, Measures]) -> int:
+    """Return from when on a partition of a topic that is cut has all its outputs, unless it is sparse."""
+    cut = {places.endpoint(each.log) for each in logs if each.removed}
+    kept = [of[~each.log] for each in logs if places.endpoint(each.log) in cut and ~each.log in of]
+    filled = (it for it in kept if it.records * _SHARE * len(kept) >= sum(each.records for each in kept))
+    return min((each.first_ms + each.jitter_ms for each in filled if each.first_ms is not None), default=NEVER)
+
+
+def _dense(steps: Sequence[_Step], begins: Mapping[Log, int], partitions: int, covered_ms: int = NEVER) -> int:
+    """Return the last beginning of a log up to which partners are missing throughout.
+
+    From `covered_ms` on, retention does not explain that all of them are missing.
+    """
+    firsts, found, records, missing, silent = set(begins.values()), -NEVER, 0, 0, 0
+    for before, step in pairwise([_Step(until_ms=-NEVER, records=0, missing=0), *steps]):
         records, missing = records + step.records, missing + step.missing
+        silent = silent + step.records if before.until_ms >= covered_ms and step.missing == step.records else 0
         enough = missing * _SHARE * partitions >= records
+        if silent >= _PER_PARTITION * partitions:
+            break
         if enough and step.until_ms in firsts and (step.until_ms < NEVER or missing):
             found, records, missing = step.until_ms, 0, 0
         elif records >= _PER_PARTITION * partitions:

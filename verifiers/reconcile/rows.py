@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.reconcile.evidence import NEVER, Evidence
+from onceproof.verifiers.reconcile.evidence import AHEAD_MS, NEVER, Evidence
 from onceproof.verifiers.reconcile.identities import Ids
 from onceproof.verifiers.reconcile.pairs import INPUT, KINDS, OUTPUT, Measures
 from onceproof.verifiers.reconcile.snapshot import (
@@ -21,6 +21,7 @@ from onceproof.verifiers.spark.frames import rows
 
 Rules = Sequence[tuple[str, str]]
 _OF_IDENTITY = "OVER (PARTITION BY identity)"
+_RETURNS = 3  # an id comes again after at most so many times the longest time that is seen
 _SPANS = 200  # of time, in which outputs without an id were written
 _KEPT = ("input", "log", "place", "offset", "timestamp_ms", "written_ms", "id", "digest", "grouping", "kind", "status")
 _NAMELESS = (("id IS NULL AND kind = " + str(UNDECODABLE), "undecodable"), ("id IS NULL", "without-id"))
@@ -36,6 +37,7 @@ def labelled(
     extra       whether it is an output that no input accounts for
     of_input    the place of an output's input
     nth         an input's number among those of its log that have outputs or need them
+    differs     whether the last output with an input's id is there, but is another one
     surplus, since_ms, until_ms     the outputs too many that its identity has in the window, and their times
     """
     snapshot = evidence.snapshot
@@ -59,9 +61,12 @@ def labelled(
         ("cleaned AND NOT differs", "compacted"),
         *((f"{condition} AND kind NOT IN ({_forwarded(of)})", row) for condition, row in _NAMELESS),
         (f"NOT {ran}", "undecided:no-match"),
-        ("skipped AND NOT differs", "before-pipeline"),
+        (f"skipped AND NOT differs AND {bool(snapshot.began_ms)}", "before-pipeline"),
         ("expired IS NULL AND NOT differs", "undecided:retention"),
         ("cleaned IS NULL AND NOT differs", "undecided:compaction"),
+        ("skipped AND NOT differs", "before-pipeline"),
+        (_moved(evidence, comparison, ids, of), "undecided:moved"),
+        (_forgotten(evidence, comparison, ids, of), "undecided:forgotten"),
         (f"{bool(snapshot.kept)}", "undecided:open"),
         (f"differs AND kind != {TOMBSTONE} AND {not _comparable(comparison, records)}", "undecided:contents"),
         ("shares", "undecided:deduplicated"),
@@ -83,8 +88,8 @@ def labelled(
         (f"cleaned AND {excusable}", "compacted"),
         *((f"{condition} AND inputs = 0", row) for condition, row in _NAMELESS),
         ("inputs = 0 AND aborted > 0", "aborted-input"),
-        ("inputs = 0", "without-input"),
         (f"expired IS NULL AND {excusable}", "undecided:retention"),
+        ("inputs = 0", "without-input"),
         (f"{straddles} AND {vague}", "undecided:window"),
         ("true", "duplicate"),
     ]
@@ -106,7 +111,10 @@ def _in_window(evidence: Evidence, comparison: Comparison, records: DataFrame) -
     inside = f"inside OR row = 'undecided:window' OR NOT input AND {is_new} AND ({written} OR {of_window})"
     if comparison.shape == "last-per-key":  # an output of the window may have replaced the right one
         inside += f" OR row = 'lost' AND differs AND bool_or({OUTPUT} AND inside) {_OF_IDENTITY}"
-    placed = records.withColumn("inside", F.expr(f"status != {ABORTED} AND ({inside})"))
+    misdated = (
+        f"row = 'expired' AND timestamp_ms > {snapshot.now_ms + AHEAD_MS}L AND NOT {evidence.within('written_ms')}"
+    )
+    placed = records.withColumn("inside", F.expr(f"status != {ABORTED} AND NOT ({misdated}) AND ({inside})"))
     wrong = "NOT input AND inside AND row IN ('duplicate', 'aborted-input')"
     summed = placed.selectExpr(
         "*",
@@ -124,10 +132,31 @@ def _in_window(evidence: Evidence, comparison: Comparison, records: DataFrame) -
         "extra > 0 AS extra",
         "IF(row = 'aborted-input', aborted_place, input_place) AS of_input",
         "nth",
+        "differs",
         "surplus",
         "since_ms",
         "until_ms",
     )
+
+
+def _moved(evidence: Evidence, comparison: Comparison, ids: Ids, of: Mapping[int, Measures]) -> str:
+    """Return the SQL for whether a key's old value may have stayed in one partition, and its tombstone left another."""
+    inputs, outputs = (
+        moved and any(each.cleaned_below for each in evidence.logs(comparison, inputs=side))
+        for side, moved in ((True, ids.moved_inputs), (False, ids.moved_outputs))
+    )
+    added_ms = max((each.first_ms or 0 for log, each in of.items() if log >= 0), default=0)
+    return f"IF(kind = {TOMBSTONE}, {outputs}, {inputs} AND written_ms <= {added_ms}L)"
+
+
+def _forgotten(evidence: Evidence, comparison: Comparison, ids: Ids, of: Mapping[int, Measures]) -> str:
+    """Return the SQL for whether the one output of an id may have been written for an earlier input, and be gone."""
+    if comparison.shape != "one-per-id" or set(comparison.sinks) <= set(evidence.snapshot.outputs.tables):
+        return "false"
+    if not all(any(each.removed for each in evidence.logs(comparison, inputs=side)) for side in (True, False)):
+        return str(comparison.forgot)
+    oldest_ms = min((each.first_ms or 0 for log, each in of.items() if log >= 0), default=0)
+    return f"{comparison.forgot} OR written_ms < {oldest_ms + _RETURNS * ids.return_ms}L"
 
 
 def _forwarded(of: Mapping[int, Measures]) -> str:

@@ -86,7 +86,8 @@ class Comparison:
     """Sinks on exactly one of which an input has its outputs, and their sources, by their numbers.
 
     With `by_content`, a selector gives the digests, and with `arrays` a record may have several ids. Earlier increments
-    have seen that the pipeline `ran`, and below which offset of each log it has `processed` the inputs.
+    have seen that the pipeline `ran`, and below which offset of each log it has `processed` the inputs. They
+    `forgot` ids if these have passed the horizon.
     """
 
     __pydantic_config__ = _CONFIG
@@ -101,6 +102,7 @@ class Comparison:
     by_content: bool = False
     arrays: bool = False
     ran: bool = False
+    forgot: bool = False
     processed: Mapping[int, int] = field(default_factory=dict)
 
 

@@ -136,6 +136,7 @@ class State:
             history=self._merged(spark, [*history, part] if part else history),
             open=self._write("open", _kept(records.where(_WAITS))),
             rows=rows,
+            forgot=self.stored.forgot or len(history) < len(self.stored.history),
             ran=[each.comparison.number for each in found if each.ran],
             processed={each.comparison.number: each.processed for each in found},
             totals=dict(Counter(self.stored.totals) + Counter(totals(findings))),

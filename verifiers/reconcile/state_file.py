@@ -45,8 +45,9 @@ class Stored:
 
     `digest` is that of the description. `topic_ids` and `positions` are by "inputs/TOPIC" and "outputs/TOPIC".
     `history` has the records that are judged, `open` those that wait, and `rows` the rows of databases as they were.
-    `ran` and `processed` are by comparison (`snapshot.Comparison`). `totals` has what all increments found, by class,
-    and `unreported` where the folder of the last one goes, until it has been reported.
+    `ran` and `processed` are by comparison (`snapshot.Comparison`), and `forgot` says that history was dropped.
+    `totals` has what all increments found, by class, and `unreported` where the folder of the last one goes, until it
+    has been reported.
     """
 
     __pydantic_config__ = _CONFIG
@@ -61,6 +62,7 @@ class Stored:
     rows: Part | None = None
     ran: Sequence[int] = ()
     processed: Mapping[int, Mapping[int, int]] = field(default_factory=dict)
+    forgot: bool = False
     totals: Mapping[str, int] = field(default_factory=dict)
     unreported: str = ""
 
