@@ -367,6 +367,7 @@ def test_a_value_whose_tombstone_was_in_another_partition_is_not_lost(past):
     inputs = changes()[:300]
     moved = [Record(3, f"row{n}", {"version": 5}, now_ms()) for n in range(10)]
     past.create(past.inputs, 4, **COMPACTED)
+    past.create(past.outputs, 4)
     past.processed([*inputs, *moved], copies([*(each for each in inputs if each.key != "row20"), *moved]))
     past.roll(past.inputs)
     past.await_cleaner(past.inputs, inputs[180])

@@ -29,10 +29,12 @@ def with_cleaned(
     of_key = "OVER (PARTITION BY input, coalesce(key, string(place)))"
     order, paired = "struct(written_ms, place)", f"{STABLE} AND IF(input, outputs, inputs) > 0"
     replaced = f"max(IF({paired}, {order}, NULL)) {of_key} > {order}"
-    if inputs_ms > -NEVER:  # the input that has replaced that of an output may have no output yet
-        waits = f"bool_or(input AND {STABLE} AND outputs = 0) OVER (PARTITION BY coalesce({input_key}, string(place)))"
-        replaced += f" OR NOT input AND {waits}"
-    deleted = f"max_by(kind, IF({STABLE}, {order}, NULL)) {of_key} = {TOMBSTONE} AND NOT bool_or({paired}) {of_key}"
+    # The cleaner removes a tombstone after all earlier records of its key.
+    of_outputs, of_inputs = (f"OVER (PARTITION BY coalesce({each}, string(place)))" for each in (output_key, input_key))
+    left = f"IF(input, bool_or(NOT input AND {STABLE}) {of_outputs}, bool_or(input AND {STABLE}) {of_inputs})"
+    deleted = f"max_by(kind, IF({STABLE}, {order}, NULL)) {of_key} = {TOMBSTONE} AND NOT {left}"
+    # The input that has replaced that of an output may have no output yet.
+    replaced += f" OR NOT input AND bool_or(input AND {STABLE} AND outputs = 0) {of_inputs}"
     reached = f"coalesce(partner_ms <= IF(input, {outputs_ms}L, {inputs_ms}L), {inputs_ms > -NEVER})"
     cleaned = f"{reached} AND IF(key IS NULL, NULL, coalesce({replaced}, false) OR coalesce({deleted}, false))"
     return keyed.selectExpr(*records.columns, f"{cleaned} AS cleaned")

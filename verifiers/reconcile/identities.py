@@ -78,7 +78,8 @@ def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> I
     pairs, equal = (pairs, equal) if reused else (repeated_pairs, repeated_equal)
     told_apart = comparison.by_content or (comparison.shape == "each" and equal >= _COPIED * pairs > 0)
     vague = vague if comparison.shape == "each" and not told_apart else 0
-    once = most_outputs == comparison.most == 1 and not (comparison.shape_given or comparison.by_content)
+    compacted = any(each.cleaned_below for each in evidence.logs(comparison, inputs=False))
+    once = most_outputs == comparison.most == 1 and not (comparison.shape_given or comparison.by_content or compacted)
     return Ids(
         repeated=repeated,
         vague=vague,
