@@ -10,8 +10,9 @@ import secrets
 import statistics
 import tempfile
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import Any
 
 from onceproof.bench.reconcile import FIRST_JSON, fill
 from onceproof.bench.verify import SPEC
@@ -20,14 +21,15 @@ from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool, topology
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.report.table import Bold, Table
-from onceproof.suite import reconciling
-from onceproof.verifiers.reconcile.reading import Options
 
 AT_MOST = 1.5
 
 
-def increments(*, records: int, rounds: int, progress: Progress) -> dict[int, float]:
-    """Return the median seconds of an increment, by the records of history. Raises HarnessError when one is wrong."""
+def increments(reconcile: Callable[..., Any], *, records: int, rounds: int, progress: Progress) -> dict[int, float]:
+    """Return the median seconds of an increment, by the records of history.
+
+    `reconcile` is that of the Python API. Raises HarnessError when an increment is wrong.
+    """
     name, step = secrets.token_hex(4), max(1, records // 100)
     seconds: dict[int, list[float]] = {records: [], max(1, records // 10): []}
     with pool.lease(SPEC.cluster, keep=False, say=progress.say) as cluster, tempfile.TemporaryDirectory() as folder:
@@ -36,26 +38,16 @@ def increments(*, records: int, rounds: int, progress: Progress) -> dict[int, fl
                 topics = [f"bench-{name}-{history}-{each}" for each in ("orders", "invoices")]
                 fill(cluster, topics, history + turn * step, FIRST_JSON, progress)
                 progress.phase(f"an increment after {history:,} records" if turn else f"judge {history:,} records")
-                taken.append(_increment(cluster, topics, Path(folder), step if turn else history))
+                taken.append(_increment(reconcile, cluster, topics, Path(folder), step if turn else history))
     return {history: statistics.median(taken[2:]) for history, taken in seconds.items()}
 
 
-def _increment(cluster: Cluster, topics: list[str], folder: Path, records: int) -> float:
-    began = time.monotonic()
-    reconciler = reconciling.prepared(
-        {"inputs": {topics[0]: {}}, "outputs": {topics[1]: {"input": "json: $.id"}}},
-        where="bench",
-        source=(cluster.bootstrap(topology.OBSERVER_LANE), None),
-        target=(None, None),
-        options=Options(),
-        runs=folder / "runs",
-        master="local[*]",
-        progress=Progress(quiet=True),
-        command="onceproof bench increments",
-    )
-    with reconciler.state(folder / topics[0], 86_400) as state, reconciler.increment(state) as (_, results):
-        if results.verdict != "valid" or results.counts["inputs"] != records:
-            raise HarnessError(f"an increment of {records:,} records is {results.headline}, with {results.counts}")
+def _increment(reconcile: Callable[..., Any], cluster: Cluster, topics: list[str], folder: Path, records: int) -> float:
+    described = {"inputs": {topics[0]: {}}, "outputs": {topics[1]: {"input": "json: $.id"}}}
+    bootstrap, began = cluster.bootstrap(topology.OBSERVER_LANE), time.monotonic()
+    results = reconcile(described, bootstrap=bootstrap, runs=folder / "runs", state=folder / topics[0]).results
+    if results.verdict != "valid" or results.counts["inputs"] != records:
+        raise HarnessError(f"an increment of {records:,} records is {results.headline}, with {results.counts}")
     return time.monotonic() - began
 
 

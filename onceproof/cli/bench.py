@@ -136,10 +136,11 @@ def _reconcile(options: argparse.Namespace) -> int:
 
 def _increments(options: argparse.Namespace) -> int:
     """Measure increments of `reconcile` after a short and a long history, and print their table."""
+    from onceproof import api
     from onceproof.bench import increments
 
     with Progress(quiet=options.quiet) as progress:
-        found = increments.increments(records=options.records, rounds=options.rounds, progress=progress)
+        found = increments.increments(api.reconcile, records=options.records, rounds=options.rounds, progress=progress)
     commands.say(increments.table(found))
     return commands.AS_EXPECTED if increments.ratio(found) <= increments.AT_MOST else commands.NOT_AS_EXPECTED
 

@@ -1,10 +1,10 @@
 """Put every record of a comparison into one row of the balance.
 
-identities    which inputs and outputs belong together
-pairs         how many of each an identity has, and when they were written
-retention, compaction, beginning     what explains that one is missing
-shapes        which records lack a partner, or have one too many
-rows          the row of each
+identities                          which inputs and outputs belong together
+pairs                               how many of each an identity has, and when they were written
+retention, compaction, beginning    what explains that one is missing
+shapes                              which records lack a partner, or have one too many
+rows                                the row of each
 """
 
 from collections.abc import Mapping
