@@ -67,7 +67,7 @@ def draw(past, seed, *, faulty):
     since_ms, until_ms = ago.get("since", 0), ago.get("until", 1 << 62)
     drawn.inputs_inside = sum(each.commits and since_ms <= each.record.ms < until_ms for each in events)
     older = (ago[name] + HOUR for name in ("latest", "input retention", "output retention") if name in ago)
-    drawn.clear = "compacted" not in traits and max(older, default=0) <= since_ms
+    drawn.clear = max(older, default=0) <= since_ms
     drawn.arguments = [*ID, *(("--each", "0..1") if traits["kind"] == "filter" else ())]
     if traits["kind"] == "dead letters":
         at = 'input = "json: $.id"'

@@ -22,7 +22,7 @@ def test_a_right_pipeline_is_never_invalid_and_a_wrong_one_never_valid(tmp_path,
             past = pasts.Past(cluster, tmp_path)
             drawn = draw(past, seed, faulty=seed % 2)
             found = past.reconcile(*drawn.arguments, group="no group" not in drawn.traits)
-            whole = drawn.clear and "late events" not in drawn.traits
+            whole = drawn.clear and drawn.traits.keys().isdisjoint(("late events", "compacted"))
             adds_up = not whole or sum(found.inputs.values()) == drawn.inputs_inside
             verdicts.append((drawn, found.verdict))
             if found.verdict == ("valid" if drawn.fault else "invalid") or not adds_up:

@@ -18,7 +18,7 @@ from onceproof.verifiers.reconcile.reading import Reading
 
 _PLACE = ("topic", "partition", "offset")
 _COORDINATES = (*_PLACE, "timestamp_millis(timestamp_ms) AS timestamp", "id")
-_OPEN = [each for each in ACCEPTABLE if each not in ("expired", "compacted")]
+_OPEN = [each for each in ACCEPTABLE if each != "expired"]
 
 
 def export(evidence: Evidence, reading: Reading, *, payloads: bool) -> None:

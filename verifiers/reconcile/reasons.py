@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from onceproof.harness.base.text import counted, duration
-from onceproof.harness.record.balance import ACCEPTABLE
 from onceproof.harness.record.examination import iso
 from onceproof.harness.record.results import Limit, Reason
 from onceproof.verifiers.markers.findings import first_of
@@ -83,7 +82,6 @@ _SAYS = {
     ),
     ("undecided", "without-id"): ("no output in {output}, unless it is one of those without an id", ""),
 }
-_GONE = ("expired", "compacted")
 
 
 @dataclass(frozen=True)
@@ -99,12 +97,11 @@ def of(evidence: Evidence, account: Account) -> tuple[list[Reason], list[Limit]]
     """Return the reasons why a comparison is not known to be right, and the notes on it."""
     snapshot, reasons, limits = evidence.snapshot, [], list(_unproved(evidence, account))
     # Without a time, the window begins where the evidence does.
-    outside = {
-        *(() if snapshot.since_ms or snapshot.increment > 1 else _GONE),
-        *["before-pipeline"] * bool(snapshot.began_ms),
-    }
+    outside = {"expired": not snapshot.since_ms and snapshot.increment <= 1, "before-pipeline": snapshot.began_ms}
     for each in (*_rows(snapshot, account), *_stalled(evidence, account), *_unread(evidence, account)):
-        if each.row in outside and each.read:
+        if each.row == "compacted":  # whatever became of them, a later record has replaced it
+            limits.append(Limit(classes=["lost", "duplicate"], says=each.says))
+        elif outside.get(each.row) and each.read:
             limits.append(Limit(says=f"outside of the window: {each.says}"))
         elif each.row in snapshot.accept:
             limits.append(Limit(says=f"accepted: {each.says}"))
@@ -121,7 +118,7 @@ def _rows(snapshot: Snapshot, account: Account) -> Iterator[_Open]:
     cut = "one of " * (len(logs) > 1) + first_of([_name(snapshot.outputs.names, each) for each in logs])
     grouped = defaultdict(list)
     for each in account.tallies:
-        if each.row in ACCEPTABLE and each.row != "stalled":
+        if (each.row, each.why) in _SAYS:
             grouped[each.row, each.why, each.input].append(each)
     for (row, why, inputs), tallies in grouped.items():
         count, names = sum(each.count for each in tallies), (snapshot.inputs if inputs else snapshot.outputs).names
