@@ -229,3 +229,14 @@ def test_the_service_writes_metrics_and_holds_its_state(past, capfd):
         finally:
             service.terminate()
     assert service.returncode == 128 + signal.SIGTERM
+
+
+def test_a_service_without_a_state_leaves_none(past):
+    past.processed(inputs := payments(90), copies(inputs, without=[40]))
+    verdicts = lambda: sorted(json.loads(it.read_text())["verdict"] for it in past.folder.glob("runs/r*/results.json"))  # noqa: E731
+    with subprocess.Popen([*_COMMAND, *past.arguments(*ID, "--every", "1s")]) as service:
+        try:
+            until("two increments", lambda: verdicts()[:2] == ["invalid", "valid"], deadline_s=180)
+        finally:
+            service.terminate()
+    assert list(past.folder.glob("runs/.*")) == []
