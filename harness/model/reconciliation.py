@@ -34,6 +34,7 @@ from onceproof.harness.model.selector import Selector
 from onceproof.harness.model.spec import Strict
 
 Shape = Literal["each", "one-per-id", "last-per-key"]
+EXPLODE = re.compile(r"\s*explode(_outer)?\s*\(", re.IGNORECASE)
 
 
 class _Input(LoadSpec):
@@ -118,7 +119,7 @@ class Reconciliation:
 def selects_many(selector: Selector) -> bool:
     """Return whether a selector gives a record any number of ids: `json: $.items[*].id`, `sql: explode(…)`."""
     if selector.kind == "sql":
-        return bool(re.match(r"\s*explode(_outer)?\s*\(", selector.text, re.IGNORECASE))
+        return bool(EXPLODE.match(selector.text))
     return selector.kind != "header" and "[*]" in selector.text
 
 

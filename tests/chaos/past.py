@@ -8,6 +8,7 @@ from itertools import count
 from pathlib import Path
 
 import pyarrow.parquet as pq
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from onceproof.cli import main
@@ -71,6 +72,17 @@ def broker(folder):
     }
     with their_cluster.started(folder, (0,), **settings) as cluster:
         yield cluster
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with broker(tmp_path_factory.mktemp("broker")) as started:
+        yield started
+
+
+@pytest.fixture
+def past(cluster, tmp_path):
+    return Past(cluster, tmp_path)
 
 
 class Past:

@@ -9,22 +9,12 @@ import onceproof
 from onceproof.cli import main
 from onceproof.harness.base.deadlines import until
 from onceproof.workloads.load_files import reader
-from tests.chaos import past as pasts
+from tests.chaos import past as fixtures
 from tests.chaos.past import COMPACTED, HOUR, ID, MINUTE, Record, copies, now_ms, payments, places
 from tests.chaos.test_postgresql_tables import execute, url  # noqa: F401
 
 pytestmark = pytest.mark.long
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with pasts.broker(tmp_path_factory.mktemp("broker")) as started:
-        yield started
-
-
-@pytest.fixture
-def past(cluster, tmp_path):
-    return pasts.Past(cluster, tmp_path)
+cluster, past = fixtures.cluster, fixtures.past
 
 
 def shuffled(records):

@@ -20,23 +20,13 @@ from onceproof.harness.base import host
 from onceproof.harness.base.deadlines import until
 from onceproof.suite.reconciling import Reconciler
 from onceproof.verifiers.reconcile import state as states
-from tests.chaos import past as pasts
+from tests.chaos import past as fixtures
 from tests.chaos.past import ID, Record, copies, now_ms, payments
 from tests.chaos.test_postgresql_tables import execute, url  # noqa: F401
 
 pytestmark = pytest.mark.long
+cluster, past = fixtures.cluster, fixtures.past
 _COMMAND = [sys.executable, "-m", "onceproof.cli.main"]
-
-
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with pasts.broker(tmp_path_factory.mktemp("broker")) as started:
-        yield started
-
-
-@pytest.fixture
-def past(cluster, tmp_path):
-    return pasts.Past(cluster, tmp_path)
 
 
 def with_state(past, *more):

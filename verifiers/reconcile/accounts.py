@@ -36,7 +36,9 @@ def by_record(evidence: Evidence, comparison: Comparison) -> Account:
     records = identities.with_identity(evidence, comparison, pairs.with_time(evidence, records), ids)
     records = pairs.with_partners(comparison, records).localCheckpoint()
     measures = pairs.measures(comparison, records)
-    processed = _processed(evidence, comparison, measures)
+    done = {log: each.done for log, each in measures.items()}
+    inputs = evidence.logs(comparison, inputs=True)
+    processed = {each.log: evidence.processed(comparison, each, done.get(each.log)) for each in inputs}
     skipped, older = beginning.skipped(evidence, comparison, measures)
     outputs_cut, inputs_cut = (_explains(evidence, comparison, measures, inputs=each) for each in (False, True))
     spared = retention.spared_from(evidence, comparison, records) if outputs_cut else {}
@@ -71,16 +73,6 @@ def by_record(evidence: Evidence, comparison: Comparison) -> Account:
         ran=ran,
         vague_ids=ids.vague,
     )
-
-
-def _processed(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures]) -> dict[int, int]:
-    """Return the committed offsets; without a group, the offset behind the last input that has its outputs."""
-    found = {}
-    for log in evidence.logs(comparison, inputs=True):
-        done = of[log.log].done if log.log in of else None
-        by_outputs = max(0 if done is None else done + 1, comparison.processed.get(log.log, 0))
-        found[log.log] = min(log.committed or 0, log.first_end) if evidence.tracked(log) else by_outputs
-    return found
 
 
 def _explains(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures], *, inputs: bool) -> bool:

@@ -93,6 +93,21 @@ class Evidence:
         """Return whether a group's offsets say how far a log of inputs is processed."""
         return places.endpoint(log.log) in self.snapshot.inputs.tracked
 
+    def committed(self, log: Log) -> int | None:
+        """Return the offset of a log of inputs below which the group has processed them; None if it is not tracked."""
+        return min(log.committed or 0, log.first_end) if self.tracked(log) else None
+
+    def processed(self, comparison: Comparison, log: Log, done: int | None) -> int:
+        """Return the committed offset; without a group, that behind `done`, the last input that has its outputs."""
+        if (committed := self.committed(log)) is not None:
+            return committed
+        return max(0 if done is None else done + 1, comparison.processed.get(log.log, 0))
+
+    @property
+    def is_row(self) -> str:
+        """The SQL for whether a record is a row of a table."""
+        return f"(NOT input AND {endpoint_of('place')} IN ({', '.join(map(str, [-1, *self.snapshot.outputs.tables]))}))"
+
     def by_log(self, values: Mapping[int, Sequence[int | None]], *names: str) -> DataFrame:
         """Return a small frame of numbers to join by `log`."""
         columns = ", ".join(f"{name} bigint" for name in ("log", *names))
@@ -115,7 +130,7 @@ class Evidence:
         facts: dict[int, Sequence[int | None]] = {}
         for inputs in (True, False):
             for each in self.logs(comparison, inputs=inputs):
-                committed = min(each.committed or 0, each.first_end) if inputs and self.tracked(each) else None
+                committed = self.committed(each) if inputs else None
                 facts[each.log if inputs else ~each.log] = (
                     committed,
                     each.window_from,

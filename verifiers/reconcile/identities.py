@@ -111,7 +111,7 @@ def with_identity(evidence: Evidence, comparison: Comparison, records: DataFrame
         f"bool_or(NOT input AND status != {UNSTABLE}) {of_content} AS in_outputs",
     )
     # An output that was changed may be of any input that has none. If inputs are gone, it may be of one of those.
-    gone = any(each.removed or each.cleaned_below for each in evidence.logs(comparison, inputs=True))
+    gone = any(each.thinned for each in evidence.logs(comparison, inputs=True))
     return counted.selectExpr(
         *records.columns,
         f"max(IF(repeats AND NOT in_inputs AND {gone}, coalesce(timestamp_ms, 1L << 62), NULL)) {of_id} AS other_ms",

@@ -1,6 +1,5 @@
 """Give records their ids and digests: the columns of `snapshot.RECORDS` that come from keys, values and headers."""
 
-import re
 from dataclasses import dataclass
 
 from pyspark.errors import AnalysisException
@@ -9,14 +8,13 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.pipeline import Endpoint
-from onceproof.harness.model.reconciliation import selects_many
+from onceproof.harness.model.reconciliation import EXPLODE, selects_many
 from onceproof.harness.model.selector import Selector
 from onceproof.verifiers.collect import selection
 from onceproof.verifiers.collect.selection import Schemas
 from onceproof.verifiers.reconcile.snapshot import PLAIN, TOMBSTONE, UNDECODABLE
 from onceproof.verifiers.spark import values
 
-_EXPLODE = re.compile(r"\s*explode(_outer)?\s*\(", re.IGNORECASE)
 _READABLE = r"IF(is_valid_utf8(id) AND id NOT RLIKE '[\\x00-\\x08\\x0b\\x0c\\x0e-\\x1f]', id, '0x' || hex(binary(id)))"
 _MILLISECONDS = "coalesce(try_cast(time AS bigint), unix_millis(try_cast(time AS timestamp)))"
 
@@ -68,7 +66,7 @@ def identified(
 
 def _ids(frame: DataFrame, endpoint: Endpoint, selector: Selector, schemas: Schemas) -> DataFrame:
     if selector.kind == "sql" and selects_many(selector):  # a record whose array is empty must stay
-        frame = frame.withColumn("id", F.expr(_EXPLODE.sub("explode_outer(", selector.text, count=1)))
+        frame = frame.withColumn("id", F.expr(EXPLODE.sub("explode_outer(", selector.text, count=1)))
         return frame.withColumn("id", F.col("id").cast("string")).withColumn("id", F.expr(_READABLE))
     frame = frame.withColumn("id", selection.text(selector, endpoint, schemas))
     if selects_many(selector):  # a single match has no brackets

@@ -49,7 +49,7 @@ def write_differences(
 
 
 def _gone(logs: Sequence[Log]) -> bool:
-    return any(each.removed or each.cleaned_below for each in logs)
+    return any(each.thinned for each in logs)
 
 
 def _by_input(wanted: Reconciliation, reading: Reading, evidence: Evidence) -> tuple[int, list[DataFrame], list[str]]:

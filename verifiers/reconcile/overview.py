@@ -66,8 +66,7 @@ def account(evidence: Evidence, comparison: Comparison) -> Account | None:
         if found is None:
             continue
         matched, waiting = (_tally(log.log, row, found) for row in _STATES)
-        by_outputs = max((found["done"] or -1) + 1, comparison.processed.get(log.log, 0))
-        processed = min(log.committed or 0, log.first_end) if evidence.tracked(log) else by_outputs
+        processed = evidence.processed(comparison, log, found["done"])
         first_ms, last_ms = waiting.first_ms or 0, waiting.last_ms or 0
         if waiting.count and (
             waiting.first < processed or first_ms < recent_ms or last_ms > snapshot.now_ms + AHEAD_MS

@@ -11,7 +11,6 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.verifiers.reconcile.evidence import AHEAD_MS, STABLE, Evidence
-from onceproof.verifiers.reconcile.places import endpoint_of
 from onceproof.verifiers.reconcile.snapshot import ABORTED, PLAIN, TOMBSTONE, UNDECODABLE, UNSTABLE, Comparison
 from onceproof.verifiers.spark.frames import rows
 
@@ -58,14 +57,13 @@ class Measures:
 
 def with_time(evidence: Evidence, records: DataFrame) -> DataFrame:
     """Add `written_ms`. Rows of a table have no order, and keep their own time."""
-    now_ms, tables = evidence.snapshot.now_ms, ", ".join(map(str, [-1, *evidence.snapshot.outputs.tables]))
+    now_ms = evidence.snapshot.now_ms
     sane = records.selectExpr("*", f"IF(timestamp_ms <= {now_ms + AHEAD_MS}L, greatest(timestamp_ms, 0L), 0L) AS ms")
     later = [f"coalesce(lead(ms, {n}) OVER ({_IN_LOG}), ms)" for n in (1, 2)]
     earlier = [f"coalesce(lag(ms, {n}) OVER ({_IN_LOG}), least(ms, {', '.join(later)}))" for n in (1, 2)]
     median = sane.selectExpr("*", f"sort_array(array(ms, {', '.join([*earlier, *later])}))[2] AS median_ms")
     in_order = f"coalesce(nullif(max(median_ms) {_SO_FAR}, 0L), least(timestamp_ms, {now_ms}L))"
-    is_row = f"NOT input AND {endpoint_of('place')} IN ({tables})"
-    return median.selectExpr(*records.columns, f"IF({is_row}, timestamp_ms, {in_order}) AS written_ms")
+    return median.selectExpr(*records.columns, f"IF({evidence.is_row}, timestamp_ms, {in_order}) AS written_ms")
 
 
 def with_partners(comparison: Comparison, records: DataFrame) -> DataFrame:

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from onceproof.harness.base.text import counted, duration
+from onceproof.harness.record.balance import InputRange
 from onceproof.harness.record.examination import iso
 from onceproof.harness.record.results import Limit, Reason
 from onceproof.verifiers.markers.findings import first_of
@@ -138,8 +139,8 @@ def _where(names: Sequence[str], tallies: Sequence[Tally]) -> str:
     ranges = []
     for each in tallies:
         topic, partition = places.partition(names, each.log or 0)
-        offsets = f"offset {each.first}" if each.first == each.last else f"offsets {each.first} to {each.last}"
-        ranges.append(f"{topic}/{partition} {offsets}")
+        found = InputRange(topic=topic, partition=partition, start=each.first, end=each.last + 1, inputs=each.count)
+        ranges.append(found.line)
     times = [time for each in tallies for time in (iso(each.first_ms), iso(each.last_ms)) if time]
     return first_of(ranges) + (f", from {min(times)} to {max(times)}" if times else "")
 

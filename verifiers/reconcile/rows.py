@@ -43,9 +43,7 @@ def labelled(
     snapshot = evidence.snapshot
     old = f"written_ms < {snapshot.now_ms - snapshot.max_lag_ms}L"
     blocked = ", ".join(str(~each.log) for each in evidence.logs(comparison, inputs=False) if each.blocked) or "0"
-    gone = any(
-        each.removed or each.cleaned_below for side in (True, False) for each in evidence.logs(comparison, inputs=side)
-    )
+    gone = any(each.thinned for side in (True, False) for each in evidence.logs(comparison, inputs=side))
     # Counting says nothing of ids that are used again and again, if some of their records are gone or outside.
     vague = f"({comparison.shape == 'each' and not ids.told_apart} AND ({ids.reused} OR contents_differ))"
     straddles = f"({comparison.shape == 'each' and not snapshot.increment} AND inputs_inside BETWEEN 1 AND inputs - 1)"

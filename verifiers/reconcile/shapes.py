@@ -17,7 +17,6 @@ from onceproof.verifiers.reconcile.evidence import Evidence
 from onceproof.verifiers.reconcile.identities import Ids
 from onceproof.verifiers.reconcile.overview import NEEDED
 from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT
-from onceproof.verifiers.reconcile.places import endpoint_of
 from onceproof.verifiers.reconcile.snapshot import CARRIED, TOMBSTONE, Comparison
 
 _OF_IDENTITY = "OVER (PARTITION BY identity)"
@@ -65,14 +64,14 @@ def _last_values(evidence: Evidence, records: DataFrame) -> DataFrame:
         "*", f"max(IF({due} AND {content} <=> last_output.content, {order}, NULL)) {_OF_IDENTITY} AS reached"
     )
     lacks = f"{INPUT} AND {due} AND least > 0 AND coalesce({order} > reached, true)"
-    is_row = f"{endpoint_of('place')} IN ({', '.join(map(str, [-1, *evidence.snapshot.outputs.tables]))})"
     nth = (
         f"count_if({OUTPUT}) OVER (PARTITION BY identity ORDER BY status != {CARRIED}, place ROWS UNBOUNDED PRECEDING)"
     )
+    further = f"IF({evidence.is_row}, {nth} - 1, 0L)"
     orphan = "inputs = 0 AND last_output.content IS NOT NULL"
     return reached.selectExpr(
         *records.columns,
         f"{lacks} AS lacks",
-        f"CASE WHEN NOT ({OUTPUT}) THEN 0L WHEN {orphan} THEN 1L WHEN {is_row} THEN {nth} - 1 ELSE 0L END AS extra",
+        f"CASE WHEN NOT ({OUTPUT}) THEN 0L WHEN {orphan} THEN 1L ELSE {further} END AS extra",
         f"{lacks} AND outputs > 0 AS differs",
     )

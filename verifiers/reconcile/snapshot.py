@@ -65,6 +65,11 @@ class Log:
     cleaned_below: int = 0
     retention_ms: int | None = None
 
+    @property
+    def thinned(self) -> bool:
+        """Whether retention or compaction has removed records of it."""
+        return bool(self.removed or self.cleaned_below)
+
 
 @dataclass(frozen=True, kw_only=True)
 class Side:

@@ -114,9 +114,7 @@ class State:
         """Write the parts of the state after an increment, and return that state, which does not count yet."""
         snapshot, found, spark = evidence.snapshot, accounts.of(evidence), evidence.spark
         frames = (it.records.withColumn("comparison", F.lit(it.comparison.number)) for it in found if it.records)
-        tables = ", ".join(map(str, [-1, *snapshot.outputs.tables]))
-        of_topics = f"input OR {endpoint_of('place')} NOT IN ({tables})"
-        records = reduce(DataFrame.unionAll, frames).where(f"status != {UNSTABLE} AND ({of_topics})")
+        records = reduce(DataFrame.unionAll, frames).where(f"status != {UNSTABLE} AND NOT {evidence.is_row}")
         history = [each for each in self.stored.history if each.closed_ms >= snapshot.now_ms - self._horizon_ms]
         part = self._write("history", _kept(self._closed(evidence, reading, records)), closed_ms=snapshot.now_ms)
         rows = None
