@@ -78,7 +78,7 @@ services:
     command: [/links.json]
     volumes: ["./links.json:/links.json:ro,z"]
     ports: ["127.0.0.1:${ONCEPROOF_PORTS:-190}04:8475"]
-    networks: [lanes, broker1, broker2, broker3]
+    networks: [lanes, broker1, broker2, broker3, controller1, controller2, controller3]
 
   # Only for runs that keep outputs in PostgreSQL. It refuses to run as root, so it has its own user and its own volume.
   database:

@@ -82,8 +82,7 @@ def held(recovery: Recovery, sinks: Sequence[Sink]) -> Iterator[Disturbance]:
 
 def links(context: FaultContext) -> list[str]:
     """Return the links of all instances to the brokers."""
-    workers = context.workers.incarnations.workers
-    return [link for each in workers for link in topology.worker_links(each, context.cluster.brokers)]
+    return topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
 
 
 def _held(recovery: Recovery, sink: Sink) -> Disturbance:

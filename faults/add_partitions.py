@@ -89,9 +89,8 @@ class AddPartitions:
         if _unassigned(context, added):
             # Not those to the coordinator: librdkafka may hang when it loses it (librdkafka 5456).
             coordinator = context.cluster.patient_admin.group_coordinator(context.names.group)
-            brokers, workers = set(context.cluster.brokers) - {coordinator}, context.workers.incarnations.workers
-            links = (link for each in workers for link in topology.worker_links(each, brokers))
-            context.cluster.proxies.close_connections(links)
+            brokers, workers = set(context.cluster.brokers) - {coordinator}, context.plan.scenario.workload.workers
+            context.cluster.proxies.close_connections(topology.all_worker_links(workers, brokers))
             with suppress(DeadlineError):
                 assigned(deadline_s=_REBALANCE_S)
         if _unassigned(context, added):

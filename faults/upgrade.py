@@ -9,6 +9,7 @@ Controllers are restarted first, then brokers, each one when all replicas are in
 `raise-feature` does that, and until then a downgrade is possible (KIP-584). The cluster is not reused for another run.
 """
 
+import re
 from itertools import pairwise
 from typing import Annotated, ClassVar
 
@@ -33,10 +34,11 @@ _ORDER = sorted(topology.NODES, key=lambda node: not topology.is_controller(node
 class UpgradeSpec(FaultSpec):
     """The key of `upgrade`.
 
-    - `to`: the Kafka release with which every node is started, 3.x or later, such as `4.3.1`.
+    - `to`: the Kafka release with which every node is started, 3.x or later, such as `4.3.1`; or the version of a
+      tarball that is in the cache.
     """
 
-    to: Annotated[str, Key(pattern=f"^{versions.RELEASE}$")]
+    to: Annotated[str, Key(pattern=f"^{versions.VERSION}$")]
 
 
 class Upgrade:
@@ -72,9 +74,9 @@ class Upgrade:
 
     def missing(self, fault: PlannedFault[UpgradeSpec], events: Events) -> str | None:
         """Return a message unless the runtime reported the release for every node."""
-        image = f":{fault.spec.to}-"
+        image = re.compile(":" + re.escape(fault.spec.to).replace(r"\+", "[+_]") + "-")  # a tag of Docker has no +
         replaced = events.of(NodeReplaced, fault=fault.id)
-        done = {each.node for each in replaced if image in each.image and image not in each.before}
+        done = {each.node for each in replaced if image.search(each.image) and not image.search(each.before)}
         left = [node for node in topology.NODES if node not in done]
         return f"nodes that were not restarted with {fault.spec.to}: {', '.join(left)}" if left else None
 

@@ -35,8 +35,8 @@ def links(address: Address) -> list[Link]:
 
 def wired(address: Address) -> dict[str, tuple[str, int]]:
     """Return the host and the port at which the request proxy listens for each link that can be led through it."""
-    port = _port(address, _WIRE_PORT)
-    return {name: (f"{_NET}.{_WIRE}.{number}", port) for number, name in enumerate(topology.to_brokers(), 1)}
+    port, names = _port(address, _WIRE_PORT), [*topology.to_brokers(), *topology.to_controllers()]
+    return {name: (f"{_NET}.{_WIRE}.{number}", port) for number, name in enumerate(names, 1)}
 
 
 def hosts(node: str) -> str:

@@ -18,9 +18,11 @@ from typing import Any, BinaryIO, Literal
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.record.apis import KEYS, Api
+from onceproof.harness.record.apis import ALL_KEYS, AnyApi
 
-Action = Literal["hold", "withhold", "delay", "drop-response", "keep-response", "close", "late", "answer", "watch"]
+Action = Literal[
+    "hold", "withhold", "delay", "drop-response", "keep-response", "hold-response", "close", "late", "answer", "watch"
+]
 _UP_DEADLINE_S = 90
 _CONNECTED_DEADLINE_S = 5.0
 _ANSWER_DEADLINE_S = 15.0
@@ -50,7 +52,7 @@ class Wire:
         *,
         links: Iterable[str],
         action: Action,
-        api: Api,
+        api: AnyApi,
         client: str = "",
         requests: int = 1,
         delay_ms: int = 0,
@@ -68,7 +70,7 @@ class Wire:
             rule=name,
             links=sorted(links),
             action=action,
-            api=KEYS[api],
+            api=ALL_KEYS[api],
             client=client,
             requests=requests,
             delay_ms=delay_ms,

@@ -10,7 +10,7 @@ to write a marker to a partition of its own broker. Without that link no such tr
 has none.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 BROKERS = (1, 2, 3)
@@ -67,8 +67,13 @@ def links() -> Iterator[Link]:
 
 
 def to_brokers() -> list[str]:
-    """Return the links that can be routed through the request proxy, which are those to a broker."""
+    """Return the links that lead to a broker."""
     return [each.name for each in links() if each.name.split("->")[1].startswith("broker")]
+
+
+def to_controllers() -> list[str]:
+    """Return the links that lead to a controller."""
+    return [each.name for each in links() if is_controller(each.name.split("->")[1])]
 
 
 def link(source: str, target: str) -> str:
@@ -112,6 +117,11 @@ def lane_links(lane: int, brokers: Iterable[int] = BROKERS) -> list[str]:
 def worker_links(worker: int, brokers: Iterable[int] = BROKERS) -> list[str]:
     """Return the links of a worker's lane, one to each broker."""
     return lane_links(lane_of_worker(worker), brokers)
+
+
+def all_worker_links(workers: int, brokers: Collection[int] = BROKERS) -> list[str]:
+    """Return the links of the lanes of so many workers."""
+    return [name for worker in range(workers) for name in worker_links(worker, brokers)]
 
 
 def lane_name(worker: int) -> str:

@@ -21,6 +21,8 @@ def missing(system: System, fault: FaultSpec) -> list[Capability]:
     target, peer = getattr(fault, "target", None) or "worker-", getattr(fault, "peer", None) or ""
     if "links" in needed and not target.startswith("worker-"):
         needed.add("node-links")
+    if getattr(fault, "path", "clients") != "clients" and fault.name == "late-requests":
+        needed.add("node-links")
     if peer.startswith(("broker-", "controller-", "database")):
         needed.add("node-names")
     return sorted(needed - system.capabilities)

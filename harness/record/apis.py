@@ -1,7 +1,7 @@
 """The APIs of Kafka's protocol whose requests a fault can take, with their keys."""
 
 from collections.abc import Mapping
-from typing import Literal
+from typing import Literal, cast
 
 Api = Literal[
     "Produce",
@@ -40,6 +40,35 @@ KEYS: Mapping[Api, int] = {
     "LeaveGroup": 13,
     "ConsumerGroupHeartbeat": 68,
     "StreamsGroupHeartbeat": 88,
+}
+# With those that only `late-requests` takes, most of which nodes send to each other.
+AnyApi = Literal[
+    Api,
+    "ListOffsets",
+    "Metadata",
+    "OffsetForLeaderEpoch",
+    "Vote",
+    "BeginQuorumEpoch",
+    "EndQuorumEpoch",
+    "AlterPartition",
+    "Envelope",
+    "BrokerRegistration",
+    "BrokerHeartbeat",
+    "AllocateProducerIds",
+]
+ALL_KEYS: Mapping[AnyApi, int] = {
+    **cast("Mapping[AnyApi, int]", KEYS),
+    "ListOffsets": 2,
+    "Metadata": 3,
+    "OffsetForLeaderEpoch": 23,
+    "Vote": 52,
+    "BeginQuorumEpoch": 53,
+    "EndQuorumEpoch": 54,
+    "AlterPartition": 56,
+    "Envelope": 58,
+    "BrokerRegistration": 62,
+    "BrokerHeartbeat": 63,
+    "AllocateProducerIds": 67,
 }
 PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP, CREATE_TOPICS = 0, 1, 8, 9, 11, 14, 19
 INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28

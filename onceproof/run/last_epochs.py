@@ -12,10 +12,9 @@ import time
 from confluent_kafka import Producer
 
 from onceproof.harness.base import coordinators
-from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.cluster import leaders, topology
 from onceproof.harness.cluster.described import Transaction
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.record.snapshot import COORDINATORS
@@ -44,23 +43,10 @@ def approach(cluster: Cluster, ids: list[str]) -> list[Transaction]:
         producer.produce(COORDINATORS, value, key, logs[name])
     if producer.flush(_DEADLINE_S):
         raise HarnessError(f"the epochs were not written to {COORDINATORS} within {_DEADLINE_S:g} s")
-    _move_leaders(admin, set(logs.values()))
+    leaders.move(admin, COORDINATORS, set(logs.values()), deadline_s=_DEADLINE_S)
     until_none(
         "the coordinators to load the epochs",
         lambda: ", ".join(name for name, epoch in epochs.items() if admin.transaction(name).producer_epoch != epoch),
         deadline_s=_DEADLINE_S,
     )
     return list(map(admin.transaction, ids))
-
-
-def _move_leaders(admin: Admin, logs: set[int]) -> None:
-    states = {number: each for number, each in admin.partitions(COORDINATORS).items() if number in logs}
-    wanted = {number: sorted(each.replicas, key=lambda node: node == each.leader) for number, each in states.items()}
-    admin.reassign(COORDINATORS, wanted)
-
-    def moved() -> bool:
-        admin.elect_preferred(COORDINATORS)
-        now = admin.partitions(COORDINATORS)
-        return all(now[number].leader == replicas[0] for number, replicas in wanted.items())
-
-    until(f"other leaders of {COORDINATORS}", moved, deadline_s=_DEADLINE_S)

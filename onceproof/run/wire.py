@@ -47,7 +47,7 @@ def _reported_links(context: FaultContext) -> set[str]:
     """Return the links of the workers' lanes if the scenario wants their requests recorded, otherwise none."""
     scenario = context.plan.scenario
     workers = scenario.workload.workers if scenario.collect.requests or scenario.app else 0
-    return {link for worker in range(workers) for link in topology.worker_links(worker)}
+    return set(topology.all_worker_links(workers))
 
 
 def _links_of_faults(context: FaultContext) -> set[str]:

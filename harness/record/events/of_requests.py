@@ -16,7 +16,7 @@ class RequestEvent(FaultEvent):
 
 
 class RequestMatched(RequestEvent):
-    """A request matched a rule. `key` is its API key, and `size` its size in bytes on the wire."""
+    """A request matched a rule. `key` is its API key, `size` its size in bytes, and `producers` its producer ids."""
 
     kind: ClassVar = "request-matched"
     action: str
@@ -24,6 +24,7 @@ class RequestMatched(RequestEvent):
     version: int
     client: str
     size: int
+    producers: list[int] = Field(default_factory=list)
 
 
 class RequestDelivered(RequestEvent):
@@ -43,9 +44,10 @@ class RequestAnswered(RequestEvent):
 
 
 class RequestDropped(RequestEvent):
-    """The response to a matched request was dropped, and the connection closed."""
+    """The response to a matched request was dropped, and the connection closed. `errors` are its error codes."""
 
     kind: ClassVar = "request-dropped"
+    errors: list[int] = Field(default_factory=list)
 
 
 class RequestLost(RequestEvent):

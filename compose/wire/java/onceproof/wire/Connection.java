@@ -205,6 +205,7 @@ final class Connection {
         event.put("version", request.version);
         event.put("client", request.client);
         event.put("size", request.bytes.length);
+        event.put("producers", Decoder.producers(request));
         control.tell(event);
         switch (rule.action) {
             case "hold" -> rule.released.await();
@@ -255,11 +256,14 @@ final class Connection {
         }
         String action = rule == null ? "" : rule.action;
         if (action.equals("drop-response") || action.equals("keep-response")) {
-            tell("dropped", rule, request.correlation);
+            tell("dropped", rule, request.correlation, Decoder.errors(request, body));
             if (action.equals("keep-response")) {
                 rule.released.await();
             }
             return false;
+        }
+        if (action.equals("hold-response")) {
+            rule.released.await();
         }
         byte[] whole = ByteBuffer.allocate(HEAD + body.length).putInt(Integer.BYTES + body.length)
             .putInt(request.correlation).put(body).array();
@@ -267,14 +271,11 @@ final class Connection {
         if (action.equals("answer") ? injected == null : action.equals("watch") && !Injection.hasRecords(request, body)) {
             rule.giveBack();
         } else if (rule != null) {
-            Map<String, Object> told = about("answered", request.correlation);
-            told.put("rule", rule.name);
-            told.put("errors", switch (action) {
-                case "hold", "late" -> Decoder.errors(request, body);
-                case "answer" -> List.of(rule.error.code());
+            tell("answered", rule, request.correlation, switch (action) {
+                case "hold", "late", "hold-response" -> Decoder.errors(request, body);
+                case "answer" -> List.of((int) rule.error.code());
                 default -> List.of();
             });
-            control.tell(told);
         }
         return true;
     }
@@ -319,6 +320,13 @@ final class Connection {
     private void tell(String event, Rule rule, int correlation) {
         Map<String, Object> told = about(event, correlation);
         told.put("rule", rule.name);
+        control.tell(told);
+    }
+
+    private void tell(String event, Rule rule, int correlation, List<Integer> errors) {
+        Map<String, Object> told = about(event, correlation);
+        told.put("rule", rule.name);
+        told.put("errors", errors);
         control.tell(told);
     }
 

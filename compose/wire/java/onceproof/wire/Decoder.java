@@ -81,6 +81,12 @@ final class Decoder {
             .map(JsonNode::asInt).filter(code -> code != 0).distinct().toList();
     }
 
+    /** Return the producer ids that a request names, each once. */
+    static List<Long> producers(Frame frame) {
+        return Stream.of("producerId", "v3AndBelowProducerId").flatMap(name -> frame.body().findValues(name).stream())
+            .map(JsonNode::asLong).filter(id -> id >= 0).distinct().toList();
+    }
+
     /** Read the header of a request. Kafka's classes would read the body of a version that they lack as another one. */
     private static RequestHeader header(ByteBuffer payload) {
         RequestHeader header = RequestHeader.parse(payload);

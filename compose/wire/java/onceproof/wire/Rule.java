@@ -20,6 +20,7 @@ import org.apache.kafka.common.protocol.Errors;
  * delay           deliver it after delay_ms
  * drop-response   deliver it; close the connection when its response arrives
  * keep-response   deliver it; keep its response back, and close the connection at the release
+ * hold-response   deliver it; keep its response back, and pass it on at the release
  * close           do not deliver it; close the connection
  * late            close the client's connection at once; deliver the request at the release
  * answer          answer it with an error ({@link Injection}); with applied, after the broker has carried it out
