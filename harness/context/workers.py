@@ -132,6 +132,7 @@ class Workers(WorkerSet):
             "incarnation": incarnation,
             "first_transaction": self._transactions.get(worker, 0) + 1,
             "stops": stops,
+            "seed": self._plan.seed,
             "workload": work.name,
             "topics": dict(self._names.topics),
             "prefix": self._names.prefix,
@@ -160,6 +161,7 @@ class Workers(WorkerSet):
                     "auto_offset_reset",
                     "assignor",
                     "static_member",
+                    "mix",
                 }
             ),
         }

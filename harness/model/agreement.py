@@ -80,6 +80,10 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     if chosen and not ageing.known_ids(workload, work.workers, scenario.app):
         says = "allowed if the run knows the transactional ids before they are used, as with {transactional_id}"
         raise BadInput(f"{where}: cluster.aged: epochs; {says}")
+    in_transactions = workload.wiring.transactional and workload.wiring.position == "in-transaction"
+    if work.mix and (scenario.app or workload.tables or not in_transactions):
+        says = "allowed without [app], for a workload that commits its offsets in Kafka's transactions"
+        raise BadInput(f"{where}: workload.mix: {says}")
     if work.message_timeout_ms > work.transaction_timeout_ms:
         says = f"{work.message_timeout_ms}; allowed: at most transaction_timeout_ms, {work.transaction_timeout_ms}"
         raise BadInput(f"{where}: workload.message_timeout_ms: {says}")

@@ -28,6 +28,7 @@ OPEN_PHASES = ("produced", "offsets-sent", "before-commit")
 FAULTS_MAX = 100
 TOPIC = r"[A-Za-z0-9._-]{1,249}"  # what Kafka allows
 Count = Annotated[int, Field(gt=0, le=1_000_000)]
+Share = Annotated[float, Field(ge=0, le=0.9)]
 FEATURE = r"^[a-z][a-z0-9.]{0,99}$"
 LEVEL_MAX = 32_767  # a level is an INT16 in Kafka's protocol
 
@@ -54,7 +55,8 @@ class ClusterSpec(Strict):
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
       they share the machine's. It is in memory, and needs root and the runtime `docker`.
     - `aged`: `true` lets days pass in seconds; or a list of what ages: `segments`, `compaction`, `retention`, `expiry`,
-      `epochs`. A run counts only if each part was seen to happen, and has a cluster of its own.
+      `epochs`. A run counts only if each part was seen to happen. Unless only `epochs` age, it has a cluster of its
+      own.
     - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
@@ -96,6 +98,27 @@ class ClusterSpec(Strict):
         return redaction.HIDDEN in redaction.shown(self.settings).values()
 
 
+class MixSpec(Strict):
+    """The table `[workload.mix]` of a scenario: the shares of a worker's transactions that are unusual.
+
+    The seed draws them. In a worker's first transaction, each of the first three shares is 0 or at least one half.
+
+    - `aborts`: those that are aborted at some phase, also while their records are in flight.
+    - `timeouts`: those that wait at some phase for about `transaction_timeout_ms`, and are then committed or aborted.
+    - `pauses`: those that wait at some phase for up to half a second.
+    - `empty`: those that follow a transaction without records, which has unchanged offsets or nothing at all.
+    - `splits`: those that are split in two, each with any of the polled partitions and any number of their records.
+    - `seeks`: those whose records are dropped after the poll, and read again from the committed offsets.
+    """
+
+    aborts: Share = 0.0
+    timeouts: Share = 0.0
+    pauses: Share = 0.0
+    empty: Share = 0.0
+    splits: Share = 0.0
+    seeks: Share = 0.0
+
+
 class WorkloadSpec(Strict):
     """The table `[workload]` of a scenario: the pipeline, its load and its clients.
 
@@ -130,6 +153,7 @@ class WorkloadSpec(Strict):
       another PostgreSQL. The URL may name environment variables as `{env:NAME}`; the tables of the run remain there.
     - `observer`: whether a live observer reads the outputs during the run; without one, the check `readers` is not
       judged.
+    - `mix`: random transactions, for a built-in workload that commits its offsets in them.
     """
 
     name: str = ""
@@ -153,6 +177,12 @@ class WorkloadSpec(Strict):
     auto_offset_reset: Literal["earliest", "latest"] = "earliest"
     database: Annotated[str, Field(pattern=r"^(sqlite|postgresql|jdbc:postgresql:.+)$", max_length=1_000)] = SQLITE
     observer: bool = True
+    mix: MixSpec | None = None
+
+    @model_serializer(mode="wrap")
+    def _stored(self, dump: SerializerFunctionWrapHandler) -> Any:
+        """Leave out `mix` if there is none, since explorations are resumed by a digest of the plan."""
+        return {key: value for key, value in dump(self).items() if key != "mix" or self.mix}
 
 
 class When(Strict):

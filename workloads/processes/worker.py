@@ -35,6 +35,7 @@ from onceproof.workloads.clients.database import Database, DatabaseWriter
 from onceproof.workloads.clients.drivers import driver
 from onceproof.workloads.clients.sqlite import Sqlite
 from onceproof.workloads.processes.child import Child
+from onceproof.workloads.processes.mix import IN_FLIGHT, Mix
 
 _LEAVE_DEADLINE_S = 1.0
 
@@ -60,6 +61,7 @@ class Worker:
         self._topics: dict[str, str] = child.config["topics"]
         self._identity: tuple[int, int] = (child.config["worker"], child.config["incarnation"])
         self._transaction: int = child.config["first_transaction"]
+        self._mix = Mix(child.config)
         # After this time the coordinator has aborted the transaction, and no call that is in progress can succeed.
         self._call_deadline_s: float = child.config["transaction_timeout_ms"] / 1000 + 1
 
@@ -81,8 +83,11 @@ class Worker:
                 # Before it was fenced, the previous owner may have committed beyond the offsets that were fetched.
                 self._reader.rewind()
                 continue
+            if batch.records and self._mix.seeks():
+                self._reader.rewind()
+                continue
             for part in batch.parts() if self._wiring.transactional_id_scope == "partition" else [batch]:
-                if part.records and not self._run_transaction(part):
+                if part.records and not self._run_transactions(part):
                     break  # the reader is back at the committed offsets and returns the rest again
         self._reader.close()
 
@@ -120,12 +125,19 @@ class Worker:
         writer.start()
         return writer
 
-    def _run_transaction(self, batch: Batch) -> bool:
-        """Run one transaction, and return whether it was committed. Raises ClientError on a fatal error."""
+    def _run_transactions(self, batch: Batch) -> bool:
+        """Return whether all of a batch was committed: in one transaction, unless the mix makes several of it.
+
+        Raises ClientError on a fatal error.
+        """
         writer = self._writers[next(iter(batch.ranges)) if self._wiring.transactional_id_scope == "partition" else None]
-        committed = self._transact(batch, writer)
-        self._transaction += 1
-        return committed
+        for part in self._mix.parts(batch):
+            self._mix.draw(self._transaction)
+            committed = self._transact(part, writer)
+            self._transaction += 1
+            if not committed:
+                return False
+        return True
 
     def _transact(self, batch: Batch, writer: Writer) -> bool:
         if not self._prepare(batch, writer):
@@ -157,7 +169,7 @@ class Worker:
                 self._reach("offsets-sent")
             outputs = self._produce(batch, writer)
             self._reach("produced")
-            if self._wiring.position == "in-transaction":
+            if self._wiring.position == "in-transaction" and batch.ranges:
                 self._send_offsets(batch, writer)
                 self._reach("offsets-sent")
             self._invoke(batch, outputs)
@@ -184,6 +196,7 @@ class Worker:
             for source, output in records:
                 if topic in (None, output.topic):
                     self._send(writer, source, output)
+            self._reach(IN_FLIGHT)
             acknowledged |= writer.flush()
         return acknowledged
 
@@ -288,7 +301,9 @@ class Worker:
         )
 
     def _reach(self, phase: str) -> None:
-        if self._child.stop_at(phase, self._transaction):
+        if wait_s := self._mix.waits_s.get(phase):
+            self._child.stopping.wait(wait_s)
+        if self._child.stop_at(phase, self._transaction) or phase == self._mix.aborts_at:
             text = "the application aborts this transaction"
             raise ClientError("process", own_errors.ABORTED_ON_PURPOSE, abortable=True, fatal=False, text=text)
 

@@ -13,6 +13,8 @@ from onceproof.workloads.clients.settings import Settings, settled
 
 Result = TypeVar("Result")
 CALL_TIMEOUT_MS = 5000
+# Without a logger, whose start takes as long as all else.
+_OF_CLIENT = ("kafka-clients-", "slf4j-api-", "lz4-", "snappy-", "zstd-", "jackson-")
 _FATAL = {
     "PRODUCER_FENCED",
     "OUT_OF_ORDER_SEQUENCE_NUMBER",
@@ -35,9 +37,7 @@ def start_jvm(config: Mapping[str, Any]) -> None:
             "-XX:+UseSerialGC",
             "-XX:TieredStopAtLevel=1",
             "-Xrs",
-            "-Dlog4j2.level=OFF",
-            "-Dlog4j2.StatusLogger.level=OFF",
-            classpath=[str(libs / "*")],
+            classpath=[str(each) for each in sorted(libs.glob("*.jar")) if each.name.startswith(_OF_CLIENT)],
             convertStrings=False,
         )
 
