@@ -60,3 +60,8 @@ def parts(given: object) -> object:
 def settings(aged: Iterable[Part]) -> dict[str, int | float]:
     """Return the brokers' settings for these parts."""
     return {name: value for part in aged for name, value in _SETTINGS[part].items()}
+
+
+def changes_logs(aged: Iterable[Part]) -> bool:
+    """Return whether brokers roll or remove what a run writes, so that it needs a cluster of its own."""
+    return any(part != "epochs" for part in aged)

@@ -52,9 +52,10 @@ class Ageing:
         """Begin to keep segments, before anything is written. Raises HarnessError when the bystander cannot commit."""
         if not self._parts:
             return
-        self._context.cluster.used_up = True  # the next run would not find the beginning of the internal topics
-        self._archive = SegmentArchive(self._context.cluster.log_dirs())
-        self._begin(self._keep)
+        if ageing.changes_logs(self._parts):
+            self._context.cluster.used_up = True  # the next run would not find the beginning of the internal topics
+            self._archive = SegmentArchive(self._context.cluster.log_dirs())
+            self._begin(self._keep)
         if self._context.workers.processes.replay is not None:  # a reference run needs only its segments
             self._parts = ()
         if "expiry" in self._parts:

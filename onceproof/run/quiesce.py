@@ -6,7 +6,7 @@
        partition of __consumer_offsets. The deadline is max(transaction.timeout.ms) plus the clean-up interval, counted
        from the time when the last worker was alive. An application's time-out may be a quarter of an hour, so what it
        has left open is aborted by initialising its transactional id.
-    4. All replicas are in sync.
+    4. All replicas are in sync. If Kafka itself is under test, all group coordinators answer.
 
 A step that does not succeed within its deadline is recorded as `stalled`; the run is still collected, and its verdict
 is `unknown` at best. An LSO that stays below the high watermark although no coordinator knows a transaction is not a
@@ -15,6 +15,7 @@ stall: it is recorded as such, for `hung-transaction`.
 
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import until, until_none
@@ -40,8 +41,8 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     """
     _finish(context, (lambda: None) if crashed else lambda: done.wait(context, folder, master))
     alive_until = time.monotonic()
-    workers, brokers = range(context.plan.scenario.workload.workers), context.cluster.brokers
-    context.cluster.proxies.close_connections(link for each in workers for link in topology.worker_links(each, brokers))
+    workers, brokers = context.plan.scenario.workload.workers, context.cluster.brokers
+    context.cluster.proxies.close_connections(topology.all_worker_links(workers, brokers))
     timeout_s = context.workers.transaction_timeout_s + context.cluster.cleanup_s
     if context.plan.scenario.app is not None and _abort_open_transactions(context):
         timeout_s = _ABORTED_S
@@ -56,6 +57,8 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     except DeadlineError:
         behind = lso_behind(context)
     _or_stalled(context, lambda: await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S))
+    if context.plan.scenario.app is None and not context.plan.scenario.cluster.bootstrap:
+        _await_coordinators(context)
     context.workers.processes.stop_observers(_empty_topics(context))
     stays = [Behind(topic=t, partition=p, lso=lso, hw=hw) for (t, p), (lso, hw) in behind.items()]
     context.note(Quiesced(lso_behind=stays))
@@ -73,6 +76,14 @@ def _finish(context: FaultContext, wait: Callable[[], None]) -> None:
     except DeadlineError as error:
         context.note(Stalled(reason=str(error)))
     context.workers.stop_workers()
+
+
+def _await_coordinators(context: FaultContext) -> None:
+    """Wait until every group coordinator has loaded. A cluster on which our workers have stalled gets no other run."""
+    cluster = context.cluster
+    listed = partial(until, "the group coordinators to answer", lambda: [cluster.admin.groups()])
+    _or_stalled(context, partial(listed, deadline_s=_ISR_DEADLINE_S))
+    cluster.used_up |= context.history.events().first(Stalled) is not None
 
 
 def _empty_topics(context: FaultContext) -> list[str]:

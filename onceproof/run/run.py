@@ -13,7 +13,7 @@ import shutil
 import time
 import traceback
 from collections.abc import Callable, Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from importlib.metadata import version
 from pathlib import Path
@@ -345,6 +345,9 @@ class Run:
         why = failed.reason(error, self.workers.failures.crashes, self._redact)
         self.history.append("harness", failed.event(why))
         self.progress.say(why.says)
+        if self._on_cluster and why.kind == "harness-error" and self.history.lost is None:
+            with suppress(Exception):  # a node's exception may be the reason
+                self.cluster.collect_logs(self.folder / "cluster", since_s=self._started_wall)
         results = failed.results(self.plan, why, command=self._command, versions=self._versions(), mode=self._mode)
         try:
             results.write(self.folder / "results.json")

@@ -6,6 +6,7 @@ from pathlib import Path
 from onceproof.harness.cluster import protocols, standalone, topology
 from onceproof.harness.context import aged_topics, databases
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model import ageing
 from onceproof.harness.model.app import outputs_in
 from onceproof.verifiers.collect.file_rows import OutputFolder
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
@@ -22,7 +23,7 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
             fetched=shared,
             release=scenario.newest_release,
             starts=context.created.log_starts,
-            aged=bool(scenario.cluster.aged),
+            aged=ageing.changes_logs(scenario.cluster.aged),
             cut=list(map(context.names.topic, aged_topics.cut(context.plan, context.names.pipeline))),
         )
 
