@@ -96,6 +96,7 @@ nav:
       - Catalogue: catalogue.md
       - Matrix: matrix.md
       - Soak: soak.md
+      - Hunt: hunt.md
       - New Kafka releases: new-releases.md
   - Examine a cluster:
       - Existing clusters: existing-clusters.md

@@ -189,8 +189,16 @@ def release(text: str) -> str:
     newest = _newest("latest.release")
     for _ in range(int(back[1] or 0)):
         major, minor, _patch = versions.numbers(newest)
-        newest = _newest(f"{major}.{minor - 1}.+" if minor else f"{major - 1}.+")
+        newest = before(f"{major}.{minor}.0")
     return newest
+
+
+def before(version: str) -> str:
+    """Return the release before a version: its previous patch release, or the newest one of the previous line."""
+    major, minor, patch = versions.numbers(version)
+    if patch:
+        return f"{major}.{minor}.{patch - 1}"
+    return _newest(f"{major}.{minor - 1}.+" if minor else f"{major - 1}.+")
 
 
 def _newest(revision: str) -> str:

@@ -39,6 +39,9 @@ def add(subcommands: Any) -> None:
         help=f"{values.KAFKA} (default: the scenario's, or {DEFAULT_KAFKA})",
     )
     run.add_argument(
+        "--adjacent", action="store_true", help="let upgrades go between --kafka and the release before it"
+    )
+    run.add_argument(
         "--client", type=values.client, metavar="CLIENT", help="librdkafka, java, or one version of these: java==3.9.2"
     )
     run.add_argument(

@@ -8,7 +8,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry
 from onceproof.harness.model.scenario import Expect, Scenario
 from onceproof.harness.model.spec import RandomSpec
-from onceproof.suite.lookup import find, find_one, on_release
+from onceproof.suite.lookup import adjacent, find, find_one, on_release
 
 if TYPE_CHECKING:
     from onceproof.suite.runner import Runner
@@ -30,7 +30,10 @@ def with_options(loaded: Scenario, options: argparse.Namespace) -> Scenario:
         loaded = with_random(loaded)
     if options.twin:
         loaded = twin(loaded)
-    loaded = on_release(loaded, options.kafka)
+    if getattr(options, "adjacent", False):
+        loaded = adjacent(loaded, options.kafka or loaded.newest_release)
+    else:
+        loaded = on_release(loaded, options.kafka)
     cluster = {"features": {**loaded.cluster.features, **options.feature}}
     work = {
         "client": options.client or loaded.workload.client,

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import commands, machine, scenarios, values
+from onceproof.cli import commands, hunt, machine, scenarios, values
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import scenario
@@ -19,7 +19,7 @@ _COUNT = 50
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    soak = subcommands.add_parser("soak", help="run many plans with random faults and summarise them")
+    soak = subcommands.add_parser("soak", help="run many plans with random faults, or hunt for bugs of Kafka")
     soak.add_argument("scenarios", type=Path, nargs="*", help="TOML files or folders (default: scenarios/soak)")
     length = soak.add_mutually_exclusive_group()
     length.add_argument("--count", type=values.positive, metavar="N", help=f"number of runs (default: {_COUNT})")
@@ -49,6 +49,7 @@ def add(subcommands: Any) -> None:
         metavar="FOLDER",
         help="continue the soak in this folder, after the runs that it has; not with --hours",
     )
+    hunt.add_options(soak)
     soak.add_argument("--quiet", action="store_true", help="print one line for each run, and the summary")
     machine.add_options(soak, "the soak")
     values.add_spark_master(soak)
@@ -59,6 +60,10 @@ def command(options: argparse.Namespace) -> int:
     """Execute a soak, and print and write its summary."""
     from onceproof.suite import soak, timed_soak
 
+    if getattr(options, "hunt", False):
+        return hunt.command(options)
+    if given := next((name for name in hunt.OPTIONS if getattr(options, name, None) is not None), None):
+        raise BadInput(f"--{given.replace('_', '-')}: allowed with --hunt")
     if options.hours and options.resume:
         raise BadInput("--resume: not with --hours; allowed with --count")
     wanted = options.scenarios or [paths.scenarios_dir() / "soak"]

@@ -19,8 +19,8 @@ from onceproof.report.timeline import Transaction
 
 ROWS_MAX, WORKERS_MAX = 50, 4
 _MARGIN_S = 0.05
-_WIDTH, _LEFT, _COLUMN_MIN, _TOP, _CHARACTER = 1100, 64, 150, 58, 6.7  # in pixels
-_HEIGHTS = {"message": 38, "mark": 26, "gap": 30}
+WIDTH, _LEFT, _COLUMN_MIN, TOP, _CHARACTER = 1100, 64, 150, 58, 6.7  # in pixels
+HEIGHTS = {"message": 38, "mark": 26, "gap": 30}
 _SIGKILL = -9
 
 
@@ -151,13 +151,13 @@ def _laid_out(items: Sequence[Message | Mark | int], workers: Sequence[int], sta
     arrows = [each for each in items if isinstance(each, Message)]
     for arrow in sorted(arrows, key=lambda each: (roles.index(each.role), each.brokers)):
         brokers.setdefault(_lifeline_of(arrow), set()).update(arrow.brokers)
-    column = max(_COLUMN_MIN, (_WIDTH - _LEFT) // len(brokers))
+    column = max(_COLUMN_MIN, (WIDTH - _LEFT) // len(brokers))
     width = _LEFT + column * len(brokers)
     places = {key: _LEFT + column * index + (40 if index == 0 else column // 2) for index, key in enumerate(brokers)}
-    rows, y = [], _TOP
+    rows, y = [], TOP
     for item in items:
         rows.append(row := _row(item, y, start, places, width))
-        y += _HEIGHTS[row.kind]
+        y += HEIGHTS[row.kind]
     lifelines = [Lifeline(x=places[key], name=key[0], brokers=", ".join(sorted(brokers[key]))) for key in brokers]
     return Diagram(about=about, width=width, height=y, lifelines=lifelines, rows=rows)
 

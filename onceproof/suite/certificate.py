@@ -6,6 +6,7 @@ smallest one without each of its faults: failures, runs, and the 95% interval of
 """
 
 import json
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -21,12 +22,17 @@ from onceproof.suite.smaller import document, named
 SCHEMA_VERSION = 1
 
 
-def write(done: Shrunk, *, seed: int, scenario_file: Path, certificate_file: Path) -> Scenario:
-    """Write both files, and return the scenario. Raises OSError when a file cannot be written."""
+def write(
+    done: Shrunk, *, seed: int, scenario_file: Path, certificate_file: Path, expect: Mapping[str, Any] | None = None
+) -> Scenario:
+    """Write both files, and return the scenario, which expects the finding or `expect`.
+
+    Raises OSError when a file cannot be written.
+    """
     smallest = done.smallest
-    expect = {"findings": [smallest.cls]} if smallest.found == {smallest.cls} else {"verdict": "invalid"}
+    finding = {"findings": [smallest.cls]} if smallest.found == {smallest.cls} else {"verdict": "invalid"}
     about = f"Shrunk from a run of {done.original.scenario.name} with seed {seed}: {smallest.says}."
-    made = named(smallest.scenario, about, expect)
+    made = named(smallest.scenario, about, expect or finding)
     head = f"# onceproof run {scenario_file.name} --seed {seed}\n\n"
     raw = document(made)
     raw["cluster"] = {**raw.get("cluster", {}), "version": made.cluster.version}  # whatever the default will be

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts import jars, versions
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.model.scenario import Scenario
@@ -49,3 +49,18 @@ def on_release(loaded: Scenario, kafka: str | None) -> Scenario:
     """Return the scenario on a Kafka release; None: on its own. Raises BadInput when there is no such release."""
     version = jars.release(kafka or loaded.cluster.version)
     return loaded.model_copy(update={"cluster": loaded.cluster.model_copy(update={"version": version})})
+
+
+def adjacent(loaded: Scenario, kafka: str) -> Scenario:
+    """Return a scenario whose upgrades go between a release and the one before it; any other one on that release."""
+    if not any(each.name == "upgrade" for each in loaded.faults):
+        return on_release(loaded, kafka)
+    newest, previous = loaded.newest_release, jars.before(kafka)
+    faults = tuple(
+        each.model_copy(update={"to": kafka if each.to == newest else previous}) if each.name == "upgrade" else each
+        for each in loaded.faults
+    )
+    if versions.numbers(previous)[:2] == versions.numbers(kafka)[:2] and faults[-1].name == "raise-feature":
+        faults = faults[:-1]  # a patch release has no new level
+    first = kafka if loaded.cluster.version == newest else previous
+    return on_release(loaded, first).model_copy(update={"faults": faults})

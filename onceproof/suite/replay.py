@@ -21,6 +21,7 @@ from onceproof.harness.model.scenario import Scenario, parse
 from onceproof.harness.record import results
 from onceproof.harness.record.results import Results
 from onceproof.suite import rates
+from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.runner import Runner
 from onceproof.suite.smaller import document
 
@@ -118,9 +119,21 @@ def class_of(folder: Path, wanted: str | None) -> str:
 
 
 class Replayer:
-    """Plays scenarios with a runner. Only the last run that found the class keeps its folder."""
+    """Plays scenarios with a runner. Only the last run that found the class keeps its folder.
 
-    def __init__(self, runner: Runner, *, cls: str, seed: int, say: Callable[[str], None]) -> None:
+    `read` returns the results in which the class is looked for.
+    """
+
+    def __init__(
+        self,
+        runner: Runner,
+        *,
+        cls: str,
+        seed: int,
+        say: Callable[[str], None],
+        read: Callable[[FinishedRun], Results] = lambda finished: finished.results,
+    ) -> None:
+        self._read = read
         self._runner, self._cls, self._seed, self._say = runner, cls, seed, say
         self.runs = 0
         self.last_failure: Path | None = None
@@ -129,11 +142,11 @@ class Replayer:
         """Execute one run, and say how it ended."""
         self.runs += 1
         finished = self._runner.run(scenario, self._seed)
-        judged = finished.results
+        judged = self._read(finished)
         obsolete: Path | None = finished.run.folder
         if any(finding.cls == self._cls for finding in judged.findings):
             self.last_failure, obsolete = finished.run.folder, self.last_failure
         if obsolete is not None:
             shutil.rmtree(obsolete, ignore_errors=True)
-        self._say(f"run {self.runs}: {len(scenario.faults)} faults: {judged.headline}")
+        self._say(f"run {self.runs}: {len(scenario.faults)} faults: {finished.results.headline}")
         return judged

@@ -68,7 +68,7 @@ class Runner:
 
     def __exit__(self, *_: object) -> None:
         with self.progress:
-            self._keep_clusters_of(())
+            self.keep_clusters_of(())
 
     def check(self, scenarios: Mapping[str, Scenario], *, dry_run: bool = False) -> None:
         """Make the folder, and raise as `preflight` does if it, the machine or a scenario cannot be used.
@@ -90,7 +90,7 @@ class Runner:
 
     def run(self, scenario: Scenario, seed: int, *, samples_max: int = SAMPLES_MAX) -> FinishedRun:
         """Execute and judge one run, whose findings have up to `samples_max` samples. Raises as `prepare` does."""
-        self._keep_clusters_of([(scenario, seed)])
+        self.keep_clusters_of([(scenario, seed)])
         run = self.prepare(scenario, seed)
         run.samples_max = samples_max
         with self._naming_if_interrupted(run):
@@ -130,7 +130,7 @@ class Runner:
                 if skip is not None and skip(scenario):
                     continue
                 if isinstance(jobs, Sequence) and len(jobs) > 1:
-                    self._keep_clusters_of(jobs[number:])
+                    self.keep_clusters_of(jobs[number:])
                     self.progress.say(_how_far(number, len(jobs), time.monotonic() - began))
                 try:
                     run = self.prepare(scenario, seed)
@@ -168,7 +168,7 @@ class Runner:
         with ExitStack() as steps:  # in reverse order, and each even if another raises
             steps.callback(pending.close)
             steps.callback(pending.finish)
-            steps.callback(self._keep_clusters_of, ())
+            steps.callback(self.keep_clusters_of, ())
             pending.start()
 
     def prepare(self, scenario: Scenario, seed: int) -> Run:
@@ -226,7 +226,8 @@ class Runner:
         self.progress.phase("down")
         return dict(self.progress.seconds)
 
-    def _keep_clusters_of(self, jobs: Iterable[Job]) -> None:
+    def keep_clusters_of(self, jobs: Iterable[Job]) -> None:
+        """Remove the clusters that these jobs do not need, unless they are shared."""
         if self.shared_clusters is None:
             self._clusters.keep_only(scenario.cluster for scenario, _ in jobs)
 

@@ -69,6 +69,7 @@ def steps(scenario: Scenario) -> Iterator[tuple[str, Scenario]]:
     faults, work = raw["faults"], dict(raw.get("workload", {}))
     whole = scenario.workload
     found: list[tuple[str, dict[str, Any] | None]] = [
+        *_plainer(raw),
         ("faults begin earlier", _earlier(raw)),
         ("faults last half as long", _shorter(raw, scenario)),
         ("earlier transactions", _sooner(raw)),
@@ -77,8 +78,18 @@ def steps(scenario: Scenario) -> Iterator[tuple[str, Scenario]]:
         ("half the records", _less(raw, "records", whole.records, _RECORDS_MIN)),
     ]
     for says, made in found:
-        if made is not None and faults and (smaller := scenario_of(made)) is not None:
+        if made is not None and (faults or whole.mix) and (smaller := scenario_of(made)) is not None:
             yield says, smaller
+
+
+def _plainer(raw: Mapping[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yield the scenario without each part of its ageing, and without each kind of random transaction."""
+    cluster, work = raw.get("cluster", {}), raw.get("workload", {})
+    for part in (each for each in cluster.get("aged", ()) if each != "segments"):  # which other parts bring along
+        aged = [each for each in cluster["aged"] if each != part]
+        yield f"without the ageing of {part}", {**raw, "cluster": {**cluster, "aged": aged}}
+    for key in work.get("mix", ()):
+        yield f"without mix.{key}", {**raw, "workload": {**work, "mix": {**work["mix"], key: 0.0}}}
 
 
 def _earlier(raw: Mapping[str, Any]) -> dict[str, Any] | None:

@@ -40,10 +40,11 @@ from onceproof.harness.model.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.services import ServiceSpec
-from onceproof.harness.model.spec import ClusterSpec, FaultSpec, RandomSpec, When, WorkloadSpec
+from onceproof.harness.model.spec import ClusterSpec, FaultSpec, MixSpec, RandomSpec, When, WorkloadSpec
 from onceproof.harness.record import balance, events, examination, exploration, results, tables
 from onceproof.report import documents
 from onceproof.report.table import Table
+from onceproof.suite.hunt import state
 from onceproof.suite.matrix import Cell
 from onceproof.verifiers.evidence.check import Check
 
@@ -53,6 +54,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "Top level": Scenario,
     "[cluster]": ClusterSpec,
     "[workload]": WorkloadSpec,
+    "[workload.mix]": MixSpec,
     "[app]": AppSpec,
     "[app.java]": JavaSpec,
     "[app.python]": PythonSpec,
@@ -91,6 +93,10 @@ _DOCUMENTS: Mapping[str, type] = {
     "A partition of a window": examination.OffsetRange,
     "`explore`": exploration.Exploration,
     "A cell of `explore`": exploration.Cell,
+    "`soak --hunt`": state.Hunt,
+    "A run of a hunt": state.HuntRun,
+    "A result of a hunt": state.HuntResult,
+    "The triage of a result": state.Triage,
 }
 _LIST_MAX = 5  # keys of a nested table that are named where the table is used
 _PATTERN_MAX = 26

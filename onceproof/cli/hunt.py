@@ -1,0 +1,86 @@
+"""The command `onceproof soak --hunt`: search a Kafka release for bugs that no scenario describes."""
+
+from __future__ import annotations
+
+import argparse
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
+
+from onceproof.cli import commands, machine, scenarios, values
+from onceproof.harness.artifacts import jars
+from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
+from onceproof.harness.base.errors import BadInput
+
+if TYPE_CHECKING:
+    from onceproof.suite.hunt.state import Hunt
+
+_MINUTES = 30
+OPTIONS = ("kafka", "previous", "minutes", "triage_minutes")
+
+
+def add_options(soak: argparse.ArgumentParser) -> None:
+    """Add `--hunt` and its options."""
+    soak.add_argument("--hunt", action="store_true", help="draw the scenarios too, and search a release for bugs")
+    soak.add_argument("--kafka", metavar="VERSION", help=f"with --hunt: {values.KAFKA} (default: {DEFAULT_KAFKA})")
+    soak.add_argument(
+        "--previous",
+        metavar="VERSION",
+        help="with --hunt: the release to upgrade from and to compare with (default: the one before)",
+    )
+    soak.add_argument(
+        "--minutes",
+        type=values.positive,
+        metavar="N",
+        help=f"with --hunt: search for so long, counting what is resumed (default: {_MINUTES})",
+    )
+    soak.add_argument(
+        "--triage-minutes",
+        type=values.between(0, 10_000),
+        metavar="N",
+        help="with --hunt: then repeat and shrink new results for at most so long (default: as --minutes)",
+    )
+
+
+def command(options: argparse.Namespace) -> int:
+    """Search, triage and write up. The exit status is 1 for something new, and else 3 for a run that is undecided."""
+    from onceproof.suite.hunt import search, triage, write_up
+
+    for name, given in (("a scenario", options.scenarios), ("--count", options.count), ("--hours", options.hours)):
+        if given:
+            raise BadInput(f"{name}: not with --hunt, which draws its scenarios; allowed: --kafka, --minutes")
+    machine.check(options)
+    hunt, alone, minutes = _hunt(options), machine.alone(options), options.minutes or _MINUTES
+    folder = options.resume or options.runs / f"hunt-{hunt.kafka}-{datetime.now(UTC):%Y%m%dT%H%M%S}"
+    runner, say = scenarios.runner(options, folder, silent=alone), (lambda _: None) if alone else commands.say
+    runner.check({})
+    hunt.write(folder)
+    say(f"hunting on Kafka {hunt.kafka}, whose previous release is {hunt.previous}; `--resume {folder}` continues")
+    try:
+        with runner:
+            if search.search(runner, hunt, minutes=minutes, say=say):
+                limit = minutes if options.triage_minutes is None else options.triage_minutes
+                triage.triage(runner, hunt, minutes=limit, say=say)
+    finally:
+        page = write_up.write(hunt, folder)
+    rows = write_up.rows(hunt)
+    for signature, kind, _, first, releases in rows:
+        say(f"{kind}: {signature} (after {first}; {releases})")
+    say(f"{hunt.headline}\nwrite-up: {page}")
+    status = commands.FAILED if hunt.of_kind("undecided") or not hunt.runs else commands.AS_EXPECTED
+    status = commands.NOT_AS_EXPECTED if hunt.of_kind("new") else status
+    machine.write_json(options, hunt.model_dump(mode="json"))
+    summary = machine.Summary(headline=hunt.headline, good=not status, heads=write_up.HEADS, rows=rows)
+    machine.write_summary(options, summary)
+    return status
+
+
+def _hunt(options: argparse.Namespace) -> Hunt:
+    from onceproof.suite.hunt import search, state
+
+    if not options.resume:
+        return search.new_hunt(options.kafka or DEFAULT_KAFKA, options.previous, seed=options.seed)
+    hunt = state.read(options.resume)
+    for name in ("kafka", "previous"):
+        if (given := getattr(options, name)) and jars.release(given) != getattr(hunt, name):
+            raise BadInput(f"--{name}: {given}; allowed with --resume {options.resume}: {getattr(hunt, name)}")
+    return hunt

@@ -1,0 +1,136 @@
+"""What a hunt has done and found so far: the file hunt.json, from which it is resumed and written up."""
+
+from pathlib import Path
+from typing import Annotated, Literal
+
+from pydantic import BaseModel, ConfigDict, Field, TypeAdapter
+
+from onceproof.harness.artifacts import versions
+from onceproof.harness.base import files
+from onceproof.harness.base.text import counted
+from onceproof.harness.record import documents
+
+SCHEMA_VERSION = 1
+FILE = "hunt.json"
+Kind = Literal["new", "undecided", "known bug", "documented limit"]
+Name = Annotated[str, Field(pattern=r"^([a-z0-9][\w.-]*)?$")]  # in the hunt's folder
+Version = Annotated[str, Field(pattern=f"^{versions.VERSION}$")]
+
+
+class _Model(BaseModel):
+    model_config = ConfigDict(extra="forbid")
+
+
+class HuntRun(_Model):
+    """One run of the search.
+
+    - `seed`: its seed.
+    - `ingredients`: what was drawn for it.
+    - `headline`: its verdict in one line.
+    - `signatures`: the results that it has shown.
+    - `novel`: the ingredients that led to a combination that no earlier run had.
+    - `transactions`: how many transactions its workers ended.
+    - `folder`: the name of its folder; empty if that was removed.
+    """
+
+    seed: int
+    ingredients: list[str]
+    headline: str
+    signatures: list[str]
+    novel: list[str]
+    transactions: int
+    folder: Name
+
+
+class Triage(_Model):
+    """What repeating a new result has shown.
+
+    - `repeats`: how often the plan of its run shows it again.
+    - `shrinking`: how far that plan was shrunk.
+    - `scenario`: the file of the smallest plan, in the hunt's folder; empty if it did not repeat.
+    - `age`: whether the previous release has it too.
+    - `previous`: the runs on the previous release, in words.
+    """
+
+    repeats: str
+    shrinking: str = ""
+    scenario: Name = ""
+    age: Literal["regression", "old bug", "not known"] = "not known"
+    previous: str = ""
+
+
+class HuntResult(_Model):
+    """All that has one signature.
+
+    - `signature`: the name of a known bug or limit, or the symptom without its numbers.
+    - `kind`: what it is. `undecided` is a run that onceproof could not judge.
+    - `says`: the symptom in its example.
+    - `minutes`: how long the search had taken when it was first seen.
+    - `runs`: how many runs of the search have shown it.
+    - `folder`: the name of the folder of its example, which is the run with the fewest faults.
+    - `faults`: the number of these faults.
+    - `command`: the command that repeats that run.
+    - `triage`: null unless it is new, and was repeated.
+    """
+
+    signature: str
+    kind: Kind
+    says: str
+    minutes: float
+    runs: int
+    folder: Name
+    faults: int
+    command: str
+    triage: Triage | None = None
+
+
+class Hunt(_Model):
+    """A hunt on one release.
+
+    - `schema_version`: the version of this document.
+    - `kafka`: the release.
+    - `previous`: the release before it.
+    - `seed`: the seed of the first run.
+    - `seconds`: how long it has searched, without triage.
+    - `runs`: its runs.
+    - `results`: what they have shown, by signature.
+    - `coverage`: how often each combination of path, API, delay, transaction state and answer was seen.
+    - `avoided`: ingredients that are no longer drawn together, since they lead to a known bug.
+    """
+
+    schema_version: int = SCHEMA_VERSION
+    kafka: Version
+    previous: Version
+    seed: int
+    seconds: float = 0.0
+    runs: list[HuntRun] = []
+    results: dict[str, HuntResult] = {}
+    coverage: dict[str, int] = {}
+    avoided: list[list[str]] = []
+
+    def of_kind(self, kind: Kind) -> list[HuntResult]:
+        """Return the results of a kind, in the order in which they were found."""
+        return [each for each in self.results.values() if each.kind == kind]
+
+    @property
+    def headline(self) -> str:
+        """The outcome in one line."""
+        nouns: dict[Kind, str] = {
+            "new": "new result",
+            "undecided": "undecided result",
+            "known bug": "known bug",
+            "documented limit": "documented limit",
+        }
+        found = [counted(len(each), noun) for kind, noun in nouns.items() if (each := self.of_kind(kind))]
+        said = ", ".join(found if self.of_kind("new") else ["nothing new", *found])
+        return f"Kafka {self.kafka}: {said}, in {counted(len(self.runs), 'run')} and {self.seconds / 60:.0f} min"
+
+    def write(self, folder: Path) -> None:
+        """Replace the file in a folder."""
+        files.write(folder / FILE, self.model_dump_json(indent=1) + "\n")
+
+
+def read(folder: Path) -> Hunt:
+    """Return the hunt in a folder. Raises BadInput when there is none, or a damaged one."""
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="`onceproof soak --hunt` writes it")
+    return documents.parse(folder / FILE, raw, TypeAdapter(Hunt))

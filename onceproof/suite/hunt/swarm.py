@@ -1,0 +1,63 @@
+"""Choose the ingredients of one run: a few of many, and rather those that the hunt has seen little of.
+
+Leaving most ingredients out of each run finds more than using all of them always, since they get in each other's way
+(Groce and others, "Swarm Testing", 2012). An ingredient loses weight with each run that had it. A run counts less if
+the ingredient reached a new combination in it, or if it had another transaction version.
+"""
+
+import random
+from collections.abc import Iterable, Mapping
+
+from onceproof.suite.hunt.state import Hunt
+
+PROTOCOL = "transaction version"
+_NOVEL, _OTHER = 0.6, 0.3
+
+
+class Swarm:
+    """The choices for the run with this seed. `chosen` has the ingredients so far, as `slot: option`."""
+
+    def __init__(self, hunt: Hunt, seed: int, unjudged: Iterable[list[str]] = ()) -> None:
+        """`unjudged` has the ingredients of runs that the hunt does not have yet."""
+        self._earlier = [(each.ingredients, each.novel) for each in hunt.runs] + [(each, []) for each in unjudged]
+        self._hunt, self.dice = hunt, random.Random(f"hunt {seed}")
+        self.chosen: list[str] = []
+
+    def one(self, slot: str, shares: Mapping[str, float]) -> str:
+        """Choose an option that this run does not have yet, and return it; empty if none is left.
+
+        Over many runs, each is chosen about in proportion to its share. An empty option leaves the slot out.
+        """
+        allowed = {each: share for each, share in shares.items() if share and self._allowed(f"{slot}: {each}")}
+        if not allowed:
+            return ""
+        most = max(allowed.values())
+        weights = [share / (1 + self._worn(slot, each) * most / share) ** 3 for each, share in allowed.items()]
+        [option] = self.dice.choices(list(allowed), weights)
+        self.add(slot, option)
+        return option
+
+    def maybe(self, slot: str, option: str, share: float) -> bool:
+        """Choose an ingredient in this share of the runs, and return whether this one has it."""
+        if chosen := self.dice.random() < share and self._allowed(f"{slot}: {option}"):
+            self.add(slot, option)
+        return chosen
+
+    def add(self, slot: str, option: str) -> None:
+        """Record an ingredient that follows from others."""
+        self.chosen += [f"{slot}: {option}"] * bool(option)
+
+    def _allowed(self, ingredient: str) -> bool:
+        together = {*self.chosen, ingredient}
+        avoided = any(ingredient in each and together.issuperset(each) for each in self._hunt.avoided)
+        return ingredient not in self.chosen and not avoided
+
+    def _worn(self, slot: str, option: str) -> float:
+        """Return how much the hunt has seen of an option, in runs that are like this one."""
+        ingredient, worn = f"{slot}: {option}", 0.0
+        protocol = {each for each in self.chosen if each.startswith(PROTOCOL)}
+        for ingredients, novel in self._earlier:
+            left_out = not any(each.startswith(f"{slot}: ") for each in ingredients)
+            if ingredient in ingredients or (left_out and not option):
+                worn += (1 if protocol.issubset(ingredients) else _OTHER) * (_NOVEL if ingredient in novel else 1)
+        return worn

@@ -1,0 +1,97 @@
+"""Triage the new results of a hunt: repeat each, shrink its plan, and try that plan on the previous release."""
+
+import re
+import shlex
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+
+from onceproof.harness.base.text import counted
+from onceproof.harness.model.scenario import Scenario
+from onceproof.harness.record.results import Finding, Results
+from onceproof.suite import certificate, lookup, rates, replay
+from onceproof.suite.finished_run import FinishedRun
+from onceproof.suite.hunt import known
+from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.hunt.state import Hunt, HuntResult, Triage
+from onceproof.suite.replay import Replayer, Trials
+from onceproof.suite.runner import Runner
+from onceproof.suite.shrink import Bounds, Shrunk, shrink
+
+_SHRINKING = 0.75  # the share of a result's time; the rest is for the previous release
+Say = Callable[[str], None]
+
+
+def triage(runner: Runner, hunt: Hunt, *, minutes: float, say: Say) -> None:
+    """Triage the new results that have no triage yet. They share so many minutes, after which no run starts."""
+    end = time.monotonic() + minutes * 60
+    waiting = [each for each in hunt.of_kind("new") if each.triage is None]
+    for number, result in enumerate(waiting):
+        if (seconds := (end - time.monotonic()) / (len(waiting) - number)) <= 0:
+            return
+        say(f"triage {number + 1} of {len(waiting)}, for {seconds / 60:.0f} min: {result.signature}")
+        result.triage = _of_result(runner, hunt, result, seconds, say)
+        hunt.write(runner.folder)
+
+
+def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, say: Say) -> Triage:
+    end, run = time.monotonic() + seconds, RunEvidence(runner.folder / result.folder)
+    planned, seed = replay.plan_of(run.folder)
+    player = partial(Replayer, runner, cls=result.signature, seed=seed, say=say, read=_by_signature)
+    play, bounds = player(), Bounds(minutes=round(seconds * _SHRINKING / 60, 1))
+    done = shrink(planned, cls=result.signature, cones=_cones(run), play=play, bounds=bounds, say=say)
+    if done.interrupted:
+        raise KeyboardInterrupt
+    found = Triage(repeats=done.original.says)
+    if play.last_failure is None:
+        return found
+    file = runner.folder / f"{re.sub('[^a-z0-9]+', '-', result.signature.lower())[:80]}.toml"
+    sighting = known.sightings(RunEvidence(play.last_failure))[result.signature]
+    expect = {"commit_under_fault": False, **sighting.symptom.expect}
+    certificate.write(done, seed=seed, scenario_file=file, certificate_file=file.with_suffix(".json"), expect=expect)
+    result.folder, result.faults = play.last_failure.name, len(done.smallest.scenario.faults)
+    result.says, result.command = sighting.symptom.says, f"onceproof run {shlex.quote(str(file))} --seed {seed}"
+    ended = f", when the search ended after {done.cut_short}" if done.cut_short else ""
+    found.shrinking = f"{result.faults} of {counted(len(planned.faults), 'fault')} left{ended}; {done.smallest.says}"
+    found.scenario = file.name
+    if before := _on_previous(done.smallest.scenario, hunt):
+        _, found.previous = runner.refusals([done.smallest.scenario, before])
+        if not found.previous:
+            _compare(found, Trials(scenario=before, cls=result.signature), done, player(), end)
+    else:
+        found.previous = "its plan upgrades from that release"
+    return found
+
+
+def _compare(found: Triage, trials: Trials, done: Shrunk, play: Replayer, end: float) -> None:
+    """Run on the previous release until the result shows, or so often that it would have shown."""
+    needed = rates.passes_needed(done.smallest.failures / (done.smallest.runs + 1))
+    trials.play(play)
+    while not trials.failures and trials.passes < needed and time.monotonic() < end:
+        trials.play(play)
+    found.previous = trials.says
+    found.age = "old bug" if trials.failures else "regression" if trials.passes >= needed else "not known"
+
+
+def _by_signature(finished: FinishedRun) -> Results:
+    """Return the results of a run with a finding for each signature, so that stalls and errors are shrunk too."""
+    found = known.sightings(RunEvidence(finished.run.folder))
+    findings = [Finding(cls=signature, count=1, says=each.symptom.says) for signature, each in found.items()]
+    return replace(finished.results, findings=findings)
+
+
+def _cones(run: RunEvidence) -> list[set[int]]:
+    """Return the sets of faults to try first: all but `late-requests`, and those of these that took a request."""
+    specs = [each.spec for each in run.plan.faults]
+    late = {specs.index(each.fault) for each in run.late}
+    return [{number for number, spec in enumerate(specs) if spec.name != "late-requests"}, late]
+
+
+def _on_previous(scenario: Scenario, hunt: Hunt) -> Scenario | None:
+    """Return a scenario with the brokers and the Java client of the previous release; None if it begins on that."""
+    if scenario.cluster.version != hunt.kafka:
+        return None
+    client = scenario.workload.client.replace(f"java=={hunt.kafka}", f"java=={hunt.previous}")
+    work = scenario.workload.model_copy(update={"client": client})
+    return lookup.on_release(scenario, hunt.previous).model_copy(update={"workload": work})

@@ -1,0 +1,109 @@
+"""Write up a hunt as one page: summary, what was tested and covered, each result with its history, and limits."""
+
+from collections import Counter
+from contextlib import suppress
+from dataclasses import dataclass, field
+from importlib.metadata import version
+from pathlib import Path
+from typing import get_args
+
+from onceproof.harness.base import files
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.bug import FixedSpec
+from onceproof.report import pages
+from onceproof.report.sequence import Diagram
+from onceproof.report.table import Link, Row, Table
+from onceproof.suite.hunt import excerpt, known
+from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.hunt.known import Known
+from onceproof.suite.hunt.state import Hunt, HuntResult, Kind
+
+PAGE = "hunt.html"
+HEADS = ("result", "what it is", "runs", "first seen after", "releases")
+_KNOWN = {each.name: each for each in known.KNOWN}
+_ERRORS_MAX = 5
+
+
+@dataclass(kw_only=True)
+class _Section:
+    result: HuntResult
+    known: Known | None
+    releases: str
+    client: str = ""
+    history: list[excerpt.Step] = field(default_factory=list)
+    diagram: Diagram | None = None
+    errors: list[str] = field(default_factory=list)
+
+
+def rows(hunt: Hunt) -> list[tuple[str, ...]]:
+    """Return a row below `HEADS` for each result, the new ones first."""
+    return [
+        (each.signature, each.kind, str(each.runs), f"{each.minutes:g} min", _releases(hunt, each))
+        for each in _ordered(hunt)
+    ]
+
+
+def write(hunt: Hunt, folder: Path) -> Path:
+    """Write the page into the hunt's folder, and return its path."""
+    summary = [Row([Link(name, f"#result-{number}"), *rest]) for number, (name, *rest) in enumerate(rows(hunt), 1)]
+    slots: dict[str, list[str]] = {}
+    for ingredient, count in sorted(Counter(each for run in hunt.runs for each in run.ingredients).items()):
+        slot, _, option = ingredient.partition(": ")
+        slots.setdefault(slot, []).append(f"{option} ({count})")
+    covered = [(*name.split(" | "), str(count)) for name, count in sorted(hunt.coverage.items())]
+    runs = [
+        (Link(str(each.seed), each.folder and f"{each.folder}/report.html"), each.headline, "; ".join(each.signatures))
+        for each in hunt.runs
+    ]
+    template = pages.environment().get_template("hunt.html.j2")
+    page = template.render(
+        hunt=hunt,
+        onceproof=version("onceproof"),
+        style=pages.text("style.css"),
+        verdicts=Counter(each.headline.partition(":")[0] for each in hunt.runs),
+        summary=Table(HEADS, summary).html(),
+        sections=[_section(hunt, each, folder) for each in _ordered(hunt)],
+        ingredients=Table(("kind", "ingredients (runs)"), [(k, "; ".join(v)) for k, v in slots.items()]).html(),
+        coverage=Table(("path", "API", "what happened", "state on arrival", "answer", "requests"), covered).html(),
+        runs=Table(("seed", "verdict", "results"), runs).html(),
+    )
+    files.write(folder / PAGE, page)
+    return folder / PAGE
+
+
+def _ordered(hunt: Hunt) -> list[HuntResult]:
+    return [each for kind in get_args(Kind) for each in hunt.of_kind(kind)]
+
+
+def _section(hunt: Hunt, result: HuntResult, folder: Path) -> _Section:
+    section = _Section(result=result, known=_KNOWN.get(result.signature), releases=_releases(hunt, result))
+    with suppress(BadInput):  # the page then says that the run's folder cannot be read
+        run = RunEvidence(folder / result.folder)
+        in_force = run.described.get("transaction.version", "not known")
+        section.client = f"{run.plan.scenario.workload.client}, transaction version {in_force}"
+        if sighting := known.sightings(run).get(result.signature):
+            section.history = excerpt.steps(run, sighting)
+            section.diagram = excerpt.diagram(section.history)
+            # First those with a stack trace: the others are answers that Kafka means to give.
+            errors = sorted({each.exception: each for each in run.errors}.values(), key=lambda each: not each.frame)
+            section.errors = list(map(str, errors[:_ERRORS_MAX])) * (sighting.symptom.kind != "finding")
+    return section
+
+
+def _releases(hunt: Hunt, result: HuntResult) -> str:
+    if entry := _KNOWN.get(result.signature):
+        fixed = "; nor with ".join(map(_fixed, entry.bug.fixed))
+        return f"{hunt.kafka}; not with {fixed}" if fixed else f"{hunt.kafka}; no fix is known"
+    if result.triage is None or not result.triage.previous:
+        return f"{hunt.kafka}; not tried on {hunt.previous}"
+    return {
+        "old bug": f"{hunt.kafka} and {hunt.previous}: an old bug",
+        "regression": f"{hunt.kafka}, and not {hunt.previous}: a regression",
+        "not known": f"{hunt.kafka}; undecided for {hunt.previous}",
+    }[result.triage.age]
+
+
+def _fixed(spec: FixedSpec) -> str:
+    versions = " or ".join(map(str, spec.transaction_version))
+    parts = {"Kafka": spec.kafka, "the client": f"{spec.client or ''}{spec.client_version}"}
+    return " and ".join(f"{what} {each}" for what, each in (parts | {"transaction version": versions}).items() if each)

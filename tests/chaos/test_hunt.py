@@ -1,0 +1,53 @@
+"""The parts of a hunt on a real cluster."""
+
+import pytest
+
+from onceproof.harness.model import scenario
+from onceproof.suite.hunt import known, search, triage, write_up
+from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.runner import Runner
+
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
+
+
+def drawn(faults, **work):
+    work = {"records": 1_000, "records_per_s": 300, "partitions": 2, **work}
+    return scenario.parse({"name": "hunt", "about": "A test.", "workload": work, "faults": faults}, where="a test")
+
+
+def late(path, api, how, lasts_s=10):
+    return {"name": "late-requests", "path": path, "api": api, "how": [how], "at_s": 0, "lasts_s": lasts_s}
+
+
+def test_random_transactions_are_valid_under_harmless_delays_on_each_path(tmp_path):
+    faults = [
+        late("clients", "EndTxn", "answer-lost"),
+        late("brokers", "WriteTxnMarkers", "answer-held"),
+        late("controllers", "BrokerHeartbeat", "reset"),
+        late("clients", "Produce", "held"),
+        {"name": "move-leaders", "topic": "output", "at_s": 1},
+    ]
+    mix = dict.fromkeys(("aborts", "empty", "splits", "seeks"), 0.2)
+    with Runner(folder=tmp_path) as runner:
+        run = RunEvidence(runner.run(drawn(faults, name="scatter", client="java", mix=mix), 1).run.folder)
+    assert (run.results.headline, run.results.reasons) == ("valid", [])
+    assert {each.how for each in run.late if each.answer == "ok"} == {"answer-lost", "answer-held", "reset", "held"}
+    assert {each.outcome for each in run.transactions} >= {"committed", "aborted"}
+
+
+def test_a_bug_that_is_not_known_is_shrunk_and_tried_on_the_previous_release(tmp_path, monkeypatch):
+    monkeypatch.setattr(known, "KNOWN", ())
+    hunt = search.new_hunt("4.3.1", "4.2.1", seed=1)
+    held = {"name": "hold-request", "target": "worker-0", "api": "Produce"}
+    held |= {"when": {"worker": 0, "phase": "begun", "count": 4}, "until": {"worker": 0, "phase": "polled", "count": 5}}
+    work = {"name": "copy", "workers": 1, "partitions": 1, "request_timeout_ms": 1_000, "observer": False}
+    with Runner(folder=tmp_path) as runner:
+        first = runner.run(drawn([held, late("clients", "Heartbeat", "answer-held", 2)], **work), 1)
+        search.add(hunt, RunEvidence(first.run.folder), [])
+        triage.triage(runner, hunt, minutes=3, say=print)
+    [result] = hunt.of_kind("new")
+    assert result.triage.age == "old bug"
+    smallest = scenario.load(tmp_path / result.triage.scenario)
+    assert [each.name for each in smallest.faults] == ["hold-request"]
+    assert smallest.expect.client_error.code == "OUT_OF_ORDER_SEQUENCE_NUMBER"
+    assert "4.3.1 and 4.2.1: an old bug" in write_up.write(hunt, tmp_path).read_text()

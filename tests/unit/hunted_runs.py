@@ -1,0 +1,44 @@
+"""What a hunt reads of recorded runs, in hunted_runs.tar.xz. To add or replace one:
+
+python -m tests.unit.hunted_runs NAME=RUN_FOLDER ...
+"""
+
+import io
+import json
+import re
+import sys
+import tarfile
+from pathlib import Path
+
+from tests.unit.mistaken_runs import DOCUMENTS, content
+
+ARCHIVE = Path(__file__).with_suffix(".tar.xz")
+ERROR = re.compile(r"^\[\S+ \S+\] (?:ERROR|FATAL) .*\n(?:[^\[].*\n){0,2}", re.MULTILINE)
+
+
+def files(folder):
+    command = json.dumps(json.loads((folder / "results.json").read_text())["command"]).encode()
+    states = [each for each in folder.glob("tables/**/*.parquet") if "states" in str(each) and each.is_file()]
+    for path in (*(folder / name for name in DOCUMENTS), *states):
+        yield path, content(path, folder).replace(command, b'"onceproof run hunt.toml"')
+    for path in folder.glob("cluster/broker*.log"):
+        errors = "".join(ERROR.findall(path.read_text())[:50])
+        yield path, re.sub(r"/\S+/data/", "data/", errors).encode()
+
+
+def freeze(runs):
+    kept = {}
+    if ARCHIVE.exists():
+        with tarfile.open(ARCHIVE) as old:
+            kept = {each.name: old.extractfile(each).read() for each in old if each.name.split("/")[0] not in runs}
+    for name, folder in runs.items():
+        kept |= {f"{name}/{path.relative_to(folder)}": data for path, data in files(Path(folder))}
+    with tarfile.open(ARCHIVE, "w:xz") as archive:
+        for name, data in sorted(kept.items()):
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            archive.addfile(member, io.BytesIO(data))
+
+
+if __name__ == "__main__":
+    freeze(dict(each.split("=", 1) for each in sys.argv[1:]))

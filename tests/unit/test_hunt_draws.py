@@ -1,0 +1,116 @@
+"""The scenarios that a hunt draws, and the transactions that a worker draws."""
+
+from collections import Counter
+
+import pytest
+
+from onceproof.harness.base import paths
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model import plan, scenario
+from onceproof.harness.model.workload import Source
+from onceproof.suite import lookup, smaller
+from onceproof.suite.hunt import ingredients
+from onceproof.suite.hunt.state import Hunt, HuntRun
+from onceproof.suite.hunt.swarm import Swarm
+from onceproof.workloads.clients import Batch
+from onceproof.workloads.processes.mix import Mix
+
+
+def ran(chosen, novel=()):
+    return HuntRun(seed=0, ingredients=chosen, headline="", signatures=[], novel=[*novel], transactions=0, folder="")
+
+
+def drawn(count, kafka="4.4.0", previous="4.3.1", **keys):
+    hunt = Hunt(kafka=kafka, previous=previous, seed=1, **keys)
+    for number in range(count):
+        each, chosen = ingredients.draw(hunt, number)
+        hunt.runs.append(ran(chosen))
+        yield each, chosen
+
+
+def test_a_seed_draws_the_same_runs():
+    assert list(drawn(8)) == list(drawn(8))
+
+
+def test_sixty_runs_have_every_kind_of_ingredient_and_each_has_few():
+    runs = list(drawn(60))
+    faults = [fault for each, _ in runs for fault in each.faults]
+    assert {each.name for each in faults} >= {"power-failure", "upgrade", "move-leaders", "add-partitions", "partition"}
+    late = {(each.path, each.api) for each in faults if each.name == "late-requests"}
+    assert late >= {("brokers", api) for api in ("WriteTxnMarkers", "AddPartitionsToTxn", "Fetch")}
+    assert late >= {("controllers", "AlterPartition"), ("clients", "EndTxn"), ("clients", "Produce")}
+    chosen = {name for _, names in runs for name in names}
+    assert chosen >= {"transaction version: 1", "transaction version: 2", "group protocol: consumer", "age: compaction"}
+    assert max(len(names) for _, names in runs) < len(chosen) / 3
+    assert not any(each.when for each in faults)
+
+
+def test_an_old_release_gets_no_consumer_protocol_and_a_candidate_a_published_client():
+    assert {each.workload.group_protocol for each, _ in drawn(20, "3.7.0", "3.6.2")} == {"classic"}
+    runs = [each for each, _ in drawn(30, "4.5.0+3f9c01ab", "4.4.0")]
+    assert {each.workload.client for each in runs} == {"java==4.4.0", "java==3.9.2", "librdkafka"}
+    assert {each.cluster.version for each in runs} == {"4.5.0+3f9c01ab", "4.4.0"}
+
+
+def test_what_is_avoided_is_drawn_apart_only():
+    avoided = {"transaction version: 1", "reset: EndTxn of clients"}
+    together = Counter(frozenset(avoided.intersection(chosen)) for _, chosen in drawn(60, avoided=[[*avoided]]))
+    assert sorted(map(len, together)) == [0, 1, 1]
+
+
+def test_what_was_not_seen_is_favoured_and_then_what_has_led_to_something_new():
+    hunt = Hunt(kafka="4.4.0", previous="4.3.1", seed=1, runs=[ran(["x: dull", "x: novel"], ["x: novel"])])
+    chosen = Counter(Swarm(hunt, seed).one("x", {"dull": 1, "novel": 1, "unseen": 1}) for seed in range(500))
+    assert [name for name, _ in chosen.most_common()] == ["unseen", "novel", "dull"]
+
+
+def mix(**shares):
+    return Mix({"mix": shares, "transaction_timeout_ms": 4_000, "seed": 1, "worker": 0, "incarnation": 1})
+
+
+def test_split_and_empty_transactions_have_each_record_once_and_in_order():
+    records = [Source(partition=p, offset=o, key=b"", value=b"") for o in range(5, 9) for p in (0, 2)]
+    batch, dice, sizes = Batch(records=records, ranges={0: (5, 9), 2: (5, 9)}), mix(splits=0.9, empty=0.5), set()
+    for _ in range(200):
+        at = {0: 5, 2: 5}
+        for part in dice.parts(batch):
+            sizes.add(len(part.records))
+            for number, (first, after) in part.ranges.items():
+                assert first == at[number]
+                assert [each.offset for each in part.records if each.partition == number] == [*range(first, after)]
+                at[number] = after
+        assert at == {0: 9, 2: 9}
+    assert sizes == set(range(9))
+
+
+def test_without_a_mix_not_even_the_first_transaction_is_unusual():
+    (dice := mix()).draw(1)
+    assert (dice.waits_s, dice.aborts_at, dice.seeks()) == ({}, "", False)
+
+
+def parsed(**work):
+    return scenario.parse({"name": "a", "about": "b", "workload": work}, where="a.toml")
+
+
+def test_a_mix_needs_transactions_and_is_in_no_other_plan():
+    with pytest.raises(BadInput, match=r"a\.toml: workload\.mix: allowed"):
+        parsed(name="produce", mix={"aborts": 0.1})
+    assert "mix" not in plan.make(parsed(name="copy"), 1).to_json()
+
+
+def test_a_mix_is_shrunk_share_by_share():
+    less = dict(smaller.steps(parsed(name="copy", mix={"aborts": 0.1, "seeks": 0.2})))["without mix.seeks"]
+    assert smaller.document(less)["workload"]["mix"] == {"aborts": 0.1}
+
+
+@pytest.mark.parametrize(
+    ("name", "releases"),
+    [
+        ("copy-downgraded", ["4.2.0", "4.2.1", "4.2.0"]),
+        ("copy-upgraded", ["4.2.0", "4.2.1"]),
+        ("copy-transactions-raised", ["4.2.1", "raise-feature"]),
+    ],
+)
+def test_upgrades_go_between_adjacent_releases(name, releases):
+    made = lookup.adjacent(scenario.load(paths.scenarios_dir() / "upgrades" / f"{name}.toml"), "4.2.1")
+    assert [made.cluster.version, *(getattr(each, "to", each.name) for each in made.faults)] == releases
