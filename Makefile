@@ -6,7 +6,7 @@
 VENV := .venv/bin
 # The folder of the scripts in a checkout, or in an unpacked source distribution.
 CI := $(firstword $(wildcard ci onceproof/ci))
-SCRIPTS := $(wildcard $(CI)/*.sh $(CI)/nightly .ci/run onceproof/compose/*/*.sh)
+SCRIPTS := $(wildcard $(CI)/*.sh $(CI)/nightly $(CI)/hunt .ci/run onceproof/compose/*/*.sh)
 SEED ?=
 SEED_OPTION := $(if $(SEED),--seed $(SEED))
 RUNTIME ?=
@@ -19,7 +19,7 @@ WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VEN
 unexport PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
-.PHONY: chaos test browser covering-mutants test-all workflows frameworks clients mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test browser covering-mutants test-all workflows frameworks score clients mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
@@ -57,6 +57,10 @@ conditions: tools
 # The examples of frameworks under faults, for about an hour. Rewrites the table in docs/frameworks.md.
 frameworks: setup
 	$(VENV)/python -m onceproof.tools.frameworks docs/frameworks.md
+
+# Hunts on six releases with known bugs, for at most three hours. Rewrites the table in docs/hunt.md.
+score: setup
+	$(VENV)/python -m onceproof.tools.score docs/hunt.md
 
 # Explores a copier for each client library, for about two hours. Rewrites the table in docs/clients.md. With NEWEST=1,
 # it takes the newest release of each library in place of the pinned one.

@@ -2,6 +2,8 @@ name: nightly
 on:
   schedule: [{cron: "17 2 * * *"}]
   workflow_dispatch:
+    inputs:
+      candidate: {description: "The URL of a Kafka tarball to hunt on too", required: false, type: string}
 permissions:
   contents: read
 jobs:
@@ -21,6 +23,20 @@ jobs:
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: nightly, path: runs/nightly}
+  hunt:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    env:
+      CANDIDATE: ${{ inputs.candidate || vars.KAFKA_CANDIDATE }}
+    steps:
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
+      - uses: ./.github/actions/toolchain
+      - run: curl --fail --location --proto '=https' --max-time 900 --output candidate.tgz --url "$CANDIDATE"
+        if: env.CANDIDATE != ''
+      - run: ci/hunt ${CANDIDATE:+candidate.tgz}
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
+        if: always()
+        with: {name: hunt, path: runs/hunt}
   tests:
     runs-on: ubuntu-24.04
     timeout-minutes: 350

@@ -1,0 +1,164 @@
+"""What a hunt makes of runs that were recorded on real clusters, and of these with a part of the evidence changed."""
+
+import shutil
+import tarfile
+from dataclasses import replace
+
+import pytest
+
+from onceproof.cli.main import main
+from onceproof.harness.record.events import NodeExited
+from onceproof.harness.record.history import Events
+from onceproof.harness.record.results import Finding, Reason
+from onceproof.suite.hunt import excerpt, known, search, state, write_up
+from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.tools import score
+from tests.unit.hunted_runs import ARCHIVE
+
+FENCE_RACE = "a broker fails a request: IllegalStateException in TransactionMetadata.prepareTransitionTo"
+SHOWN = {
+    "late-end": {"KAFKA-17754": "known bug"},
+    "last-epoch": {"KAFKA-20090": "known bug"},
+    "late-marker": {
+        "a late marker ends the next transaction": "documented limit",
+        "librdkafka#4849": "known bug",
+        "the stale sequence": "known bug",
+    },
+    "upgrade": {},
+    "fence-race": {FENCE_RACE: "new"},  # although a power failure has hit that run too
+}
+
+
+@pytest.fixture
+def runs(tmp_path):
+    with tarfile.open(ARCHIVE) as archive:
+        for member in archive:
+            (tmp_path / member.name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / member.name).write_bytes(archive.extractfile(member).read())
+    return tmp_path
+
+
+def kinds(run):
+    return {signature: each.kind for signature, each in known.sightings(run).items()}
+
+
+def hunted(runs, *names):
+    hunt = state.Hunt(kafka="4.1.0", previous="4.0.2", seed=1)
+    for name in names:
+        hunt.seconds += 60
+        search.add(hunt, RunEvidence(runs / name), ["transaction version: 1"])
+    return hunt
+
+
+@pytest.mark.parametrize("name", SHOWN)
+def test_a_run_shows_its_bugs_and_no_other(runs, name):
+    assert kinds(RunEvidence(runs / name)) == SHOWN[name]
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"answer": "PRODUCER_FENCED"},
+        {"overtaken": False},
+        {"state": "CompleteCommit"},
+        {"producers": [999_999]},
+        {"sent": 500.0, "arrived": 501.0},
+    ],
+)
+def test_a_finding_is_new_if_the_late_request_cannot_have_caused_it(runs, change):
+    run = RunEvidence(runs / "late-end")
+    run.late = [replace(each, **change) for each in run.late]
+    assert kinds(run)["aborted-read"] == "new"
+    assert "KAFKA-17754" not in kinds(run)
+
+
+def test_a_known_bug_is_new_where_it_is_fixed(runs):
+    run = RunEvidence(runs / "late-end")
+    run.described["transaction.version"] = "2"
+    assert kinds(run)["aborted-read"] == "new"
+    plan = runs / "last-epoch" / "plan.json"
+    plan.write_text(plan.read_text().replace('"4.1.0"', '"4.4.0"'))
+    assert kinds(RunEvidence(plan.parent))["stalled: waited for lag 0"] == "new"
+
+
+def test_a_known_bug_hides_neither_another_finding_nor_an_exit(runs):
+    run = RunEvidence(runs / "late-end")
+    other = Finding(cls="replica-divergence", count=1, says="replicas differ")
+    run.results = replace(run.results, findings=[*run.results.findings, other])
+    run.events = Events([*run.events, NodeExited(node="broker1", code=1, at=run.events[-1].at)])
+    assert kinds(run) == {"KAFKA-17754": "known bug", "replica-divergence": "new", "a broker exits: status 1": "new"}
+
+
+@pytest.mark.parametrize("name", ["upgrade", "late-end"])
+def test_a_check_that_failed_is_undecided(runs, name):
+    run = RunEvidence(runs / name)
+    run.results = replace(run.results, reasons=[Reason(kind="harness-error", says="check order failed at output/3")])
+    assert kinds(run) == SHOWN[name] | {"harness-error: check order failed at N": "undecided"}
+
+
+def test_runs_are_grouped_and_what_led_to_a_known_bug_is_avoided(runs):
+    hunt = hunted(runs, "upgrade", "late-end", "late-end")
+    [result] = hunt.results.values()
+    assert (result.signature, result.runs, result.minutes) == ("KAFKA-17754", 2, 2.0)
+    assert hunt.avoided == [["transaction version: 1", "reset: EndTxn of clients"]]
+    assert [bool(each.novel) for each in hunt.runs] == [True, True, False]
+    assert "clients | EndTxn | reset | Ongoing after a later end | ok" in hunt.coverage
+
+
+def test_the_history_has_the_late_request_within_a_later_transaction(runs):
+    run = RunEvidence(runs / "late-end")
+    steps = excerpt.steps(run, known.sightings(run)["KAFKA-17754"])
+    verbs = [each.says.split()[0] for each in steps]
+    assert "begins" in verbs[verbs.index("sends") : verbs.index("delivers")]
+    assert len(steps) < 25
+
+
+def test_the_page_quotes_the_broker_keeps_text_as_text_and_does_without_a_folder(runs):
+    hunt = hunted(runs, "late-end", "last-epoch")
+    hunt.results["KAFKA-17754"].says = "<script>"
+    shutil.rmtree(runs / "late-end")
+    page = write_up.write(hunt, runs).read_text()
+    assert "Cannot fence producer with epoch" in page
+    assert "late-end, cannot be read" in page
+    assert "<script>" not in page
+
+
+@pytest.mark.parametrize(("name", "status"), [("late-marker", 0), ("fence-race", 1)])
+def test_only_something_new_fails_a_hunt(runs, capsys, name, status):
+    hunted(runs, name).write(runs)
+    assert main(["soak", "--hunt", "--resume", str(runs), "--minutes", "1", "--triage-minutes", "0"]) == status
+    assert ("nothing new" in capsys.readouterr().out) == (not status)
+
+
+@pytest.mark.parametrize(
+    ("words", "says"),
+    [
+        (["--minutes", "3"], "--minutes: allowed with --hunt"),
+        (["--hunt", "--hours", "1"], "--hours: not with --hunt"),
+        (["--hunt", "--previous", "4.4.0"], "allowed: a published release before"),
+        (["--hunt", "--resume", "none"], "hunt.json: no such file"),
+        (["--hunt", "--resume", ".", "--kafka", "4.2.0"], "allowed with --resume .: 4.1.0"),
+    ],
+)
+def test_bad_options_get_one_line(tmp_path, monkeypatch, capsys, words, says):
+    monkeypatch.chdir(tmp_path)
+    hunted(tmp_path).write(tmp_path)
+    assert main(["soak", *words]) == 2
+    [line] = capsys.readouterr().err.splitlines()
+    assert says in line
+
+
+def test_a_stored_hunt_cannot_name_a_folder_outside_of_its_own(runs, capsys):
+    hunt = hunted(runs, "upgrade")
+    hunt.runs[0].folder = "../other"
+    hunt.write(runs)
+    assert main(["soak", "--hunt", "--resume", str(runs)]) == 2
+    assert "runs.0.folder" in capsys.readouterr().err
+
+
+def test_the_score_counts_a_bug_on_its_own_release_and_lists_misses(runs):
+    table = score.table({"4.1.0": hunted(runs, "last-epoch"), "4.4.0": hunted(runs, "upgrade", "late-end")})
+    assert "| KAFKA-17754 | 4.4.0 | 2 min |  |" in table
+    assert "| KAFKA-20090 | 4.2.0 | not hunted | 4.1.0 (1 min) |" in table
+    assert "| KAFKA-19446 | 4.1.0 | missed in 1 min |  |" in table
+    assert "**1 of 13**" in table
