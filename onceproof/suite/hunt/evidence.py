@@ -101,7 +101,7 @@ class RunEvidence:
                 name=row["state"],
             )
             for row in table.sort_by([("log", "ascending"), ("offset", "ascending")]).to_pylist()
-            if row["state"] != "Tombstone"
+            if row["state"] != "Tombstone" and row["timestamp_ms"] is not None
         ]
 
     @cached_property
@@ -138,7 +138,7 @@ class RunEvidence:
         return found
 
     def producers_of(self, worker: str, transaction: timeline.Transaction | None = None) -> set[int]:
-        """Return the producer ids that a worker may have had. An id that is bound to a partition needs `transaction`."""
+        """Return the producer ids that a worker may have had. One that is bound to a partition needs `transaction`."""
         names = (worker, *(f"-partition-{each[0]}" for each in (transaction.sources if transaction else ())))
         own = {each.producer for each in self.states if each.transactional_id.endswith(names)}
         return own or {each.producer for each in self.states}

@@ -10,4 +10,7 @@ __all__ = ["Reader", "Writer", "library"]
 
 def library() -> str:
     """Return `Java` and the version that the client reports, such as `Java 4.3.1`."""
-    return f"Java {jpype.JClass('org.apache.kafka.common.utils.AppInfoParser').getVersion()}"
+    producer, told = jpype.JClass("org.apache.kafka.clients.producer.KafkaProducer"), jpype.java.util.Properties()
+    with producer.class_.getResourceAsStream("/kafka/kafka-version.properties") as file:  # its parser is no public API
+        told.load(file)
+    return f"Java {told.getProperty('version')}"
