@@ -24,11 +24,11 @@ from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.record.events import Assigned, Exited, WorkerSentAway
+from onceproof.harness.record.events import Assigned, Exited, Started, WorkerSentAway
 from onceproof.harness.record.history import Events
 
 _LEAVES_MIN = 3
-_ASSIGNED_S = 20.0
+_ASSIGNED_S, _STOPPED_S = 20.0, 60.0
 
 
 class RebalancesSpec(FaultSpec):
@@ -54,6 +54,7 @@ class Rebalances:
         for turn in range(max(_LEAVES_MIN, int(spec.lasts_s / spec.every_s))):
             worker = turn % work.workers
             if context.plan.scenario.app is not None:
+                _await_successor(context, worker)
                 _await_assigned(context, worker)
             context.note(
                 WorkerSentAway(
@@ -92,6 +93,14 @@ class Rebalances:
         if len(away & members) < _LEAVES_MIN or away - ended:
             return f"{len(away & members)} members were asked to leave; still running: {sorted(away - ended)}"
         return None
+
+
+def _await_successor(context: FaultContext, worker: int) -> None:
+    """Wait until an instance that was sent away has been started again. An application may take long to stop."""
+    source = f"worker-{worker}"
+    away = max((each.incarnation for each in context.history.events().of(WorkerSentAway, role=source)), default=0)
+    with suppress(DeadlineError):  # `missing` then says that it still runs
+        context.wait("a restart", Started, lambda each: each.process == (source, away + 1), deadline_s=_STOPPED_S)
 
 
 def _await_assigned(context: FaultContext, worker: int) -> None:
