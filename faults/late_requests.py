@@ -17,7 +17,7 @@ Each time, one of `how` is drawn:
     answer-held   the request takes effect, and its answer waits that long
 
 A proxy, a load balancer or a congested route can do each of these. No request is changed, copied or made up, and those
-of one connection keep their order.
+of one connection keep their order. No request is taken after `lasts_s`, and the last delay is completed.
 """
 
 import random
@@ -55,7 +55,8 @@ class LateRequestsSpec(FaultSpec):
 
     - `path`: whose requests: of `clients`, which are the workers; of `brokers` to brokers; or of any node to
       `controllers`.
-    - `api`: their API.
+    - `api`: their API. Brokers send each other `Fetch`, `WriteTxnMarkers` and, to verify a transaction,
+      `AddPartitionsToTxn`. Controllers get `Fetch`, and the APIs from `Vote` on.
     - `how`: what may happen to a request, as described above.
     - `delay_max_s`: the longest delay in seconds. Up to half as long passes before the next request is taken.
     - `optional`: whether the run counts although no such request was sent.

@@ -101,14 +101,15 @@ class ClusterSpec(Strict):
 class MixSpec(Strict):
     """The table `[workload.mix]` of a scenario: the shares of a worker's transactions that are unusual.
 
-    The seed draws them. In a worker's first transaction, each of the first three shares is 0 or at least one half.
+    The seed draws each kind by itself, but a transaction that times out has no pause. In a worker's first
+    transaction, each of the first three shares is 0 or at least one half.
 
-    - `aborts`: those that are aborted at some phase, also while their records are in flight.
-    - `timeouts`: those that wait at some phase for about `transaction_timeout_ms`, and are then committed or aborted.
-    - `pauses`: those that wait at some phase for up to half a second.
-    - `empty`: those that follow a transaction without records, which has unchanged offsets or nothing at all.
-    - `splits`: those that are split in two, each with any of the polled partitions and any number of their records.
-    - `seeks`: those whose records are dropped after the poll, and read again from the committed offsets.
+    - `aborts`: transactions that are aborted at some phase, also while their records are in flight.
+    - `timeouts`: transactions that wait for about `transaction_timeout_ms`, and are then committed or aborted.
+    - `pauses`: transactions that wait at some phase for up to half a second.
+    - `empty`: transactions that follow a transaction without records, which has unchanged offsets or nothing at all.
+    - `splits`: transactions that are split in two, each with any of the polled partitions and records.
+    - `seeks`: polls whose records are dropped, and read again from the committed offsets.
     """
 
     aborts: Share = 0.0

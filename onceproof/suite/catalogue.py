@@ -109,6 +109,8 @@ def _errors_met(name: str, run: Path) -> Iterator[tuple[str, ...]]:
 
 def page(measured: Measured) -> str:
     """Return the catalogue in Markdown."""
+    from onceproof.suite.hunt.known import KNOWN  # which is slow to load for `onceproof list`
+
     took = {name: f"{seconds:.0f}" for name, seconds in measured.seconds.items()}
     parts = [_HEAD]
 
@@ -122,6 +124,8 @@ def page(measured: Measured) -> str:
     add("\n## Pipelines\n", ("pipeline", "description"), pipelines)
     faults = ((name, registry.fault(name).about) for name in registry.names("fault"))
     add("\n## Faults\n", ("fault", "description"), faults)
+    known = ((each.name, each.kind, each.about, each.scenario) for each in KNOWN)
+    add("\n## What a hunt recognises\n", ("name", "kind", "description", "scenario"), known)
     if measured.met:
         errors = ((*row, str(runs)) for row, runs in sorted(measured.met.items()))
         add(_ERRORS_HEAD, ("scenario", "phase", "past", "first error", "runs"), errors)

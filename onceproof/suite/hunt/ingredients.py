@@ -22,7 +22,7 @@ _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
 _DURABLE = {"min.insync.replicas": 2}  # or else Kafka promises nothing of `__consumer_offsets`
 _WRITES, _READS = 5.0, 0.5
 _MIX: Mapping[str, tuple[float, tuple[float, ...]]] = {  # the share of runs, and the shares of their transactions
-    "aborts": (0.8, (0.2, 0.4)),
+    "aborts": (0.85, (0.3, 0.5)),
     "pauses": (0.7, (0.5, 0.9)),
     "timeouts": (0.4, (0.02, 0.1)),
     "empty": (0.3, (0.1, 0.3)),
