@@ -17,7 +17,7 @@ from onceproof.workloads.processes.mix import Mix
 
 
 def ran(chosen, novel=()):
-    return HuntRun(seed=0, ingredients=chosen, headline="", signatures=[], novel=[*novel], transactions=0, folder="")
+    return HuntRun(seed=0, ingredients=chosen, headline="", signatures=[], novel=[*novel], transactions=99, folder="")
 
 
 def drawn(count, kafka="4.4.0", previous="4.3.1", **keys):

@@ -20,11 +20,11 @@ _LASTS_S, _RECORDS_PER_S = 20, 300
 _SHARED, _ROUND = 4, 6  # of six runs, four share a cluster; the others use theirs up
 _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
 _DURABLE = {"min.insync.replicas": 2}  # or else Kafka promises nothing of `__consumer_offsets`
-_WRITES, _READS = 5.0, 0.5
+_WRITES, _READS = 10.0, 0.5
 _MIX: Mapping[str, tuple[float, tuple[float, ...]]] = {  # the share of runs, and the shares of their transactions
     "aborts": (0.85, (0.3, 0.5)),
     "pauses": (0.7, (0.5, 0.9)),
-    "timeouts": (0.4, (0.02, 0.1)),
+    "timeouts": (0.35, (0.01, 0.04)),
     "empty": (0.3, (0.1, 0.3)),
     "splits": (0.4, (0.3, 0.9)),
     "seeks": (0.2, (0.1,)),
@@ -59,7 +59,8 @@ def _cluster(swarm: Swarm, hunt: Hunt, number: int) -> Keys:
         aged = ["epochs"] * ((hunt.seed + rounds) % 2)
         swarm.add("age", "".join(aged))
         return {"version": hunt.kafka, "aged": aged}
-    kind = swarm.one("age", {"compaction": 6, "upgrade": 2, "retention": 1, "expiry": 0.5})
+    others = {"upgrade": 3, "retention": 1, "expiry": 0.5} if place > _SHARED else {}
+    kind = swarm.one("age", {"compaction": 3, **others})
     if kind == "upgrade":
         return {"version": hunt.previous}
     aged = [kind, *(each for each in ("compaction", "retention", "epochs") if swarm.maybe("age", each, 0.25))]
@@ -150,8 +151,10 @@ def _late_requests(swarm: Swarm, work: Keys, faults: list[Keys]) -> list[Keys]:
     """Return faults that reset some APIs, and at most one that holds an API past the time-outs."""
     sent, drawn = _requests(swarm, work, {each["name"] for each in faults}), []
     held = {"how": ["held", "held", "answer-held"], "delay_max_s": 6}
-    slots: list[tuple[str, Keys]] = [("held", held)] * (swarm.dice.random() < 0.45)
-    for _ in range(swarm.dice.randint(3, 4)):
+    # Each of these holds the pipeline up, and one that stands still shows nothing of the other ingredients.
+    slow = any(each.startswith(("outage", "long outage", "mix: timeouts")) for each in swarm.chosen)
+    slots: list[tuple[str, Keys]] = [("held", held)] * (swarm.dice.random() < (0.15 if slow else 0.7))
+    for _ in range(swarm.dice.randint(0, 2) if "age: compaction" in swarm.chosen else swarm.dice.randint(3, 4)):
         how = ["reset", "reset", "answer-lost"]
         slots.append(("reset", {"how": how, "delay_max_s": swarm.dice.choice((0.6, 1.2))}))
     for slot, keys in slots:

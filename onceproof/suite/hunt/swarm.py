@@ -2,7 +2,7 @@
 
 Leaving most ingredients out of each run finds more than using all of them always, since they get in each other's way
 (Groce and others, "Swarm Testing", 2012). An ingredient loses weight with each run that had it. A run counts less if
-the ingredient reached a new combination in it, or if it had another transaction version.
+the ingredient reached a new combination in it, if it had another transaction version, or few transactions.
 """
 
 import random
@@ -12,6 +12,7 @@ from onceproof.suite.hunt.state import Hunt
 
 PROTOCOL = "transaction version"
 _NOVEL, _OTHER = 0.6, 0.3
+_BUSY = 150  # transactions
 
 
 class Swarm:
@@ -19,7 +20,8 @@ class Swarm:
 
     def __init__(self, hunt: Hunt, seed: int, unjudged: Iterable[list[str]] = ()) -> None:
         """`unjudged` has the ingredients of runs that the hunt does not have yet."""
-        self._earlier = [(each.ingredients, each.novel) for each in hunt.runs] + [(each, []) for each in unjudged]
+        self._earlier = [(each.ingredients, each.novel, min(1, 0.2 + each.transactions / _BUSY)) for each in hunt.runs]
+        self._earlier += [(each, [], 1) for each in unjudged]
         self._hunt, self.dice = hunt, random.Random(f"hunt {seed}")
         self.chosen: list[str] = []
 
@@ -56,8 +58,10 @@ class Swarm:
         """Return how much the hunt has seen of an option, in runs that are like this one."""
         ingredient, worn = f"{slot}: {option}", 0.0
         protocol = {each for each in self.chosen if each.startswith(PROTOCOL)}
-        for ingredients, novel in self._earlier:
+        for ingredients, novel, busy in self._earlier:
             left_out = not any(each.startswith(f"{slot}: ") for each in ingredients)
             if ingredient in ingredients or (left_out and not option):
-                worn += (1 if protocol.issubset(ingredients) else _OTHER) * (_NOVEL if ingredient in novel else 1)
+                worn += (
+                    busy * (1 if protocol.issubset(ingredients) else _OTHER) * (_NOVEL if ingredient in novel else 1)
+                )
         return worn
