@@ -24,6 +24,13 @@ SHOWN = {
         "librdkafka#4849": "known bug",
         "the stale sequence": "known bug",
     },
+    "compacted": {
+        "the cleaned marker": "known bug",
+        "the cleaned tombstone": "known bug",
+        "KAFKA-20785": "known bug",
+        "a client fails: Unexpected error in TxnOffsetCommitResponse: The producer attempted a transactional "
+        "operation in an invalid state": "new",
+    },
     "upgrade": {},
     "fence-race": {FENCE_RACE: "new"},  # although a power failure has hit that run too
 }

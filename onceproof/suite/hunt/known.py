@@ -103,7 +103,7 @@ def _accepted_late(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateR
 
 
 def _wrong_state(symptom: Symptom) -> bool:
-    return symptom.kind == "client" and "INVALID_TXN_STATE" in symptom.says
+    return symptom.kind == "client" and bool(re.search("INVALID_TXN_STATE|in an invalid state", symptom.says))
 
 
 def _late_end(run: RunEvidence, symptom: Symptom, *, api: str) -> Shown:

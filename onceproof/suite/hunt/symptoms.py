@@ -111,7 +111,9 @@ def _client_errors(run: RunEvidence) -> Iterator[Symptom]:
         errors = [each for each in (*before, died) if each.code != own_errors.ABORTED_ON_PURPOSE]
         if not _has_a_reason(run, died, own, fenced=any(_FENCED.search(each.code) for each in errors)):
             said = "; then ".join(dict.fromkeys(f"{each}: {each.text[:200]}" for each in errors))
-            signature, client = f"a client fails at {died.call}: {died.code}", f"={died.source}-{died.incarnation},"
+            # The Java client has one class for all answers that it does not expect, and repeats it at the abort.
+            what = f": {_general(died.text)}" if died.code == "KafkaException" else f" at {died.call}: {died.code}"
+            signature, client = f"a client fails{what}", f"={died.source}-{died.incarnation},"
             if thrown := next((each for each in run.errors if client in each.message and each.frame), None):
                 signature, said = (
                     f"a broker fails a request: {thrown.exception} in {thrown.method}",
@@ -143,4 +145,4 @@ def _general(says: str) -> str:
     """Return what a message is about, without the names and numbers of one run."""
     if wait := _WAIT.search(says):
         return f"waited for {wait[1]}" if wait[1] == "lag 0" else f"waited for {_general(wait[1])}"
-    return re.sub(r"\S*\d\S*", "N", says)[:100]
+    return re.sub(r"\S*\d\S*", "N", says)[:130].rstrip(".")
