@@ -19,7 +19,10 @@ Keys = dict[str, Any]
 _LASTS_S, _RECORDS_PER_S = 20, 300
 _SHARED, _ROUND = 4, 6  # of six runs, four share a cluster; the others use theirs up
 _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
-_DURABLE = {"min.insync.replicas": 2}  # or else Kafka promises nothing of `__consumer_offsets`
+_SETTINGS = {
+    "min.insync.replicas": 2,  # or else Kafka promises nothing of `__consumer_offsets`
+    "replica.fetch.backoff.ms": 100,  # or else each disturbed Fetch stops all writes for a second
+}
 _WRITES, _READS = 10.0, 0.5
 _MIX: Mapping[str, tuple[float, tuple[float, ...]]] = {  # the share of runs, and the shares of their transactions
     "aborts": (0.85, (0.3, 0.5)),
@@ -45,7 +48,7 @@ def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[S
     raw = {
         "name": "hunt",
         "about": f"Drawn by a hunt. {'; '.join(swarm.chosen)}.",
-        "cluster": cluster | {"settings": _DURABLE | cluster.get("settings", {})},
+        "cluster": cluster | {"settings": _SETTINGS | cluster.get("settings", {})},
         "workload": work,
         "faults": faults,
         "expect": {"commit_under_fault": False},
@@ -106,7 +109,7 @@ def _outages(swarm: Swarm, cluster: Keys) -> Iterator[Keys]:
     """Yield up to two faults of nodes. The second begins during the first, and a bad network is often a bad machine."""
     dice, shared = swarm.dice, "settings" not in cluster
     if shared:
-        shape = swarm.one("outage", {"": 5, "network": 1, "machine": 1, "network, machine": 3, "machine, machine": 1})
+        shape = swarm.one("outage", {"": 8, "network": 1, "machine": 1, "network, machine": 3, "machine, machine": 1})
     else:  # the rest of an aged cluster should work on, and age, while a node is away
         shape = swarm.one("long outage", {"network": 1, "machine": 4, "network, machine": 1, "machine, machine": 1})
     kinds = list(filter(None, shape.split(", ")))

@@ -12,6 +12,7 @@ from pathlib import Path
 
 from onceproof.harness.artifacts import jars, versions
 from onceproof.harness.base.errors import BadInput
+from onceproof.report import timeline
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.hunt import ingredients, known
 from onceproof.suite.hunt.evidence import RunEvidence
@@ -78,13 +79,14 @@ def add(hunt: Hunt, run: RunEvidence, chosen: list[str]) -> HuntRun:
     for sighting in found.values():
         _count(hunt, run, sighting)
         hunt.avoided += [each for each in _to_avoid(sighting, chosen) if each not in hunt.avoided]
+    healed = max((each.end for each in timeline.faults(run.events)), default=0.0)
     entry = HuntRun(
         seed=run.plan.seed,
         ingredients=chosen,
         headline=run.results.headline,
         signatures=list(found),
         novel=sorted(novel),
-        transactions=sum(run.events.tally.outcomes.values()),
+        transactions=sum(each.begin < healed for each in run.transactions),
         folder=run.folder.name,
     )
     hunt.runs.append(entry)

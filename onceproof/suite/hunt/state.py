@@ -29,7 +29,7 @@ class HuntRun(_Model):
     - `headline`: its verdict in one line.
     - `signatures`: the results that it has shown.
     - `novel`: the ingredients that led to a combination that no earlier run had.
-    - `transactions`: how many transactions its workers ended.
+    - `transactions`: how many transactions its workers began before its last fault was healed.
     - `folder`: the name of its folder; empty if that was removed.
     """
 
