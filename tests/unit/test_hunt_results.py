@@ -31,6 +31,7 @@ SHOWN = {
         "a client fails: Unexpected error in TxnOffsetCommitResponse: The producer attempted a transactional "
         "operation in an invalid state": "new",
     },
+    "late-offsets": {"a late write joins the next transaction": "documented limit"},
     "upgrade": {},
     "fence-race": {FENCE_RACE: "new"},  # although a power failure has hit that run too
 }

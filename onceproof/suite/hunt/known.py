@@ -20,7 +20,15 @@ from onceproof.suite.hunt.state import Kind
 from onceproof.suite.hunt.symptoms import Symptom
 
 Shown = bool | list[LateRequest]  # whether the mechanism is there, or the requests that show it
-_OF_TRANSACTIONS = ("aborted-read", "torn-transaction", "lost", "duplicate", "offset-divergence", "zombie-write")
+_OF_TRANSACTIONS = (
+    "aborted-read",
+    "torn-transaction",
+    "lost",
+    "duplicate",
+    "offset-divergence",
+    "zombie-write",
+    "unprotected",
+)
 _NEAR_S = 1.0
 _FENCING_EPOCH = 32_767
 
@@ -132,7 +140,7 @@ def _commit_after_timeout(run: RunEvidence, symptom: Symptom) -> Shown:
 
 
 def _abort_of_nothing(run: RunEvidence, symptom: Symptom) -> Shown:
-    if symptom.signature != "a client fails at abort: INVALID_TXN_STATE":
+    if symptom.signature != "a client fails at abort: INVALID_TXN_STATE" or not run.states:
         return False
     opened = [each.at for each in run.states if each.producer in symptom.producers and each.name == "Ongoing"]
     return not any(each.begin < at < each.end for each in symptom.transactions for at in opened)
