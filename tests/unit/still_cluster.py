@@ -65,6 +65,9 @@ class StillAdmin:
     def topic_names(self) -> dict[str, str]:
         return {f"id of {name}": name for name in (*self.names.topics.values(), *self.others)}
 
+    def groups(self):
+        return set()
+
     def group_offsets(self, group: str) -> dict[Partition, tuple[int, str]]:
         return self.committed.get(group, {})
 

@@ -190,3 +190,15 @@ def test_a_system_that_does_not_tell_transactions_is_not_asked_for_them(tmp_path
     still.admin.transactions[name] = transaction(name, "Ongoing", (still.names.input, 0))
     bring_to_rest(still, tmp_path)
     assert still.noted == [Quiesced(lso_behind=[])]
+
+
+def test_a_group_coordinator_that_does_not_load_is_a_stall_and_uses_the_cluster_up(tmp_path):
+    def loading():
+        raise RuntimeError("CoordinatorLoadInProgress")
+
+    still = at_rest()
+    still.admin.groups = loading
+    bring_to_rest(still, tmp_path)
+    [stalled] = of(still, Stalled)
+    assert "group coordinators to answer; last seen: RuntimeError: CoordinatorLoadInProgress" in stalled.reason
+    assert still.context.cluster.used_up
