@@ -98,10 +98,11 @@ def test_a_known_bug_hides_neither_another_finding_nor_an_exit(runs):
 
 
 @pytest.mark.parametrize("name", ["upgrade", "late-end"])
-def test_a_check_that_failed_is_undecided(runs, name):
+@pytest.mark.parametrize("kind", ["harness-error", "indeterminate"])
+def test_a_check_that_failed_is_undecided(runs, name, kind):
     run = RunEvidence(runs / name)
-    run.results = replace(run.results, reasons=[Reason(kind="harness-error", says="check order failed at output/3")])
-    assert kinds(run) == SHOWN[name] | {"harness-error: check order failed at N": "undecided"}
+    run.results = replace(run.results, reasons=[Reason(kind=kind, says="check order failed at output/3")])
+    assert kinds(run) == SHOWN[name] | {f"{kind}: check order failed at N": "undecided"}
 
 
 def test_runs_are_grouped_and_what_led_to_a_known_bug_is_avoided(runs):
