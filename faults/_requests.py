@@ -61,7 +61,7 @@ def links(spec: RequestSpec) -> list[str]:
     """
     if spec.target.startswith("worker-"):
         return topology.worker_links(int(spec.target.removeprefix("worker-")))
-    return [name for name in topology.to_brokers() if name.startswith("broker")]
+    return topology.among_brokers()
 
 
 def make_rule(context: FaultContext, fault: PlannedFault[RequestSpec], action: Action) -> None:

@@ -82,7 +82,7 @@ class LateRequests:
         if spec.path == "clients":
             return topology.all_worker_links(len(topology.LANES) - 1)
         if spec.path == "brokers":
-            return [name for name in topology.to_brokers() if name.startswith("broker")]
+            return topology.among_brokers()
         return topology.to_controllers()
 
     def inject(self, context: FaultContext, fault: PlannedFault[LateRequestsSpec]) -> Undo:

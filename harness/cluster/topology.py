@@ -71,6 +71,11 @@ def to_brokers() -> list[str]:
     return [each.name for each in links() if each.name.split("->")[1].startswith("broker")]
 
 
+def among_brokers() -> list[str]:
+    """Return the links from a broker to a broker, itself included."""
+    return [name for name in to_brokers() if name.startswith("broker")]
+
+
 def to_controllers() -> list[str]:
     """Return the links that lead to a controller."""
     return [each.name for each in links() if is_controller(each.name.split("->")[1])]

@@ -52,6 +52,12 @@ class Trials:
         """The runs that came to a verdict."""
         return self.failures + self.passes
 
+    @property
+    def passes_needed(self) -> int:
+        """How many passes show that another plan does not fail as this one does, which must have failed."""
+        # One more pass than was seen: a plan that failed three times of three need not fail always.
+        return rates.passes_needed(self.failures / (self.runs + 1))
+
     def play(self, play: Play) -> bool | None:
         """Execute one run. Return whether the class was found, None if the run proves nothing."""
         judged = play(self.scenario)

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.results import Results
-from onceproof.suite import rates, smaller
+from onceproof.suite import smaller
 from onceproof.suite.replay import FAILURES_WANTED, Play, Trials
 
 _ROUNDS_MAX = 6  # of halving
@@ -98,8 +98,7 @@ class _Search:
         self._step(original.says)
         if not original.failures:
             return False
-        # One more pass than was seen: a plan that failed three times of three need not fail always.
-        self.done.passes_needed = rates.passes_needed(original.failures / (original.runs + 1))
+        self.done.passes_needed = original.passes_needed
         self._step(f"a smaller plan is rejected after {self.done.passes_needed} passes")
         return True
 

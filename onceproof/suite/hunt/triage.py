@@ -10,7 +10,7 @@ from functools import partial
 from onceproof.harness.base.text import counted
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.results import Finding, Results
-from onceproof.suite import certificate, lookup, rates, replay
+from onceproof.suite import certificate, lookup, replay
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.hunt import known
 from onceproof.suite.hunt.evidence import RunEvidence
@@ -66,7 +66,7 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
 
 def _compare(found: Triage, trials: Trials, done: Shrunk, play: Replayer, end: float) -> None:
     """Run on the previous release until the result shows, or so often that it would have shown."""
-    needed = rates.passes_needed(done.smallest.failures / (done.smallest.runs + 1))
+    needed = done.smallest.passes_needed
     trials.play(play)
     while not trials.failures and trials.passes < needed and time.monotonic() < end:
         trials.play(play)
