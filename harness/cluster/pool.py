@@ -95,12 +95,12 @@ class Clusters:
 
     def get(self, spec: ClusterSpec) -> Cluster:
         """Return the session's cluster for a spec; an unhealthy cluster is replaced."""
-        self._pinned.add(spec.model_dump_json())
+        self._pinned.add(_key(spec))
         return self._get(spec)
 
     def borrow(self, spec: ClusterSpec) -> Cluster:
         """Return a cluster as `get` does, which the caller needs only until the next `release_idle`."""
-        self._borrowed.append(spec.model_dump_json())
+        self._borrowed.append(_key(spec))
         return self._get(spec)
 
     def release_idle(self) -> None:
@@ -113,7 +113,7 @@ class Clusters:
             self._end_lease(key)
 
     def _get(self, spec: ClusterSpec) -> Cluster:
-        key = spec.model_dump_json()
+        key = _key(spec)
         if key in self._held and not self._held[key][0].healthy():
             self._held[key][0].down()
             self._end_lease(key)
@@ -125,7 +125,7 @@ class Clusters:
     def keep_only(self, specs: Iterable[ClusterSpec]) -> None:
         """End the leases of all clusters but those for these specs."""
         with ExitStack() as leases:  # ends the other leases even if one of them raises
-            for key in set(self._held) - {spec.model_dump_json() for spec in specs}:
+            for key in set(self._held) - {_key(spec) for spec in specs}:
                 leases.callback(self._end_lease, key)
 
     def close(self) -> None:
@@ -135,6 +135,11 @@ class Clusters:
     def _end_lease(self, key: str) -> None:
         _, lease_stack = self._held.pop(key)
         lease_stack.close()
+
+
+def _key(spec: ClusterSpec) -> str:
+    """Return what is equal for specs that one cluster can serve. A run ages the epochs of its own ids itself."""
+    return spec.model_copy(update={"aged": tuple(each for each in spec.aged if each != "epochs")}).model_dump_json()
 
 
 def next_run_number(cluster: Cluster) -> int:

@@ -46,7 +46,7 @@ def describe(context: FaultContext, folder: Path, *, command: str, versions: Map
     context.history.append("harness", RunDescribed(command=command, versions={**versions, **of_client}, names=names))
     described = {
         "schema_version": 1,
-        "spec": cluster.spec.described(),
+        "spec": context.plan.scenario.cluster.described(),
         "name": cluster.address.name,
         "ports": cluster.address.ports,
         "features": features,
