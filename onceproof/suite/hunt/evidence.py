@@ -50,7 +50,8 @@ class LateRequest:
     """A request that a fault has taken and delivered.
 
     `state` is that of its transactional id when it arrived, if it has one. It is `overtaken` if a transaction of its
-    producer has ended while it was on its way. `answer` is `ok`, the names of errors, or `no answer`.
+    producer has ended while it was on its way, and `outdated` if that producer has got another epoch.
+    `answer` is `ok`, the names of errors, or `no answer`.
     """
 
     fault: LateRequestsSpec
@@ -62,6 +63,7 @@ class LateRequest:
     arrived: float
     state: str
     overtaken: bool
+    outdated: bool
     answer: str
 
     @property
@@ -120,6 +122,7 @@ class RunEvidence:
                 continue
             before = [one for name in each.producers for one in of_producers[name] if one.at < arrived - _OWN_EFFECT_S]
             last = {one.producer: one.name for one in before}.values()  # markers may be those of several producers
+            epochs = {one.producer: one.epoch for one in before if one.at < each.at - self.start}
             (sender, receiver), codes = each.link.split("->"), errors.get(_key(each))
             found.append(
                 LateRequest(
@@ -132,6 +135,7 @@ class RunEvidence:
                     arrived=arrived,
                     state="Ongoing" if "Ongoing" in last else next(iter(last), ""),
                     overtaken=any(one.name in _ENDS and one.at > each.at - self.start for one in before),
+                    outdated=any(one.epoch != epochs.get(one.producer, one.epoch) for one in before[-1:]),
                     answer="no answer" if codes is None else ", ".join(sorted(map(error_name, codes))) or "ok",
                 )
             )

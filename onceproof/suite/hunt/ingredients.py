@@ -2,8 +2,20 @@
 
 Each ingredient is something that clients, networks, machines or operators do. None is aimed at a transaction or knows
 of a bug. Requests that change a transaction or a log are drawn more often than those that only read.
+
+A run has one theme, and seldom something of another one: a pipeline that waits for a node or for a time-out sends no
+requests that could race. Each round has all themes.
+
+    retries      connections are reset, so that requests race their own retries
+    delays       requests are held past the clients' time-outs
+    time-outs    transactions and workers are too slow
+    outages      networks and machines fail
+    operations   leaders, coordinators and replicas move
+    ages         the cluster ages while a node is away
+    upgrade      the nodes are upgraded from the previous release
 """
 
+import random
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -12,22 +24,23 @@ from onceproof.harness.cluster.described import INTERNAL_TOPICS
 from onceproof.harness.model import scenario
 from onceproof.harness.model.scenario import Scenario
 from onceproof.suite.hunt.state import Hunt
-from onceproof.suite.hunt.swarm import PROTOCOL, Swarm
+from onceproof.suite.hunt.swarm import PROTOCOL, THEME, Swarm
 from onceproof.suite.preflight import why_no_consumer_protocol
 
 Keys = dict[str, Any]
-_LASTS_S, _RECORDS_PER_S = 20, 300
-_SHARED, _ROUND = 4, 6  # of six runs, four share a cluster; the others use theirs up
+_LASTS_S, _HELD_S, _RECORDS_PER_S = 24, 10, 300
+_SHARED = ("retries", "retries", "delays", "time-outs", "outages", "operations")  # one cluster serves all of these
+_ALONE = ("ages", "upgrade", "ages")
+_BESIDE = 0.15  # after the first round, the share of runs that also have a given other theme
 _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
 _SETTINGS = {
     "min.insync.replicas": 2,  # or else Kafka promises nothing of `__consumer_offsets`
     "replica.fetch.backoff.ms": 100,  # or else each disturbed Fetch stops all writes for a second
 }
-_WRITES, _READS = 10.0, 0.5
+_WRITES, _READS = 6.0, 1.0
 _MIX: Mapping[str, tuple[float, tuple[float, ...]]] = {  # the share of runs, and the shares of their transactions
-    "aborts": (0.85, (0.3, 0.5)),
-    "pauses": (0.7, (0.5, 0.9)),
-    "timeouts": (0.35, (0.01, 0.04)),
+    "aborts": (0.9, (0.3, 0.5)),
+    "pauses": (0.85, (0.5, 0.9)),
     "empty": (0.3, (0.1, 0.3)),
     "splits": (0.4, (0.3, 0.9)),
     "seeks": (0.2, (0.1,)),
@@ -37,14 +50,20 @@ _MIX: Mapping[str, tuple[float, tuple[float, ...]]] = {  # the share of runs, an
 def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[Scenario, list[str]]:
     """Return the scenario of a hunt's run of this number, from 0, and its ingredients."""
     swarm = Swarm(hunt, hunt.seed + number, unjudged)
-    cluster = _cluster(swarm, hunt, number)
-    work = _workload(swarm, hunt, cluster)
-    if cluster["version"] != hunt.kafka:
-        faults = [{"name": "upgrade", "to": hunt.kafka, "at_s": 1}]
+    rounds, place = divmod(number, len(_SHARED + _ALONE))
+    theme = (*random.Random(f"round {hunt.seed} {rounds}").sample(_SHARED, len(_SHARED)), *_ALONE)[place]
+    theme = swarm.one(THEME, {theme: 1}) or swarm.one(THEME, {"ages": 1})
+    themes = {theme, *(each for each in dict.fromkeys(_SHARED) if rounds and swarm.dice.random() < _BESIDE)}
+    cluster = _cluster(swarm, hunt, theme)
+    work = _workload(swarm, hunt, cluster, themes)
+    faults: list[Keys] = []
+    if theme == "upgrade":
+        faults += [{"name": "upgrade", "to": hunt.kafka, "at_s": 1}]
     else:
-        faults = [*_outages(swarm, cluster), *_operations(swarm, work)]
-    faults += _of_workers(swarm, work)
-    faults += _late_requests(swarm, work, faults)
+        faults += _outages(swarm, long=theme == "ages") if themes & {"outages", "ages"} else ()
+        faults += _operations(swarm, work) if "operations" in themes else ()
+    faults += _of_workers(swarm, work) if themes & {"time-outs", "operations", "ages"} else ()
+    faults += _late_requests(swarm, work, faults, themes)
     raw = {
         "name": "hunt",
         "about": f"Drawn by a hunt. {'; '.join(swarm.chosen)}.",
@@ -56,28 +75,26 @@ def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[S
     return scenario.parse(raw, where="the drawn scenario"), swarm.chosen
 
 
-def _cluster(swarm: Swarm, hunt: Hunt, number: int) -> Keys:
-    rounds, place = divmod(number, _ROUND)
-    if place < _SHARED:
-        aged = ["epochs"] * ((hunt.seed + rounds) % 2)
-        swarm.add("age", "".join(aged))
-        return {"version": hunt.kafka, "aged": aged}
-    others = {"upgrade": 3, "retention": 1, "expiry": 0.5} if place > _SHARED else {}
-    kind = swarm.one("age", {"compaction": 3, **others})
-    if kind == "upgrade":
+def _cluster(swarm: Swarm, hunt: Hunt, theme: str) -> Keys:
+    if theme == "upgrade":
         return {"version": hunt.previous}
+    if theme in _SHARED:
+        ends_go_wrong = theme in ("time-outs", "operations")  # an epoch matters when a transaction ends
+        return {"version": hunt.kafka, "aged": ["epochs"] * swarm.maybe("age", "epochs", 0.8 if ends_go_wrong else 0.2)}
+    kind = swarm.one("age", {"compaction": 6, "retention": 1.5, "expiry": 1})
     aged = [kind, *(each for each in ("compaction", "retention", "epochs") if swarm.maybe("age", each, 0.25))]
     markers_ms = swarm.dice.choice((1_000, 3_000))
     return {"version": hunt.kafka, "aged": aged, "settings": {"log.cleaner.delete.retention.ms": markers_ms}}
 
 
-def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys) -> Keys:
+def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys:
     dice, aged, modern = swarm.dice, cluster.get("aged", ()), versions.numbers(cluster["version"]) >= (4, 0, 0)
     java = f"java=={hunt.previous if versions.is_local(hunt.kafka) else hunt.kafka}"
-    client = swarm.one("client", {_OLD_JAVA: modern, java: 6, "librdkafka": 3})
+    client = swarm.one("client", {_OLD_JAVA: 1.5 * modern, java: 6, "librdkafka": 3})
     in_force = clients.transaction_version(client, {"transaction.version": 2 if modern else 0})
     swarm.add(PROTOCOL, str(in_force))
-    plain = {"scatter": 4, "copy": 2, "copy-per-partition": 1.5, "produce": 1.5 * ("epochs" not in aged)}
+    idempotent = "epochs" not in aged and "time-outs" not in themes
+    plain = {"scatter": 4, "copy": 3, "copy-per-partition": 2, "produce": 2 * idempotent}
     name = swarm.one("workload", {"keyed": 1} if "compaction" in aged else plain)
     workers = dice.randint(2, 3) + ("epochs" in aged)  # each id passes its last epoch only once
     work: Keys = {
@@ -99,26 +116,37 @@ def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys) -> Keys:
     consumer = not why_no_consumer_protocol(cluster["version"], client)
     work["group_protocol"] = swarm.one("group protocol", {"classic": 1, "consumer": consumer})
     work["mix"] = {key: dice.choice(of) for key, (share, of) in _MIX.items() if swarm.maybe("mix", key, share)}
+    if swarm.maybe("mix", "timeouts", "time-outs" in themes):
+        work["mix"]["timeouts"] = dice.choice((0.04, 0.1))
     return work | {
         "transaction_timeout_ms": 4_000 if "timeouts" in work["mix"] else 10_000,
         "message_timeout_ms": 3_000,
     }
 
 
-def _outages(swarm: Swarm, cluster: Keys) -> Iterator[Keys]:
-    """Yield up to two faults of nodes. The second begins during the first, and a bad network is often a bad machine."""
-    dice, shared = swarm.dice, "settings" not in cluster
-    if shared:
-        shape = swarm.one("outage", {"": 8, "network": 1, "machine": 1, "network, machine": 3, "machine, machine": 1})
-    else:  # the rest of an aged cluster should work on, and age, while a node is away
+def _outages(swarm: Swarm, *, long: bool) -> Iterator[Keys]:
+    """Yield two outages, one after the other; or a `long` one, during which the rest of the cluster ages."""
+    dice = swarm.dice
+    if long:
         shape = swarm.one("long outage", {"network": 1, "machine": 4, "network, machine": 1, "machine, machine": 1})
+        yield from _outage(swarm, shape, dice.uniform(3, 6), dice.uniform(18, 30))
+        return
+    for at_s in (dice.uniform(3, 6), dice.uniform(27, 30)):
+        shape = swarm.one(
+            "outage", {"network": 1, "machine": 1, "network, machine": 6, "machine, machine": 1}, again=True
+        )
+        yield from _outage(swarm, shape, at_s, dice.uniform(8, 13))
+
+
+def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float) -> Iterator[Keys]:
+    """Yield up to two faults of nodes. The second begins during the first, and a bad network is often a bad machine."""
+    dice = swarm.dice
     kinds = list(filter(None, shape.split(", ")))
     nodes = [f"broker-{each}" for each in dice.sample((1, 2, 3), 2)]
     if kinds == ["network", "machine"] and dice.random() < 0.8:
         nodes[1] = nodes[0]
     elif kinds and swarm.maybe("node", "controller", 0.2):
         nodes[0] = "controller-leader"
-    at_s, lasts_s = dice.uniform(3, 6), dice.uniform(7, 14) if shared else dice.uniform(18, 30)
     for kind, node in zip(kinds, nodes, strict=False):
         keys = {"target": node, "at_s": round(at_s, 1), "lasts_s": round(lasts_s, 1)}
         if kind == "network":
@@ -126,14 +154,14 @@ def _outages(swarm: Swarm, cluster: Keys) -> Iterator[Keys]:
             yield keys | {"name": "partition", "links": links, "mode": dice.choice(("cut", "blackhole", "stall"))}
         else:
             failures = {"power-failure": 4 * node.startswith("broker"), "kill": 1, "stop": 1, "pause": 1}
-            yield keys | {"name": swarm.one("machine", failures)}
+            yield keys | {"name": swarm.one("machine", failures, again=True)}
         at_s, lasts_s = at_s + lasts_s * dice.uniform(0.5, 0.95), dice.uniform(1, 5)
 
 
 def _operations(swarm: Swarm, work: Keys) -> Iterator[Keys]:
     """Yield what an operator does to a topic."""
     dice, transactional = swarm.dice, "mix" in work
-    name = swarm.one("operation", {"": 4, "move-leaders": 3, "reassign": 1, "add-partitions": transactional})
+    name = swarm.one("operation", {"move-leaders": 4, "reassign": 1, "add-partitions": transactional})
     if name == "add-partitions":
         yield {"name": name, "at_s": dice.randint(1, 8), "lasts_s": 1}
     elif name:
@@ -145,27 +173,26 @@ def _operations(swarm: Swarm, work: Keys) -> Iterator[Keys]:
 def _of_workers(swarm: Swarm, work: Keys) -> Iterator[Keys]:
     if "mix" not in work:
         return
-    name, at_s = swarm.one("workers", {"": 6, "kill-worker": 1, "pause-worker": 1}), swarm.dice.randint(2, 10)
+    name, at_s = swarm.one("workers", {"": 4, "kill-worker": 1, "pause-worker": 1}), swarm.dice.randint(2, 10)
     if name:
         yield {"name": name, "target": "worker-0", "at_s": at_s, "lasts_s": swarm.dice.randint(1, 8)}
 
 
-def _late_requests(swarm: Swarm, work: Keys, faults: list[Keys]) -> list[Keys]:
-    """Return faults that reset some APIs, and at most one that holds an API past the time-outs."""
-    sent, drawn = _requests(swarm, work, {each["name"] for each in faults}), []
-    held = {"how": ["held", "held", "answer-held"], "delay_max_s": 6}
-    # Each of these holds the pipeline up, and one that stands still shows nothing of the other ingredients.
-    slow = any(each.startswith(("outage", "long outage", "mix: timeouts")) for each in swarm.chosen)
-    slots: list[tuple[str, Keys]] = [("held", held)] * (swarm.dice.random() < (0.15 if slow else 0.7))
-    for _ in range(swarm.dice.randint(0, 2) if "age: compaction" in swarm.chosen else swarm.dice.randint(3, 4)):
-        how = ["reset", "reset", "answer-lost"]
-        slots.append(("reset", {"how": how, "delay_max_s": swarm.dice.choice((0.6, 1.2))}))
+def _late_requests(swarm: Swarm, work: Keys, faults: list[Keys], themes: set[str]) -> list[Keys]:
+    """Return faults that reset some APIs all the time, and faults that hold others, one after the other."""
+    dice, sent, drawn = swarm.dice, _requests(swarm, work, {each["name"] for each in faults}), []
+    held = {"how": ["held", "held", "held", "answer-held"], "delay_max_s": 6, "lasts_s": _HELD_S}
+    reset = {"how": ["reset", "reset", "reset", "answer-lost"], "at_s": 0, "lasts_s": _LASTS_S}
+    slots: list[tuple[str, Keys]] = [
+        ("held", held | {"at_s": each * _HELD_S}) for each in range(4 * ("delays" in themes))
+    ]
+    for _ in range(dice.randint(4, 5) if "retries" in themes else dice.randint(0, 2)):
+        slots.append(("reset", reset | {"delay_max_s": dice.choice((0.6, 1.2))}))
     for slot, keys in slots:
         if request := swarm.one(slot, sent):
             del sent[request]
             api, path = request.split(" of ")
-            whole = {"at_s": 0, "lasts_s": _LASTS_S, "optional": True}
-            drawn.append({"name": "late-requests", "path": path, "api": api, **keys, **whole})
+            drawn.append({"name": "late-requests", "path": path, "api": api, **keys, "optional": True})
     return drawn
 
 

@@ -130,7 +130,7 @@ def _late_write(run: RunEvidence, symptom: Symptom, *, apis: Sequence[str], hang
     hung = symptom.signature == "hung-transaction" or symptom.kind == "stall"
     fits = symptom.signature in _OF_TRANSACTIONS or (hangs and hung)
     late = (each for each in _accepted_late(run, symptom, *apis) if each.fault.path == "clients")
-    return fits and [each for each in late if not hangs or each.state != "Ongoing"]
+    return fits and [each for each in late if not hangs or each.state != "Ongoing" or each.outdated]
 
 
 def _commit_after_timeout(run: RunEvidence, symptom: Symptom) -> Shown:
@@ -287,7 +287,7 @@ KNOWN = (
         about="An upgraded coordinator sends markers in a version that the other brokers cannot read.",
         fixed=(FixedSpec(kafka="!=4.2.0"),),
         shown=partial(_logged, pattern="WRITE_TXN_MARKERS|WriteTxnMarkers", signatures="a broker logs|stalled"),
-        avoid=("age: upgrade",),
+        avoid=("theme: upgrade",),
     ),
     Known(
         name="KAFKA-19862",

@@ -2,7 +2,7 @@
 
 Leaving most ingredients out of each run finds more than using all of them always, since they get in each other's way
 (Groce and others, "Swarm Testing", 2012). An ingredient loses weight with each run that had it. A run counts less if
-the ingredient reached a new combination in it, if it had another transaction version, or few transactions.
+the ingredient reached a new combination in it, if it had another theme or transaction version, or few transactions.
 """
 
 import random
@@ -10,9 +10,10 @@ from collections.abc import Iterable, Mapping
 
 from onceproof.suite.hunt.state import Hunt
 
-PROTOCOL = "transaction version"
-_NOVEL, _OTHER = 0.6, 0.3
-_BUSY = 150  # transactions
+PROTOCOL, THEME = "transaction version", "theme"
+_NOVEL, _OTHER = 0.6, 0.05
+_BUSY = 100  # transactions
+_SHARPNESS = 4  # how surely the option is taken that is furthest behind its share
 
 
 class Swarm:
@@ -25,16 +26,17 @@ class Swarm:
         self._hunt, self.dice = hunt, random.Random(f"hunt {seed}")
         self.chosen: list[str] = []
 
-    def one(self, slot: str, shares: Mapping[str, float]) -> str:
-        """Choose an option that this run does not have yet, and return it; empty if none is left.
+    def one(self, slot: str, shares: Mapping[str, float], *, again: bool = False) -> str:
+        """Choose an option that this run does not have yet, or may have `again`, and return it; empty if none is left.
 
         Over many runs, each is chosen about in proportion to its share. An empty option leaves the slot out.
         """
-        allowed = {each: share for each, share in shares.items() if share and self._allowed(f"{slot}: {each}")}
+        allowed = {
+            each: share for each, share in shares.items() if share and self._allowed(f"{slot}: {each}", again=again)
+        }
         if not allowed:
             return ""
-        most = max(allowed.values())
-        weights = [share / (1 + self._worn(slot, each) * most / share) ** 3 for each, share in allowed.items()]
+        weights = [(share / (1 + 2 * self._worn(slot, each))) ** _SHARPNESS for each, share in allowed.items()]
         [option] = self.dice.choices(list(allowed), weights)
         self.add(slot, option)
         return option
@@ -47,21 +49,20 @@ class Swarm:
 
     def add(self, slot: str, option: str) -> None:
         """Record an ingredient that follows from others."""
-        self.chosen += [f"{slot}: {option}"] * bool(option)
+        if option and f"{slot}: {option}" not in self.chosen:
+            self.chosen.append(f"{slot}: {option}")
 
-    def _allowed(self, ingredient: str) -> bool:
+    def _allowed(self, ingredient: str, *, again: bool = False) -> bool:
         together = {*self.chosen, ingredient}
         avoided = any(ingredient in each and together.issuperset(each) for each in self._hunt.avoided)
-        return ingredient not in self.chosen and not avoided
+        return (again or ingredient not in self.chosen) and not avoided
 
     def _worn(self, slot: str, option: str) -> float:
         """Return how much the hunt has seen of an option, in runs that are like this one."""
         ingredient, worn = f"{slot}: {option}", 0.0
-        protocol = {each for each in self.chosen if each.startswith(PROTOCOL)}
+        alike = {each for each in self.chosen if each.startswith((PROTOCOL, THEME))}
         for ingredients, novel, busy in self._earlier:
             left_out = not any(each.startswith(f"{slot}: ") for each in ingredients)
             if ingredient in ingredients or (left_out and not option):
-                worn += (
-                    busy * (1 if protocol.issubset(ingredients) else _OTHER) * (_NOVEL if ingredient in novel else 1)
-                )
+                worn += busy * (1 if alike.issubset(ingredients) else _OTHER) * (_NOVEL if ingredient in novel else 1)
         return worn
