@@ -1,7 +1,9 @@
 """Helpers of the librdkafka driver: configuration, conversions, translation of errors, and retries."""
 
+import threading
 import time
 from collections.abc import Callable, Mapping
+from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
@@ -84,6 +86,23 @@ def retrying(name: str, patience: float, function: Callable[[], object]) -> None
             if time.monotonic() > deadline or not _retriable(name, kafka_error):
                 raise client_error(name, kafka_error) from None
             time.sleep(0.1)
+
+
+def bounded(function: Callable[[], object], seconds: float) -> None:
+    """Make a call that has no time-out of its own. After `seconds`, leave it to itself and raise `_TIMED_OUT`."""
+    outcome: Future[object] = Future()
+
+    def attempt() -> None:
+        try:
+            outcome.set_result(function())
+        except Exception as error:  # raised again by `result`
+            outcome.set_exception(error)
+
+    threading.Thread(target=attempt, daemon=True).start()
+    try:
+        outcome.result(seconds)
+    except TimeoutError:
+        raise KafkaException(KafkaError(KafkaError._TIMED_OUT, f"no answer within {seconds:g} s")) from None
 
 
 def client_error(name: str, error: KafkaError) -> ClientError:

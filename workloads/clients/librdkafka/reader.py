@@ -10,6 +10,7 @@ Two points that a pipeline can easily get wrong:
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from typing import Any
 
 from confluent_kafka import (
@@ -28,6 +29,7 @@ from onceproof.harness.record.provenance import HEADER
 from onceproof.workloads.clients import Batch, ClientError
 from onceproof.workloads.clients.librdkafka.calls import (
     CALL_TIMEOUT_S,
+    bounded,
     call,
     client_error,
     configured,
@@ -37,6 +39,7 @@ from onceproof.workloads.clients.librdkafka.calls import (
 from onceproof.workloads.clients.settings import membership, patience_s
 
 _POLL_TIMEOUT_S = 0.1
+_COMMIT_HUNG_S = 30.0  # a commit whose coordinator is shut down may never return
 
 
 class Reader:
@@ -118,7 +121,8 @@ class Reader:
     def commit(self, ranges: Mapping[int, tuple[int, int]], metadata: str) -> None:
         """Commit the offsets that follow these ranges, outside of any transaction."""
         offsets = positions(self._topic, ranges, metadata)
-        self._retrying("commit", lambda: self._consumer.commit(offsets=offsets, asynchronous=False))
+        commit = partial(self._consumer.commit, offsets=offsets, asynchronous=False)
+        self._retrying("commit", partial(bounded, commit, _COMMIT_HUNG_S))
 
     def assigned(self) -> list[int]:
         """Return the partitions that are assigned to this consumer."""
