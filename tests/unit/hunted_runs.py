@@ -14,6 +14,7 @@ from tests.unit.mistaken_runs import DOCUMENTS, content
 
 ARCHIVE = Path(__file__).with_suffix(".tar.xz")
 ERROR = re.compile(r"^\[\S+ \S+\] (?:ERROR|FATAL) .*\n(?:[^\[].*\n){0,2}", re.MULTILINE)
+COORDINATED = re.compile(r"^.* Initialized transactionalId .*\n", re.MULTILINE)
 
 
 def files(folder):
@@ -22,7 +23,7 @@ def files(folder):
     for path in (*(folder / name for name in DOCUMENTS), *states):
         yield path, content(path, folder).replace(command, b'"onceproof run hunt.toml"')
     for path in folder.glob("cluster/broker*.log"):
-        errors = "".join(ERROR.findall(path.read_text())[:50])
+        errors = "".join(ERROR.findall(path.read_text())[:50] + COORDINATED.findall(path.read_text()))
         yield path, re.sub(r"/\S+/data/", "data/", errors).encode()
 
 

@@ -114,3 +114,11 @@ def test_a_mix_is_shrunk_share_by_share():
 def test_upgrades_go_between_adjacent_releases(name, releases):
     made = lookup.adjacent(scenario.load(paths.scenarios_dir() / "upgrades" / f"{name}.toml"), "4.2.1")
     assert [made.cluster.version, *(getattr(each, "to", each.name) for each in made.faults)] == releases
+
+
+def test_the_first_round_has_each_theme_by_itself():
+    runs = list(drawn(9))
+    assert len({chosen[0] for _, chosen in runs}) == 7
+    retries = [each for each, chosen in runs if "theme: retries" in chosen]
+    assert {fault.name for each in retries for fault in each.faults} == {"late-requests"}
+    assert not any(each.workload.mix and each.workload.mix.timeouts for each in retries)

@@ -1,5 +1,6 @@
 """What a hunt makes of runs that were recorded on real clusters, and of these with a part of the evidence changed."""
 
+import math
 import shutil
 import tarfile
 from dataclasses import replace
@@ -10,12 +11,12 @@ from onceproof.cli.main import main
 from onceproof.harness.record.events import NodeExited
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason
-from onceproof.suite.hunt import excerpt, known, search, state, write_up
+from onceproof.suite.hunt import excerpt, known, search, state, triage, write_up
 from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.replay import Trials
 from onceproof.tools import score
 from tests.unit.hunted_runs import ARCHIVE
 
-FENCE_RACE = "a broker fails a request: IllegalStateException in TransactionMetadata.prepareTransitionTo"
 SHOWN = {
     "late-end": {"KAFKA-17754": "known bug"},
     "last-epoch": {"KAFKA-20090": "known bug"},
@@ -28,12 +29,16 @@ SHOWN = {
         "the cleaned marker": "known bug",
         "the cleaned tombstone": "known bug",
         "KAFKA-20785": "known bug",
-        "a client fails: Unexpected error in TxnOffsetCommitResponse: The producer attempted a transactional "
-        "operation in an invalid state": "new",
+        "the cleared verification": "known bug",
     },
     "late-offsets": {"a late write joins the next transaction": "documented limit"},
     "upgrade": {},
-    "fence-race": {FENCE_RACE: "new"},  # although a power failure has hit that run too
+    "cut-off": {
+        "a late marker ends the next transaction": "documented limit",
+        "librdkafka#4953": "known bug",
+        "the stale coordinator": "known bug",
+    },
+    "fence-race": {"the commit during a fence": "known bug"},  # although a power failure has hit that run too
 }
 
 
@@ -132,8 +137,9 @@ def test_the_page_quotes_the_broker_keeps_text_as_text_and_does_without_a_folder
     assert "<script>" not in page
 
 
-@pytest.mark.parametrize(("name", "status"), [("late-marker", 0), ("fence-race", 1)])
+@pytest.mark.parametrize(("name", "status"), [("late-end", 0), ("cut-off", 1)])
 def test_only_something_new_fails_a_hunt(runs, capsys, name, status):
+    shutil.rmtree(runs / name / "cluster")
     hunted(runs, name).write(runs)
     assert main(["soak", "--hunt", "--resume", str(runs), "--minutes", "1", "--triage-minutes", "0"]) == status
     assert ("nothing new" in capsys.readouterr().out) == (not status)
@@ -171,3 +177,41 @@ def test_the_score_counts_a_bug_on_its_own_release_and_lists_misses(runs):
     assert "| KAFKA-20090 | 4.2.0 | not hunted | 4.1.0 (1 min) |" in table
     assert "| KAFKA-19446 | 4.1.0 | missed in 1 min |  |" in table
     assert "**1 of 13**" in table
+
+
+def test_errors_are_not_explained_without_the_logs_that_show_their_mechanism(runs):
+    for name, left in (("cut-off", ["new", "undecided"]), ("compacted", ["new"])):
+        shutil.rmtree(runs / name / "cluster")
+        found = kinds(RunEvidence(runs / name))
+        assert sorted(kind for signature, kind in found.items() if signature not in SHOWN[name]) == left
+
+
+def test_a_known_stall_does_not_hide_a_check_that_failed(runs):
+    run = RunEvidence(runs / "last-epoch")
+    run.results = replace(run.results, reasons=[*run.results.reasons, Reason(kind="harness-error", says="no Spark")])
+    assert kinds(run) == {"KAFKA-20090": "known bug", "harness-error: no Spark": "undecided"}
+
+
+def test_only_the_folders_of_examples_and_of_new_results_stay(runs):
+    shutil.rmtree(runs / "cut-off" / "cluster")
+    for name in ("late-end", "cut-off"):
+        shutil.copytree(runs / name, runs / f"{name}-again")
+    names = ["late-end", "cut-off", "cut-off-again", "late-end-again", "upgrade"]
+    search.remove_folders(hunt := hunted(runs, *names), runs)
+    assert [each for each in names if (runs / each).exists()] == names[:3]
+    assert [each.folder for each in hunt.runs] == [*names[:3], "", ""]
+
+
+@pytest.mark.parametrize(
+    ("before", "end", "age"),
+    [
+        (["upgrade", "late-end"], math.inf, "old bug"),
+        (["upgrade", "last-epoch", "upgrade", "upgrade"], math.inf, "regression"),  # a stall proves nothing
+        (["upgrade"], 0, "not known"),
+    ],
+)
+def test_the_runs_on_the_previous_release_tell_the_age_of_a_result(runs, before, end, age):
+    trials, found = Trials(scenario=None, cls="aborted-read"), state.Triage(repeats="")
+    left = [RunEvidence(runs / each).results for each in before]
+    triage.compare(found, trials, replace(trials, failures=3), lambda _: left.pop(0), end)
+    assert (found.age, left) == (age, [])

@@ -3,6 +3,7 @@
 Times are seconds since the run's start, as in its report.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -31,6 +32,7 @@ from onceproof.suite.hunt import node_errors
 
 _HOW: dict[str, str] = {action: how for how, action in ACTIONS.items()}
 _ENDS = ("PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort")
+_COORDINATED = re.compile(r"\[TransactionCoordinator id=\d+\] .*?[Tt]ransactionalId:? ([\w.-]+)")
 _OWN_EFFECT_S = 0.005  # the proxy may report a delivery after the coordinator has recorded its effect
 
 
@@ -146,6 +148,12 @@ class RunEvidence:
         names = (worker, *(f"-partition-{each[0]}" for each in (transaction.sources if transaction else ())))
         own = {each.producer for each in self.states if each.transactional_id.endswith(names)}
         return own or {each.producer for each in self.states}
+
+    def coordinated_by(self, node: str) -> set[int]:
+        """Return the producer ids whose transactional ids a node's log names as their coordinator."""
+        log = self.folder / "cluster" / f"{node}.log"
+        names = set(_COORDINATED.findall(log.read_text(errors="replace"))) if log.exists() else ()
+        return {each.producer for each in self.states if each.transactional_id in names}
 
 
 def _key(event: RequestEvent) -> tuple[str, int, int]:

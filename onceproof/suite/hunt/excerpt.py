@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from onceproof.harness.base.text import counted
 from onceproof.report import sequence, timeline
 from onceproof.report.sequence import Diagram, Lifeline, Row
-from onceproof.suite.hunt import known
+from onceproof.suite.hunt import mechanisms
 from onceproof.suite.hunt.evidence import LateRequest, RunEvidence
 from onceproof.suite.hunt.known import Sighting
 
@@ -36,7 +36,7 @@ class Step:
 def steps(run: RunEvidence, sighting: Sighting) -> list[Step]:
     """Return the steps that lead to a symptom, in the order of time."""
     symptom = sighting.symptom
-    suspects = known.near(run, symptom) if symptom.transactions and not sighting.known else []
+    suspects = mechanisms.near(run, symptom) if symptom.transactions and not sighting.known else []
 
     def distance(each: LateRequest) -> tuple[bool, float]:
         gaps = (max(0.0, one.begin - each.arrived, each.arrived - one.end) for one in symptom.transactions)

@@ -60,7 +60,7 @@ def search(
     def done(finished: FinishedRun) -> None:
         hunt.seconds = round(time.monotonic() - began, 1)
         run = add(hunt, RunEvidence(finished.run.folder), drawn.pop(finished.results.seed))
-        _remove_folders(hunt, runner.folder)
+        remove_folders(hunt, runner.folder)
         hunt.write(runner.folder)
         shown = "".join(f"; {hunt.results[each].kind}: {each}" for each in run.signatures)
         far = f"{hunt.seconds / 60:.1f} of {minutes:g} min, {len(hunt.coverage)} combinations"
@@ -117,7 +117,8 @@ def _to_avoid(sighting: Sighting, chosen: list[str]) -> list[list[str]]:
     return stated + [[*protocol, each] for each in requests]
 
 
-def _remove_folders(hunt: Hunt, folder: Path) -> None:
+def remove_folders(hunt: Hunt, folder: Path) -> None:
+    """Remove the folders of the runs that are explained, and are the example of no result."""
     examples = {each.folder for each in hunt.results.values()}
     for run in hunt.runs:
         explained = all(hunt.results[each].kind not in ("new", "undecided") for each in run.signatures)

@@ -95,11 +95,12 @@ def _unreadable(run: RunEvidence) -> Iterator[Symptom]:
 
 def _undecided(run: RunEvidence, found: list[Symptom]) -> Iterator[Symptom]:
     """Yield the first reason for `unknown` that does not follow from what was found."""
-    if any(each.kind != "finding" for each in found):
+    if any(each.kind == "node" for each in found):
         return
+    stalls = " ".join(each.says for each in found if each.kind == "stall")
     hung = any(each.signature == "hung-transaction" for each in found)  # what is behind it cannot be read
-    follow = ("vacuous", "indeterminate") if hung else ("vacuous",)
-    for reason in [each for each in run.results.reasons if each.kind not in follow][:1]:
+    follow = ("vacuous", "indeterminate") if hung or stalls else ("vacuous",)
+    for reason in [each for each in run.results.reasons if each.kind not in follow and each.says not in stalls][:1]:
         yield Symptom(kind="undecided", signature=f"{reason.kind}: {_general(reason.says)}", says=reason.line)
 
 

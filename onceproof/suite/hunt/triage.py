@@ -17,7 +17,7 @@ from onceproof.suite.hunt.evidence import RunEvidence
 from onceproof.suite.hunt.state import Hunt, HuntResult, Triage
 from onceproof.suite.replay import Replayer, Trials
 from onceproof.suite.runner import Runner
-from onceproof.suite.shrink import Bounds, Shrunk, shrink
+from onceproof.suite.shrink import Bounds, shrink
 
 _SHRINKING = 0.75  # the share of a result's time; the rest is for the previous release
 Say = Callable[[str], None]
@@ -58,15 +58,15 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
     if before := _on_previous(done.smallest.scenario, hunt):
         _, found.previous = runner.refusals([done.smallest.scenario, before])
         if not found.previous:
-            _compare(found, Trials(scenario=before, cls=result.signature), done, player(), end)
+            compare(found, Trials(scenario=before, cls=result.signature), done.smallest, player(), end)
     else:
         found.previous = "its plan upgrades from that release"
     return found
 
 
-def _compare(found: Triage, trials: Trials, done: Shrunk, play: Replayer, end: float) -> None:
-    """Run on the previous release until the result shows, or so often that it would have shown."""
-    needed = done.smallest.passes_needed
+def compare(found: Triage, trials: Trials, shown: Trials, play: replay.Play, end: float) -> None:
+    """Run on the previous release until the result shows, or so often that it would have, at the rate of `shown`."""
+    needed = shown.passes_needed
     trials.play(play)
     while not trials.failures and trials.passes < needed and time.monotonic() < end:
         trials.play(play)

@@ -1,0 +1,157 @@
+"""Find the mechanism of a known bug in the evidence of a run: for the producer of a symptom, and at its time."""
+
+import re
+from collections.abc import Sequence
+from math import inf
+
+from onceproof.harness.artifacts import clients
+from onceproof.harness.record.events import FaultTarget, PowerLost
+from onceproof.report import timeline
+from onceproof.suite.hunt.evidence import LateRequest, RunEvidence
+from onceproof.suite.hunt.symptoms import Symptom
+
+Shown = bool | list[LateRequest]  # whether the mechanism is there, or the requests that show it
+_OF_TRANSACTIONS = (
+    "aborted-read",
+    "torn-transaction",
+    "lost",
+    "duplicate",
+    "offset-divergence",
+    "zombie-write",
+    "unprotected",
+)
+_NEAR_S = 1.0
+_FENCING_EPOCH = 32_767
+
+
+def near(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
+    """Return the late requests that were on their way for a symptom's producers, at the time of its transactions."""
+    return [
+        each
+        for each in run.late
+        if (not apis or each.fault.api in apis)
+        and (not (symptom.producers and each.producers) or set(each.producers) & set(symptom.producers))
+        and (
+            not symptom.transactions
+            or any(one.begin - _NEAR_S < each.arrived and each.sent < one.end + _NEAR_S for one in symptom.transactions)
+        )
+    ]
+
+
+def _accepted_late(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
+    return [each for each in near(run, symptom, *apis) if each.overtaken and each.answer == "ok"]
+
+
+def _wrong_state(symptom: Symptom) -> bool:
+    return symptom.kind == "client" and bool(re.search("INVALID_TXN_STATE|in an invalid state", symptom.says))
+
+
+def late_end(run: RunEvidence, symptom: Symptom, *, api: str) -> Shown:
+    """Return the requests of this API that ended a later transaction than their own."""
+    fits = symptom.signature in _OF_TRANSACTIONS or (api == "EndTxn" and _wrong_state(symptom))
+    return fits and [each for each in _accepted_late(run, symptom, api) if not each.state.startswith("Complete")]
+
+
+def stale_sequence(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a leader refused the producer's batch because of a sequence that it had seen before."""
+    if symptom.kind != "client" or "OUT_OF_ORDER_SEQUENCE_NUMBER" not in symptom.says:
+        return False
+    pattern = f"producer ({'|'.join(map(str, symptom.producers))}) .*earliest seen sequence"
+    return logged(run, symptom, pattern=pattern, signatures="a client")
+
+
+def late_write(run: RunEvidence, symptom: Symptom, *, apis: Sequence[str], hangs: bool) -> Shown:
+    """Return the writes that were appended after their transaction; with `hangs`, those that joined no other one."""
+    hung = symptom.signature == "hung-transaction" or symptom.kind == "stall"
+    fits = symptom.signature in _OF_TRANSACTIONS or (hangs and hung)
+    late = (each for each in _accepted_late(run, symptom, *apis) if each.fault.path == "clients")
+    return fits and [each for each in late if not hangs or each.state != "Ongoing" or each.outdated]
+
+
+def commit_after_timeout(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a commit failed after the transaction's time-out."""
+    timeout_s = run.plan.scenario.workload.transaction_timeout_ms / 1000
+    expired = any(each.asked and each.end - each.begin > timeout_s for each in symptom.transactions)
+    return expired and symptom.signature == "a client fails at commit: INVALID_TXN_STATE"
+
+
+def abort_of_nothing(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether an abort failed whose transaction the coordinator had not begun."""
+    if symptom.signature != "a client fails at abort: INVALID_TXN_STATE" or not run.states:
+        return False
+    opened = [each.at for each in run.states if each.producer in symptom.producers and each.name == "Ongoing"]
+    return not any(each.begin < at < each.end for each in symptom.transactions for at in opened)
+
+
+def verification_cut(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a producer was told of a network error between brokers."""
+    fits = symptom.kind == "client" and "TxnOffsetCommitResponse: The server disconnected" in symptom.says
+    return fits and (
+        [each for each in near(run, symptom, "AddPartitionsToTxn") if each.fault.path == "brokers"] or True
+    )
+
+
+def cleaned(run: RunEvidence, symptom: Symptom, *, cause: str) -> Shown:
+    """Return whether a finding has this cause, or follows from one that has: the replica may have become the leader."""
+    classes = {each.cls for each in run.results.findings if each.cause and each.cause.name == cause}
+    follows = symptom.signature in classes or (symptom.kind == "stall" and "hung-transaction" in classes)
+    return symptom.cause == cause or (follows and not symptom.cause)
+
+
+def power_lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Shown:
+    """Return whether acknowledged records were lost. That excuses no node's failure, and no client's before it."""
+    if symptom.signature.startswith(("a broker", "a controller")):
+        return False
+    failed = min((each.end for each in symptom.transactions if symptom.kind == "client"), default=inf) + run.start
+    lost = [each for each in run.events.of(PowerLost) if each.unprotected and each.at < failed]
+    alone = any(len(each.brokers) == 1 and not each.eligible_leaders for each in lost)
+    return alone and bool(run.results.findings) if last_replica else bool(lost)
+
+
+def open_at_last_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a transaction is open at the epoch that is kept for fencing."""
+    stuck = {each.producer for each in run.states if (each.name, each.epoch) == ("Ongoing", _FENCING_EPOCH)}
+    return bool(stuck) if symptom.kind == "stall" else symptom.kind == "client" and bool(stuck & set(symptom.producers))
+
+
+def logged(run: RunEvidence, symptom: Symptom, *, pattern: str, signatures: str) -> Shown:
+    """Return whether a symptom has one of these signatures, and a node has logged an error with this pattern."""
+    return bool(re.match(signatures, symptom.signature)) and any(re.search(pattern, str(each)) for each in run.errors)
+
+
+def first_batch_refused(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a batch with sequence 0 was refused and expired, so that the worker sent its records again."""
+    expired = run.plan.scenario.workload.name == "produce" and any(each.errors for each in symptom.transactions)
+    return expired and logged(run, symptom, pattern=r": 0 \(incoming seq", signatures="duplicate|reordered")
+
+
+def verification_cleared(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return the late markers that arrived in the transaction whose write then found its verification gone."""
+    refused = {each.node for each in run.errors if each.exception == "InvalidTxnStateException"}
+    return _wrong_state(symptom) and [
+        each
+        for each in near(run, symptom, "WriteTxnMarkers")
+        if each.receiver in refused and any(one.begin < each.arrived < one.end for one in symptom.transactions)
+    ]
+
+
+def stale_coordinator(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a broker that had coordinated the producer could not reach the controllers when that failed."""
+    if not (_wrong_state(symptom) and symptom.transactions):
+        return False
+    cuts = {each.id for each in run.plan.faults if getattr(each.spec, "links", "") == "controllers"}
+    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.transactions[-1].end < each.end}
+    nodes = {each.node for each in run.events.of(FaultTarget) if each.fault in cuts & during}
+    return any(run.coordinated_by(each) & set(symptom.producers) for each in nodes)
+
+
+def sent_again_in_new_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether records are there twice after librdkafka's idempotent producer was told of a gap.
+
+    The generator is such a producer in each run.
+    """
+    work, gap = run.plan.scenario.workload, r"Out of order sequence number for producer .* in partition \S+"
+    of_workers = work.name == "produce" and clients.family(work.client) == "librdkafka"
+    return logged(run, symptom, pattern=f"{gap}-input-", signatures="indeterminate: .* not in the ledger") or (
+        of_workers and logged(run, symptom, pattern=f"{gap}-output-", signatures="duplicate$")
+    )
