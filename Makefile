@@ -38,9 +38,9 @@ browser: setup
 covering-mutants: check
 	$(WITH_JAVA) $(VENV)/pytest --quiet tests/mutants -m "not long"
 
-# A failure in one part does not keep the others from running.
-test-all: browser check
-	@status=0; $(WITHOUT_CLUSTER) tests/mutants || status=1; $(WITH_CLUSTER) || status=1; $(WITH_JAVA) bash $(CI)/ranges.sh || status=1; exit $$status
+# Skips the parts that have passed on this commit. No part starts after MINUTES; PARTS has words of the parts' names.
+test-all: browser
+	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION)
 
 unit: tools
 	$(WITH_JAVA) $(VENV)/pytest tests/unit tests/releases -m "not long"

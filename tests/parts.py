@@ -1,0 +1,92 @@
+"""Run all tests in parts, and keep the result of each part by commit (`make test-all`).
+
+    python -m tests.parts [WORD ...] [--minutes N] [--seed N]
+
+A part that has passed on this code is not run again, nor is a test that has passed in a part that failed or was
+interrupted. Changes that are not committed count as other code. The exit status is 0 if all chosen parts have passed, 1
+if one has failed, and 3 if some are left.
+"""
+
+import argparse
+import hashlib
+import json
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from onceproof.cli import values
+from onceproof.report.table import Table
+
+ROOT = Path(__file__).parents[1]
+PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.passed_before")
+
+
+def all_parts(seed=None):
+    chaos = sorted(each.relative_to(ROOT) for each in ROOT.glob("tests/chaos/test_*.py"))
+    seeded = [] if seed is None else [f"--chaos-seed={seed}"]
+    return {
+        "check": ["make", "check"],
+        **{each: [*PYTEST, "-n2", "--dist", "loadgroup", f"tests/{each}"] for each in ("unit", "releases", "mutants")},
+        **{f"chaos-{each.stem.removeprefix('test_')}": [*PYTEST, str(each), *seeded] for each in chaos},
+        **{f"ranges-{each}": ["bash", "ci/ranges.sh", each] for each in ("lowest", "highest")},
+    }
+
+
+def code_name(root):
+    """Return the commit, with a digest of the changes and new files if there are any."""
+
+    def git(*words):
+        return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True, timeout=60).stdout
+
+    new = [root / os.fsdecode(each) for each in git("ls-files", "-oz", "--exclude-standard").split(b"\0")]
+    changes = git("diff", "--binary", "HEAD") + b"".join(
+        bytes(each) + each.read_bytes() for each in new if each.is_file()
+    )
+    commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
+    return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
+
+
+def run(parts, folder, minutes=None):
+    """Run the parts that have not passed, those that were never run first. Print the table, and return the status."""
+    folder.mkdir(parents=True, exist_ok=True)
+    began, file = time.monotonic(), folder / "parts.json"
+    results = json.loads(file.read_text()) if file.exists() else {}
+    for name in sorted(parts, key=lambda each: each in results):
+        (result, before_s), start = results.get(name, ("", 0)), time.monotonic()
+        if result == "passed" or (minutes is not None and start - began >= minutes * 60):
+            continue
+        sys.stderr.write(f"test-all: {name}\n")
+        environment = os.environ | {"PASSED_BEFORE": str(folder / f"{name}.txt")}
+        status = subprocess.run(parts[name], cwd=ROOT, env=environment, check=False).returncode
+        results[name] = ("failed" if status else "passed", round(before_s + time.monotonic() - start))
+        file.with_suffix(".new").write_text(json.dumps(results, indent=1))
+        file.with_suffix(".new").replace(file)
+    rows = [(name, *map(str, results.get(name, ("not run", "")))) for name in parts]
+    sys.stdout.write(f"{Table(('part', f'on {folder.name}', 'seconds'), rows).markdown()}\n")
+    found = {result for _, result, _ in rows}
+    return 1 if "failed" in found else 3 if "not run" in found else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="python -m tests.parts", description=__doc__.splitlines()[0])
+    parser.add_argument("words", nargs="*", metavar="WORD", help="run only the parts whose name has one of these")
+    parser.add_argument("--minutes", type=values.between(0, 10_000), help="start no part after so long")
+    parser.add_argument("--seed", type=values.seed, help="of the chaos tests")
+    options = parser.parse_args()
+    parts = all_parts(options.seed)
+    for word in options.words:
+        if not any(word in name for name in parts):
+            parser.exit(2, f"PARTS: {word}; allowed: a word of {', '.join(parts)}\n")
+    chosen = {name: parts[name] for name in parts if any(word in name for word in options.words or [""])}
+    try:
+        code = code_name(ROOT)
+    except (OSError, subprocess.CalledProcessError):  # a source distribution, whose results are not used again
+        code = time.strftime("%Y%m%dT%H%M%S")
+    name = "-".join(str(each) for each in (code, os.getenv("ONCEPROOF_RUNTIME"), options.seed) if each is not None)
+    return run(chosen, ROOT / "build" / "test-all" / name, options.minutes)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
