@@ -44,7 +44,7 @@ class LoadSpec(EndpointSpec):
       in `[app]`. With `jdbc` they are rows of a table with the columns number, key and value.
     - `layout`: whether a file has `records`, with value, key, headers and timestamp, or only their `values`. By default
       the first line of JSON decides, or whether there is a column `value`.
-    - `key_field`: the field of a file's values that is their key.
+    - `key_field`: the field of a file's values that is their key. Its case may differ, if only one field fits.
     - `timestamp_field`: the field of a file's values that is their timestamp, in milliseconds or ISO 8601.
     """
 

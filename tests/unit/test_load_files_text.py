@@ -223,7 +223,7 @@ BROKEN_FILES = [
     ("a.csv", 'a,b\n1,"\n"\n1,2,3\n', {}, "line 4: 3 fields, but the header row (a, b) has 2"),
     ("a.csv", 'a,b\n1,2\n1,"2\n3,4\n', {}, "line 3: not CSV"),
     ("a.csv", "a,a\n1,2\n", {}, "line 1: 2 columns are named 'a'"),
-    ("a.csv", "Orders,\na,b\n1,2\n", {}, "line 2: a field in a column without a name"),
+    ("a.csv", "id,,n\na,b,c\n", {}, "line 2: a field in a column without a name"),
     ("a.csv", b"a,b\n1,2\n1,\xe9\n", {}, "line 3: byte 0xe9 is not UTF-8"),
     ("a.csv", "a,b\n1,2\n", {"layout": "records"}, "line 2: no value"),
     ("a.xlsx", "", {}, "unknown format; allowed: .jsonl"),
@@ -278,3 +278,17 @@ def test_closing_the_iterator_closes_the_file(tmp_path, name):
     assert str(path) in [each.path for each in psutil.Process().open_files()]
     found.close()
     assert str(path) not in [each.path for each in psutil.Process().open_files()]
+
+
+@pytest.mark.parametrize("title", ["Orders of May", "Orders of May,\n"])
+def test_a_title_above_the_header_is_named(read, title):
+    with pytest.raises(BadInput, match=r"1: 'Orders of May' seems to be a title.*begins with its header row"):
+        read("a.csv", f"{title}\nid,amount\n1,2\n")
+
+
+def test_a_field_is_found_in_another_case_unless_several_fit(read):
+    assert read("a.csv", "ID,amount\n7,2\n", key_field="id")[0].key == b"7"
+    assert read("a.csv", "ID,id\n7,8\n", key_field="id")[0].key == b"8"
+    assert read("a.jsonl", '{"Order": {"ID": 7}}', key_field="order.id")[0].key == b"7"
+    with pytest.raises(BadInput, match="no field 'id'; allowed: ID, Id"):
+        read("a.csv", "ID,Id\n7,8\n", key_field="id")

@@ -31,7 +31,11 @@ def of_file(path: Path, *, default_delimiter: str) -> Generator[Row, None, None]
             if times > 1:
                 allowed = "a header row with a different name for each column"
                 raise BadInput(f"{where}: {times} columns are named {fields.shortened(name)!r}; allowed: {allowed}")
-        for where, cells in rows:
+        first = list(itertools.islice(rows, 2))
+        if _is_title(names, [cells for _, cells in first]):
+            says = f"{fields.shortened(names[0])!r} seems to be a title, since the rows below have more fields"
+            raise BadInput(f"{where}: {says}; allowed: a file that begins with its header row")
+        for where, cells in itertools.chain(first, rows):
             if len(cells) != len(names):
                 raise BadInput(
                     f"{where}: {len(cells)} fields, but the header row ({fields.shortened(', '.join(names))}) has "
@@ -39,6 +43,11 @@ def of_file(path: Path, *, default_delimiter: str) -> Generator[Row, None, None]
                 )
             # A delimiter at the end of each line makes a column with neither name nor content.
             yield Row(where, tuple((name, cell) for name, cell in zip(names, cells, strict=True) if name or cell))
+
+
+def _is_title(names: list[str], below: list[list[str]]) -> bool:
+    """Return whether the first row has only its first field. A spreadsheet fills a title's row with empty ones."""
+    return len(below) > 1 and not any(names[1:]) and all(any(cells[1:]) for cells in below)
 
 
 def _split(file: TextFile, default_delimiter: str) -> Iterator[tuple[str, list[str]]]:

@@ -124,13 +124,18 @@ def _csv_object(content: Field) -> Json:
 
 
 def _nested(content: Field, path: str, option: str) -> Field:
-    """Return the field at a dotted path. A name that has dots in it is found, too."""
+    """Return the field at a dotted path. A name may have dots in it, and its case may differ if only one fits."""
     rest = path
     while True:
         named = dict(fields.members(content) or ())
         if rest in named:
             return named[rest]
         name = max((each for each in named if rest.startswith(f"{each}.")), key=len, default=None)
+        alike = [each for each in named if f"{rest}.".lower().startswith(f"{each}.".lower())]
+        if name is None and len(alike) == 1:
+            [name] = alike
+            if len(name) == len(rest):
+                return named[name]
         if name is None:
             allowed = fields.shortened(", ".join(named)) or "a field of an object"
             raise ValueError(f"{option} {path!r}: no field {rest!r}; allowed: {allowed}")
