@@ -1,7 +1,7 @@
 # Three brokers and three controllers, each alone on a network with Toxiproxy: whatever one node says to another
 # passes a proxy of its own (compose/links.json names them), and so does whatever a client says.
 #
-# By hand:  onceproof images && docker compose -f compose/cluster.yaml up
+# By hand:  onceproof setup --images && docker compose -f compose/cluster.yaml up
 #           kafka-topics.sh --bootstrap-server 127.0.0.1:19001 --list
 #
 # The option `z` of the mounts lets containers read them where SELinux labels files (Fedora); elsewhere it does nothing.

@@ -41,12 +41,13 @@ def command(options: argparse.Namespace) -> int:
     if loaded.app is None:
         raise BadInput(f"{options.scenario}: app: missing; allowed: a scenario with a table [app]")
     results, folder = smoke_run.run(options, loaded)
-    _print(results)
+    print_level(results)
     commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
     return commands.AS_EXPECTED if results.verdict == "valid" else commands.NOT_AS_EXPECTED
 
 
-def _print(results: Results) -> None:
+def print_level(results: Results) -> None:
+    """Print how far each class was judged, and what was found."""
     if not results.classes:
         commands.say(f"the run was not judged: {'; '.join(reason.says for reason in results.reasons)}")
         return

@@ -4,15 +4,17 @@
     chaos/orders.toml: ok
     onceproof: chaos/payments.toml: cluster.features: Kafka 4.3.1: Unsupported feature: transaction.versoin. …
 
-`onceproof run` refuses the same in the same words (`preflight`).
+`onceproof run` refuses the same in the same words (`preflight`). With `--run`, the pipeline then runs for some seconds
+without its faults.
 """
 
 import argparse
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from onceproof.cli import values
+from onceproof.cli import app, commands, lint, smoke_run
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import origins, scenario
 from onceproof.harness.model.scenario import Scenario
@@ -20,11 +22,16 @@ from onceproof.harness.model.scenario import Scenario
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser."""
-    check = subcommands.add_parser("check", help="validate scenario files, without a cluster")
+    check = subcommands.add_parser("check", help="validate scenario files; with --run, try one without faults")
     check.add_argument(
         "scenarios", type=Path, nargs="+", help="TOML files, folders of them, or names that `onceproof list` shows"
     )
-    values.add_spark_master(check, "that analyses SQL")
+    check.add_argument(
+        "--run",
+        action="store_true",
+        help="run one scenario without faults; say how far it can be judged, and what is unsafe in its requests",
+    )
+    smoke_run.add_options(check, quiet="with --run: print the result only")
     check.set_defaults(command=run)
 
 
@@ -34,6 +41,10 @@ def run(options: argparse.Namespace) -> int:
     from onceproof.cli.scenarios import find
     from onceproof.suite import preflight
 
+    if options.run:
+        return _run_once(options)
+    for name in (each for each in ("kafka", "keep") if getattr(options, each)):
+        raise BadInput(f"--{name}: allowed with --run")
     loaded: list[tuple[Path, Scenario]] = []
     refused = False
     for path in options.scenarios:
@@ -59,6 +70,23 @@ def run(options: argparse.Namespace) -> int:
         except BadInput as error:
             refused = _refuse(error)
     return BAD_INPUT if refused else AS_EXPECTED
+
+
+def _run_once(options: argparse.Namespace) -> int:
+    """Return 0 if a run without faults is valid and has no lint that is not waived."""
+    options.scenario, *others = options.scenarios
+    if others:
+        raise BadInput(f"--run: {len(options.scenarios)} scenarios; allowed: one")
+    results, folder = smoke_run.run(options, smoke_run.load(options))
+    if results.classes:
+        app.print_level(results)
+    else:
+        commands.print_results(replace(results, lints=None))
+    held = results.lints is not None and lint.print_lints(results) and results.verdict == "valid"
+    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
+    if commands.status(results) == commands.FAILED:
+        return commands.FAILED
+    return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
 
 
 def _analyse(each: Scenario, file: Path, master: str) -> None:

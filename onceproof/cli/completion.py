@@ -1,7 +1,7 @@
-"""The command `onceproof completion SHELL`: print a script with which a shell completes commands, options and names.
+"""`onceproof setup --completion SHELL`: print a script with which a shell completes commands, options and names.
 
-    eval "$(onceproof completion bash)"         in ~/.bashrc
-    onceproof completion fish >~/.config/fish/completions/onceproof.fish
+    eval "$(onceproof setup --completion bash)"         in ~/.bashrc
+    onceproof setup --completion fish >~/.config/fish/completions/onceproof.fish
 
 shtab makes the script from the parser. The names of the scenarios that come with onceproof are part of the script, so
 that completing one does not start Python.
@@ -16,7 +16,7 @@ from typing import Any
 
 from onceproof.harness.base import paths
 
-_SHELLS = ("bash", "zsh", "fish")
+SHELLS = ("bash", "zsh", "fish")
 _SCENARIOS = ("scenario", "scenarios")
 _FOLDERS = ("run", "runs", "resume", "paths")
 # The functions print names of scenarios, and files. `_file` tells shtab that bash may quote what they print.
@@ -42,7 +42,7 @@ end""",
 def add(subcommands: Any, parser: argparse.ArgumentParser) -> None:
     """Add the command to the parser of the command line, from which it makes the script."""
     completion = subcommands.add_parser("completion", help="print a script that completes commands in a shell")
-    completion.add_argument("shell", choices=_SHELLS, help="the shell: bash, zsh or fish")
+    completion.add_argument("shell", choices=SHELLS, help="the shell: bash, zsh or fish")
     completion.set_defaults(command=partial(run, parser))
 
 
@@ -58,12 +58,12 @@ def script(parser: argparse.ArgumentParser, shell: str) -> str:
 
     names = shlex.join(sorted({path.stem for path in paths.scenarios_dir().rglob("*.toml")}))
     functions = {each: text.replace("NAMES", names) for each, text in _FUNCTIONS.items()}
-    calls = dict.fromkeys(_SHELLS, "_onceproof_scenario_file") | {"fish": "(_onceproof_scenario_file)"}
+    calls = dict.fromkeys(SHELLS, "_onceproof_scenario_file") | {"fish": "(_onceproof_scenario_file)"}
     [commands] = [each for each in parser._actions if isinstance(each, argparse._SubParsersAction)]
     for action in [each for command in commands.choices.values() for each in command._actions]:
         if action.dest in _SCENARIOS:
             action.complete = {**calls, "preamble": functions}
-        elif action.dest in _FOLDERS:
+        elif action.dest in _FOLDERS and action.nargs != 0:
             action.complete = shtab.DIRECTORY
         elif action.type is Path:
             action.complete = shtab.FILE

@@ -4,11 +4,20 @@ import argparse
 from collections.abc import Mapping
 
 GROUPS: Mapping[str, str] = {
-    "test an application": "init check app lint run battery explore",
+    "test an application": "init check run battery explore",
+    "examine a cluster": "reconcile audit",
     "test Kafka and its clients": "list matrix soak bench",
-    "examine a cluster": "audit reconcile",
-    "investigate a run": "runs serve trace diff verify report replay shrink analysis",
-    "set up": "setup doctor images spark completion clean",
+    "investigate a run": "serve trace diff verify replay shrink analysis",
+    "set up": "setup doctor spark clean",
+}
+# These commands work, but `--help` lists the options that do the same.
+REPLACED: Mapping[str, str] = {
+    "lint": "check --run",
+    "app": "check --run",
+    "runs": "list --runs",
+    "report": "verify --report-only",
+    "images": "setup --images",
+    "completion": "setup --completion",
 }
 OTHERS = "other commands"
 
@@ -19,7 +28,7 @@ def by_task(parser: argparse.ArgumentParser) -> dict[str, list[argparse.Action]]
     Commands that `GROUPS` does not name come last, under `OTHERS`.
     """
     [commands] = [each for each in parser._actions if isinstance(each, argparse._SubParsersAction)]
-    left = {each.dest: each for each in commands._choices_actions}
+    left = {each.dest: each for each in commands._choices_actions if each.dest not in REPLACED}
     tasks = {task: [left.pop(name) for name in names.split()] for task, names in GROUPS.items()}
     return tasks | ({OTHERS: list(left.values())} if left else {})
 

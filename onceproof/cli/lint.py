@@ -30,13 +30,18 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Run the pipeline of a scenario without its faults, print the lints, and return the exit status."""
     results, folder = smoke_run.run(options, smoke_run.load(options))
+    held = print_lints(results)
+    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
+    return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
+
+
+def print_lints(results: Results) -> bool:
+    """Print the lints of a run, and return whether they have all run and found nothing that is not waived."""
     failures = [reason for reason in results.reasons if reason.kind in _FAILED]
     _print(results, failed=bool(failures))
     for reason in results.reasons if results.lints is None else failures:
         commands.say(f"{reason.kind}: {reason.says}")
-    commands.say(f"verdict: {results.headline}; report: {folder / 'report.html'}")
-    held = results.lints is not None and all(each.waived for each in results.lints) and not failures
-    return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
+    return results.lints is not None and all(each.waived for each in results.lints) and not failures
 
 
 def _print(results: Results, *, failed: bool) -> None:

@@ -1,7 +1,7 @@
-"""The commands `onceproof list` and `onceproof runs`: what there is, and what has been run.
+"""The command `onceproof list`: what there is, and what has been run.
 
     onceproof list [WORD] [--json]     scenarios, workloads, faults, checks and systems
-    onceproof runs [--json]            the runs of a folder with their verdicts, the newest last
+    onceproof list --runs [FOLDER]     the runs of a folder with their verdicts, the newest last
 
 On a terminal they are tables. Elsewhere each entry is a line that is never cut, with tabs between its columns.
 """
@@ -23,12 +23,17 @@ Row = Mapping[str, str]
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
-    listing = subcommands.add_parser("list", help="list scenarios, workloads, faults, checks and systems")
+    listing = subcommands.add_parser("list", help="list scenarios, workloads, faults, checks and systems, or runs")
     listing.add_argument("word", nargs="?", default="", metavar="WORD", help="list only entries that contain this word")
     listing.add_argument("--json", action="store_true", help="print the entries as JSON")
     listing.add_argument("--page", type=Path, metavar="FILE", help="write the catalogue to this Markdown file instead")
     listing.add_argument(
-        "--runs", type=Path, metavar="FOLDER", help="with --page: include the times of the runs in this folder"
+        "--runs",
+        type=Path,
+        nargs="?",
+        const=Path("runs"),
+        metavar="FOLDER",
+        help="list the runs in this folder, or in runs/, with their verdicts; with --page: include their times",
     )
     listing.set_defaults(command=list_all)
     runs = subcommands.add_parser("runs", help="list the runs of a folder with their verdicts")
@@ -46,6 +51,8 @@ def list_all(options: argparse.Namespace) -> int:
         measured = catalogue.measured(options.runs) if options.runs else catalogue.Measured()
         options.page.write_text(catalogue.page(measured), encoding="utf-8")
         return 0
+    if options.runs and not options.word:
+        return list_runs(options)
     word = options.word.lower()
     found = [each for each in _entries() if any(word in text.lower() for text in each.values())]
     if not found:

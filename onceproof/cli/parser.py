@@ -3,6 +3,7 @@
 import argparse
 import importlib.metadata
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -37,7 +38,7 @@ from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.errors import BadInput, suggestion
 
 _DIGITS_MAX = 30
-_WRITING = ("run", "battery", "explore", "lint", "replay", "shrink", "matrix", "soak")
+_WRITING = ("run", "battery", "explore", "check", "lint", "replay", "shrink", "matrix", "soak")
 _STATUSES = (
     "Exit status: 0 as expected, 1 not as expected, 2 bad input, 3 the harness failed, 130 interrupted by Ctrl-C "
     "(143 by SIGTERM, 129 by SIGHUP)."
@@ -113,7 +114,12 @@ def parser() -> argparse.ArgumentParser:
         choices=("auto", "docker", "local"),
         help="the runtime to set up; local leaves the engine and images alone (default: ONCEPROOF_RUNTIME, or auto)",
     )
-    setup.set_defaults(command=commands.setup)
+    only = setup.add_mutually_exclusive_group()
+    only.add_argument(
+        "--images", nargs="?", const=DEFAULT_KAFKA, metavar="VERSION", help="only build the images of a Kafka release"
+    )
+    only.add_argument("--completion", choices=completion.SHELLS, help="only print a script that completes commands")
+    setup.set_defaults(command=partial(_setup, parser))
     doctor = subcommands.add_parser("doctor", help="say what is missing and how to get it")
     doctor.set_defaults(command=commands.doctor)
     clean = subcommands.add_parser("clean", help="remove what interrupted or kept runs left behind")
@@ -125,11 +131,21 @@ def parser() -> argparse.ArgumentParser:
     completion.add(subcommands, parser)
     for name in _WRITING:
         clusters.add_allow_writes(subcommands.choices[name])
-    for name in (*_WRITING, "check", "bench"):
+    for name in (*_WRITING, "bench"):
         values.add_runtime(subcommands.choices[name])
     for each in subcommands.choices.values():
         each.set_defaults(parser=each)  # which knows the options of the command
     return parser
+
+
+def _setup(parser: argparse.ArgumentParser, options: argparse.Namespace) -> int:
+    if options.completion:
+        return completion.run(parser, argparse.Namespace(shell=options.completion))
+    if options.images is None:
+        return commands.setup(options)
+    if options.dry_run or options.no_install:
+        raise BadInput("--images: not with --dry-run or --no-install, since it builds them")
+    return commands.images(argparse.Namespace(version=options.images))
 
 
 def parse(arguments: Sequence[str] | None) -> argparse.Namespace:

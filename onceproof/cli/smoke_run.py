@@ -1,4 +1,4 @@
-"""Run the pipeline of a scenario once for some seconds, without its faults: what `lint` and `app check` do."""
+"""Run the pipeline of a scenario once for some seconds, without its faults: what `check --run` does."""
 
 from __future__ import annotations
 

@@ -42,11 +42,16 @@ def add(subcommands: Any) -> None:
     verify.add_argument(
         "--workload", metavar="FILE.py:NAME", help="load the workload of a run whose folder has no workload.json"
     )
+    verify.add_argument("--report-only", action="store_true", help="keep the verdict, and only write the report again")
     verify.set_defaults(command=command)
 
 
 def command(options: argparse.Namespace) -> int:
     """Judge a run's folder again, print the verdict, and write its report."""
+    if options.report_only:
+        if not isinstance(options.run, Path) or options.storage or options.check or options.workload or options.json:
+            raise BadInput("--report-only: allowed with a folder on this machine and no other option")
+        return commands.report(options)
     if isinstance(options.run, Path):
         commands.run_folder(options.run, or_examination=True)
         if (options.run / "examination.json").exists() and not (options.run / "tables").is_dir():

@@ -71,7 +71,7 @@ def test_bash_offers_commands_options_scenarios_and_files(offers: Offers) -> Non
     assert offers("onceproof completion ") == {"bash", "zsh", "fish"}
 
 
-@pytest.mark.parametrize("shell", completion._SHELLS)
+@pytest.mark.parametrize("shell", completion.SHELLS)
 def test_every_shell_gets_every_command_and_scenario(shell: str, capsys: pytest.CaptureFixture[str]) -> None:
     script = printed(capsys, shell)
     assert len(commands()) >= 15

@@ -73,6 +73,12 @@ def test_the_command(good_run, tmp_path, monkeypatch, capsys, found, reasons, st
     monkeypatch.setattr(smoke_run, "run", lambda *_: (judged, tmp_path))
     assert main(["lint", "copy-broker-killed"]) == status
     assert says in capsys.readouterr().out
+    assert main(["check", "--run", "copy-broker-killed"]) == status
+    judged = replace(
+        judged, verdict="invalid", findings=[results.Finding(cls="lost", count=1, says="an input has no output")]
+    )
+    assert main(["check", "--run", "copy-broker-killed"]) == 1
+    assert "an input has no output" in capsys.readouterr().out
 
 
 def test_the_report_and_the_console_show_the_reason(good_run, tmp_path, capsys):
