@@ -10,8 +10,10 @@ def shown(text: str) -> str:
 
 
 def counted(count: int, noun: str) -> str:
-    """Return a number with its noun: `1 input`, `1,200 inputs`."""
-    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+    """Return a number with its noun: `1 input`, `1,200 inputs`. Other words give both forms: `input|inputs is|are`."""
+    if "|" not in noun:
+        return f"{count:,} {noun}{'' if count == 1 else 's'}"
+    return " ".join([f"{count:,}", *(each.split("|")[0 if count == 1 else -1] for each in noun.split(" "))])
 
 
 def duration(seconds: float) -> str:

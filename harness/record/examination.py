@@ -13,6 +13,7 @@ from typing import Any, Literal
 from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.base import files
+from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
 from onceproof.harness.record.balance import Balance, Incident, Lag
 
@@ -58,7 +59,7 @@ class Window:
         """The window in one line."""
         times = f"{self.since} to {self.until}, " if self.since else ""
         offsets = sum(each.end - each.start for each in self.partitions)
-        return f"{times}{offsets:,} offsets of {len(self.partitions):,} partitions"
+        return f"{times}{counted(offsets, 'offset')} of {counted(len(self.partitions), 'partition')}"
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -94,7 +94,7 @@ class _GroupLag:
             found = lags(self._context)
         if found != self._lags:
             self._lags, self._since = found, time.monotonic()
-        return f"a lag of {sum(found.values()):,} over {len(found)} partitions" if found else ""
+        return f"a lag of {sum(found.values()):,} over {counted(len(found), 'partition')}" if found else ""
 
     def check(self) -> None:
         """Raise the failure of the workers, or NotCommitted if only commits are missing, and none has come for long."""

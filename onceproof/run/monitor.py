@@ -12,6 +12,7 @@ import threading
 import time
 
 from onceproof.harness.base.progress import Progress
+from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import PartitionState
 from onceproof.harness.context.context import FaultContext
@@ -126,7 +127,8 @@ class Monitor:
                 return f"fault {event.fault}: {event.topic} was created again, with the id {event.new_id}"
             case PowerLost():
                 offsets = sum(each.last - each.first + 1 for each in event.lost)
-                return f"fault {event.fault}: {len(event.lost)} replicas lost {offsets:,} offsets that were not flushed"
+                those = counted(len(event.lost), "replica")
+                return f"fault {event.fault}: {those} lost {offsets:,} offsets that were not flushed"
             case FaultOutcome():
                 return f"fault {event.fault}: {event.says}: {event.summary}"
             case FaultHealed():

@@ -16,6 +16,7 @@ from typing import Protocol
 
 from onceproof.harness.base import redaction
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.text import counted
 from onceproof.harness.model import plan
 from onceproof.harness.model.scenario import Scenario, parse
 from onceproof.harness.record import results
@@ -154,5 +155,5 @@ class Replayer:
             self.last_failure, obsolete = finished.run.folder, self.last_failure
         if obsolete is not None:
             shutil.rmtree(obsolete, ignore_errors=True)
-        self._say(f"run {self.runs}: {len(scenario.faults)} faults: {finished.results.headline}")
+        self._say(f"run {self.runs}: {counted(len(scenario.faults), 'fault')}: {finished.results.headline}")
         return judged

@@ -40,7 +40,7 @@ def transaction_of_which_no_line_tells(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ABORTS, alone=True, unknown="1 events of worker-0.1 are missing")
+@mutant(ABORTS, alone=True, unknown="1 event of worker-0.1 is missing")
 def event_lost_on_its_way(run: RunData) -> Expected:
     """Nothing is asserted: an event of a worker is missing, by its numbers."""
     numbered(run)
@@ -48,7 +48,7 @@ def event_lost_on_its_way(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ABORTS, alone=True, unknown="1 events of generator are missing")
+@mutant(ABORTS, alone=True, unknown="1 event of generator is missing")
 def event_of_the_generator_lost(run: RunData) -> Expected:
     """Nothing is asserted: an event of the load generator is missing, by its numbers."""
     numbered(run)
@@ -56,7 +56,7 @@ def event_of_the_generator_lost(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ABORTS, alone=True, unknown="1 events of worker-0.1 are there twice")
+@mutant(ABORTS, alone=True, unknown="1 event of worker-0.1 is there twice")
 def event_told_twice(run: RunData) -> Expected:
     """Nothing is asserted: an event of a worker is there twice, by its numbers."""
     numbered(run)

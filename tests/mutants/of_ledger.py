@@ -71,7 +71,7 @@ def offset_not_told_and_deleted(run: RunData) -> Expected:
     return {}
 
 
-@mutant(DELETES, unknown="1 inputs have no output, but a partition is incomplete or the input", alone=True)
+@mutant(DELETES, unknown="1 input has no output, but a partition is incomplete or the input", alone=True)
 def offset_not_told_deleted_and_without_output(run: RunData) -> Expected:
     """Nothing is asserted: an input was acknowledged without its offset, is not in the log any more, and has no output.
     Nobody knows whether the position had passed it."""
@@ -97,7 +97,7 @@ def ledger_mode_offset_not_told(run: RunData) -> Expected:
     return {}
 
 
-@mutant(TWICE, "ledger", unknown="1 inputs have no output, but a partition is incomplete or the input")
+@mutant(TWICE, "ledger", unknown="1 input has no output, but a partition is incomplete or the input")
 def ledger_mode_offset_not_told_and_without_output(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input was acknowledged without its offset, and has no output."""
     row = pick(run)
@@ -106,7 +106,7 @@ def ledger_mode_offset_not_told_and_without_output(run: RunData) -> Expected:
     return {}
 
 
-@mutant(TWICE, "ledger", unknown="1 inputs were never acknowledged and are not known to be in the log")
+@mutant(TWICE, "ledger", unknown="1 input was never acknowledged and is not known to be in the log")
 def ledger_mode_info_and_one_of_its_outputs(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input that was never acknowledged has one of its two outputs."""
     row = pick(run)
@@ -124,7 +124,7 @@ def ledger_mode_info_without_outputs(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 records of op-pack-input are not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
 def input_stored_twice(run: RunData) -> Expected:
     """Nothing is asserted: an input stands in the log a second time, which the ledger does not know; both came out."""
     stored_again(run)
@@ -146,7 +146,7 @@ def stored_again(run: RunData) -> Row:
     return again
 
 
-@mutant(ZOMBIE, unknown="1 records of op-pack-input are not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
 def input_stored_twice_and_acknowledged_as_the_second(run: RunData) -> Expected:
     """Nothing is asserted: the same, and the ledger knows the second one."""
     again = stored_again(run)
@@ -154,7 +154,7 @@ def input_stored_twice_and_acknowledged_as_the_second(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 records of op-pack-input are not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
 def input_of_somebody_else(run: RunData) -> Expected:
     """Nothing is asserted: an input stands in the log of which the ledger knows nothing; it came out."""
     again = stored_again(run)
@@ -172,7 +172,7 @@ def phantom_of_an_input_of_somebody_else(run: RunData) -> Expected:
     return {"phantom": {place_of(run.insert_output(more, row["offset"], counted=True))}}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input stands in the log a second time, which the ledger does not know; both
     came out."""
@@ -180,7 +180,7 @@ def ledger_mode_input_stored_twice(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
 def ledger_mode_input_of_somebody_else(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input stands in the log of which the ledger knows nothing; it came out."""
     return input_of_somebody_else(run)
@@ -194,7 +194,7 @@ def ledger_mode_input_stored_twice_and_copied_thrice(run: RunData) -> Expected:
     return {"duplicate": {place_of(again), place_of(more)}}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice_and_copied_as_the_second(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the same input again, and its only output names the offset that the ledger does
     not have."""
@@ -202,7 +202,7 @@ def ledger_mode_input_stored_twice_and_copied_as_the_second(run: RunData) -> Exp
     return {}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice_and_copied_elsewhere(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the same, and that output is in another partition, where the record that it
     names may belong."""
@@ -254,7 +254,7 @@ def ledger_mode_offset_not_told_beside_a_changed_output(run: RunData) -> Expecte
     }
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
 def ledger_mode_stored_again_changed(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input may stand in the log a second time with another value, and came out
     as both."""
@@ -280,7 +280,7 @@ def input_stored_twice_and_copied_once(run: RunData) -> Expected:
     return lose(run, row)
 
 
-@mutant(ZOMBIE, unknown="1 records of op-pack-input are not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
 def info_stored_twice(run: RunData) -> Expected:
     """Nothing is asserted: an input that was never acknowledged stands in the log twice; both came out."""
     before = {row["number"]: row["offset"] for row in run.inputs if row["partition"] == 2}
@@ -290,7 +290,7 @@ def info_stored_twice(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 records of op-pack-input are not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
 def info_stored_twice_out_of_one(run: RunData) -> Expected:
     """Nothing is asserted: the same, and both outputs name the first of them. Somebody wrote to the input who should
     not have."""

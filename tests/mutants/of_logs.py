@@ -57,7 +57,7 @@ def input_tail_lost_beside_an_unread_output(run: RunData) -> Expected:
     return expected
 
 
-@mutant(ZOMBIE, unknown="1 inputs have no output, but a partition is incomplete", alone=True)
+@mutant(ZOMBIE, unknown="1 input has no output, but a partition is incomplete", alone=True)
 def input_unread_and_without_output(run: RunData) -> Expected:
     """Nothing is asserted: the reader missed an input that the log shows, and its output is not there."""
     row = pick(run)
@@ -243,7 +243,7 @@ def above_the_last_stable_offset(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 inputs at or above the committed offset have no output")
+@mutant(ZOMBIE, unknown="1 input at or above the committed offset has no output")
 def above_the_position(run: RunData) -> Expected:
     """Nothing is asserted: the last input has no output, and the position says that it was not consumed."""
     last = max((row for row in run.outputs if row["partition"] == 1), key=lambda row: int(row["offset"]))

@@ -87,7 +87,7 @@ def position_of_an_older_epoch(run: RunData) -> Expected:
 # Histories that do not tell all
 
 
-@mutant(ZOMBIE, alone=True, unknown="1 events of worker-1.1 are missing")
+@mutant(ZOMBIE, alone=True, unknown="1 event of worker-1.1 is missing")
 def call_of_commit_lost_on_its_way(run: RunData) -> Expected:
     """Nothing is asserted: the line with which a worker told that it called commit was lost; by its number it was
     there."""
@@ -99,7 +99,7 @@ def call_of_commit_lost_on_its_way(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, alone=True, unknown="1 events of worker-1.1 are missing")
+@mutant(ZOMBIE, alone=True, unknown="1 event of worker-1.1 is missing")
 def going_on_lost_on_its_way(run: RunData) -> Expected:
     """Nothing is asserted: a worker stood before a commit for a fault, and the line that it went on was lost."""
     manifest = run.invoke(next(row for row in run.outputs if row["worker"] == 1 and row["transaction"] == 40))
@@ -117,7 +117,7 @@ def going_on_lost_on_its_way(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, alone=True, unknown="1 events of worker-0.1 are missing")
+@mutant(ZOMBIE, alone=True, unknown="1 event of worker-0.1 is missing")
 def assignment_lost_on_its_way(run: RunData) -> Expected:
     """Nothing is asserted: the group gave a partition back to its first owner, which told so, and the line was lost."""
     before = [each for each in run.events if each["event"] == "assigned"]
@@ -254,7 +254,7 @@ def doubled_before_what_a_reset_read_again(run: RunData) -> Expected:
     return {"reset-reprocess": places - wrong, "duplicate": wrong}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice_and_read_once(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input may stand in the log a second time, which the ledger does not know;
     one output came out, and names that one."""

@@ -246,7 +246,7 @@ def test_offsets_that_are_missing_or_there_twice(tmp_path: Path, again: int) -> 
     """A batch that is there twice does not make up for one that is missing."""
     kept = b"".join(batch(10 * number, records(10), "none", sequence=10 * number) for number in ([0] * again + [0, 2]))
     places, reasons = judged(directory(tmp_path / "b1", out=kept, states=decided()))
-    assert places == [] and "1 partitions were judged only in part, since offsets are missing" in reasons[-1]
+    assert places == [] and "1 partition was judged only in part, since offsets are missing" in reasons[-1]
 
 
 @pytest.mark.long

@@ -132,7 +132,7 @@ def test_an_input_without_an_id_is_no_finding_and_hides_no_other(tmp_path, lost,
         run.remove_output(run.outputs[9])
     results = judged(run, tmp_path)
     assert (counts(results), results.reasons, results.classes["lost"]) == (classes, [], "by presence")
-    assert "the id of 1 inputs of input is NULL" in results.limits[0].says
+    assert "the id of 1 input of input is NULL" in results.limits[0].says
 
 
 @long
@@ -228,7 +228,7 @@ def test_references_with_different_outputs_give_no_verdict(tmp_path):
     lose(other := stamped(1))
     results = judge(with_references(tmp_path, stamped(1), stamped(1), other))
     assert results.headline == "unknown: indeterminate (by a reference run)"
-    assert "1 inputs have another number of outputs on output" in results.reasons[0].says
+    assert "1 input has another number of outputs on output" in results.reasons[0].says
 
 
 def with_two_sources(run, folder):

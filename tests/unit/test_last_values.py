@@ -88,7 +88,7 @@ def test_what_a_copy_or_a_lagging_replica_leaves_open(tmp_path):
     lagging, torn = undecided(done)
     assert places(done) == [] and "(lags/0 offset 0 on broker 2), but one replica ends before" in lagging
     assert "(torn/0 offset 0 on broker 2), but segments may have been replaced" in torn
-    assert any("keys are not compared, since they were written again" in each.says for each in done.limits)
+    assert any("not compared, since each was written again" in each.says for each in done.limits)
     assert places(judged(folders)) == [("torn", "returned-key", 0, "broker 2")]
 
 

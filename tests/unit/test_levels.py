@@ -218,7 +218,7 @@ def forget_a_place(run: DescribedRun) -> None:
     ("change", "kind", "says"),
     [
         (leave, "stalled", "10 inputs are at or above the committed offset"),
-        (forget_a_place, "indeterminate", "1 inputs have no known offset"),
+        (forget_a_place, "indeterminate", "1 input has no known offset"),
     ],
 )
 @pytest.mark.long

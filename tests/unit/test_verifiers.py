@@ -112,7 +112,7 @@ def zombie_kept_its_partitions(run: GoodRun) -> None:
         (stalled, "stalled", "waited 120 s for lag 0"),
         (start_moved, "indeterminate", "op-test-1-input/1 starts at 9: no fault deleted its records"),
         (start_moved_further_than_deleted, "indeterminate", "starts at 9: no fault deleted its records beyond 7"),
-        (acknowledged_nobody_knows_where, "indeterminate", "1 inputs have no output, but a partition is incomplete or"),
+        (acknowledged_nobody_knows_where, "indeterminate", "1 input has no output, but a partition is incomplete or"),
         (compacted, "indeterminate", "the group's log was compacted: 3 records of it are gone"),
         (nobody_watched, "vacuous", "the live observer saw nothing of op-test-1-output"),
         (fault_missed, "vacuous", "fault 0-kill never happened: it did not come"),

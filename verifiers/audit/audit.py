@@ -22,6 +22,7 @@ from typing import Any
 from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.examination import OffsetRange, Window, iso
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason, Verdict, decide
 from onceproof.harness.record.snapshot import COORDINATORS
@@ -83,7 +84,8 @@ def _without_unread(copies: LogCopies) -> LogCopies:
         return copies
     unread = {((row["topic"], row["partition"]), row["broker"]) for row in found}
     names = sorted(f"{topic}/{number} on {broker}" for (topic, number), broker in unread)
-    says = f"{len(names):,} replicas were not read ({first_of(names)}): {found[0]['damage']}; {LEADERS_ONLY}"
+    those = counted(len(names), "replica|replicas was|were")
+    says = f"{those} not read ({first_of(names)}): {found[0]['damage']}; {LEADERS_ONLY}"
     others = ~among("concat(topic, '/', partition, ' on ', broker)", names)
     return replace(
         copies,
@@ -215,10 +217,8 @@ def _with_open(copies: LogCopies, whole: DataFrame, chosen: Mapping[Place, tuple
 
 def _compacted(judged: Mapping[Place, Log]) -> Iterator[Limit]:
     if holed := [f"{topic}/{partition}" for (topic, partition), log in sorted(judged.items()) if log.holed]:
-        says = (
-            "have their markers judged behind their last missing offset, since compaction removes batches and markers"
-        )
-        yield Limit(says=f"{len(holed):,} partitions {says}: {first_of(holed)}")
+        says = "markers judged behind the last missing offset, since compaction removes batches and markers"
+        yield Limit(says=f"{counted(len(holed), 'partition|partitions has|have its|their')} {says}: {first_of(holed)}")
 
 
 def _ids_left_out(ids: Sequence[object]) -> Iterator[Limit]:

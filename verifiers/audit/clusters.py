@@ -19,6 +19,7 @@ from pyspark.sql import SparkSession
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.text import counted
 from onceproof.harness.cluster import access
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import PartitionState, Topic
@@ -119,9 +120,8 @@ def _out_of_sync(placed: Mapping[Place, PartitionState]) -> Iterator[Reason]:
         for replica in sorted(set(state.replicas) - set(state.isr))
     ]
     if names:
-        yield unknown(
-            f"{len(names):,} replicas are not in the ISR, and were not compared: {first_of(names)}; {LEADERS_ONLY}"
-        )
+        those = counted(len(names), "replica|replicas is|are")
+        yield unknown(f"{those} not in the ISR, and so not compared: {first_of(names)}; {LEADERS_ONLY}")
 
 
 def _read_keys(
@@ -148,7 +148,7 @@ def _hidden(connection: Connection, listed: Set[str], names: Set[str]) -> Iterat
 
 
 def _refused(names: Sequence[str]) -> Reason:
-    says = f"{len(names)} topics are not judged, since {acl(first_of(names))} is missing"
+    says = f"{counted(len(names), 'topic|topics is|are')} not judged, since {acl(first_of(names))} is missing"
     return unknown(f"{says}; --topics names those to judge")
 
 

@@ -14,6 +14,7 @@ from dataclasses import replace
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason
 from onceproof.harness.record.tables import DIFFERENCES
 from onceproof.verifiers.audit import logs
@@ -89,12 +90,15 @@ def _ranges(
             start = max(max(starts.get((place, each), 0), logs.noted_of(copies, place, each).start) for each in among)
             ranges += [Range(place=place, start=start, end=end, brokers=among)] * (start < end)
     names = [f"{topic}/{number} on {broker}: {why}" for ((topic, number), broker), why in sorted(broken.items())]
-    return ranges, [unknown(f"the keys of {len(names)} replicas were not compared: {first_of(names)}")] * bool(names)
+    says = f"the keys of {counted(len(names), 'replica')} were not compared: {first_of(names)}"
+    return ranges, [unknown(says)] * bool(names)
 
 
 def judge(copies: LogCopies, held: Held, states: DataFrame) -> tuple[list[Finding], list[Reason], list[Limit]]:
     """Return what the differences show. `states` are those behind which none is missing."""
-    says = f"{copies.overwritten:,} keys are not compared, since they were written again behind the window"
+    says = (
+        f"{counted(copies.overwritten, 'key|keys is|are')} not compared, since each was written again behind the window"
+    )
     limits = [Limit(says=says)] * bool(copies.overwritten)
     if copies.differences is None:
         return [], [], limits

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from pyspark.sql import Row
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.audit.checkpoints import Checkpoints, Place
 from onceproof.verifiers.audit.copies import LogCopies
@@ -194,7 +195,7 @@ def uncompared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]], range
             if log.damaged is not None and broker != chosen(of) and not _inside(ranges, place, broker, log.damaged):
                 yield unknown(f"{where} offset {log.damaged}: the bytes do not have their CRC")
     if silent:
-        says = f"replicas of {len(silent)} partitions were not compared, since it is not known how far"
+        says = f"replicas of {counted(len(silent), 'partition')} were not compared, since it is not known how far"
         yield unknown(f"{says}: {first_of(silent)}")
 
 
@@ -226,4 +227,5 @@ def reasons(held: Mapping[Place, Mapping[str, Log]], judged: Container[Place]) -
     with_holes = (place for place in best if place in judged and any(log.holed for log in held[place].values()))
     if holed := [f"{topic}/{partition}" for topic, partition in with_holes]:
         says = "offsets are missing, and no cleaner-offset-checkpoint has them"
-        yield unknown(f"{len(holed)} partitions were judged only in part, since {says}: {first_of(holed)}")
+        those = counted(len(holed), "partition|partitions was|were")
+        yield unknown(f"{those} judged only in part, since {says}: {first_of(holed)}")

@@ -16,6 +16,7 @@ Ledger mode does not read the input topic, so the batches alone decide whether i
 
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import incomplete_partitions
 from onceproof.verifiers.evidence.check import INTERNAL_TOPICS, LOG, Check, Judged
@@ -59,7 +60,7 @@ def _positions(tables: Tables) -> list[Reason]:
     in_log = {(row["topic"], row["partition"]): row["last"]["position"] for row in rows(last)}
     shown = tables.snapshot.committed
     gone = tables.gone_from("__consumer_offsets")
-    reasons = [f"the group's log was compacted: {gone} records of it are gone"] if gone else []
+    reasons = [f"the group's log was compacted: {counted(gone, 'record|records of it is|are')} gone"] if gone else []
     reasons += [
         f"the LSO {each.end} of {each.name} is below the high watermark {each.high_watermark}"
         for each in tables.snapshot.internal or ()
@@ -82,7 +83,7 @@ def _damaged(tables: Tables) -> list[str]:
     if not found:
         return []
     first = f"the first in {found[0]['topic']}/{found[0]['partition']} at offset {found[0]['first']}"
-    return [f"the bytes of {len(found)} batches do not have their CRC, {first}"]
+    return [f"the bytes of {counted(len(found), 'batch|batches')} do not have their CRC, {first}"]
 
 
 CHECK = Check(name="completeness", claim=CLAIM, run=_judge, needs=(LOG,))

@@ -46,6 +46,7 @@ from typing import Any
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.model import origins
 from onceproof.harness.model.numbering import STRIDE
 from onceproof.harness.record.events import PositionReset
@@ -77,10 +78,10 @@ _SAYS = {
     "contradicts their payload",
 }
 _UNSURE: tuple[tuple[str, ReasonKind, str], ...] = (
-    ("waiting", "stalled", "at or above the committed offset have no output"),
-    ("unsure", "indeterminate", "have no output, but a partition is incomplete or the input's offset is not known"),
+    ("waiting", "stalled", "at or above the committed offset has|have no output"),
+    ("unsure", "indeterminate", "has|have no output, but a partition is incomplete or the input's offset is not known"),
 )
-_UNREAD = "outputs name offsets of the input topic that the ledger does not have, and ledger mode did not read it"
+_UNREAD = "offsets of the input topic that the ledger does not have, and ledger mode did not read it"
 _PAYLOAD = [*KEY, "digest"]
 _NAMED = [*_PAYLOAD, "source_partition", "source_offset"]
 _NAMES_IT = "exists(inputs, i -> source_partition <=> i.partition AND (i.offset IS NULL OR source_offset <=> i.offset))"
@@ -110,12 +111,13 @@ def _judge(tables: Tables) -> Judged:
     totals = {row["cls"]: row for row in rows(found.groupBy("cls").agg(*map(F.expr, _TOTALS)))}
     counts = {cls: row["n"] for cls, row in totals.items()}
     reasons += [
-        Reason(kind=reason, says=f"{counts[cls]} inputs {_worded(tables, says)}")
+        Reason(kind=reason, says=counted(counts[cls], f"input|inputs {_worded(tables, says)}"))
         for cls, reason, says in _UNSURE
         if cls in counts
     ]
     if "unread" in counts:
-        reasons.append(Reason(kind="indeterminate", says=f"{counts['unread']} {_UNREAD}"))
+        says = counted(counts["unread"], f"output|outputs names|name {_UNREAD}")
+        reasons.append(Reason(kind="indeterminate", says=says))
     findings: list[Finding] = []
     for cls, says in _SAYS.items():
         sample = partial(_input if cls in _BY_ABSENCE else _output, tables)
@@ -191,8 +193,8 @@ def _of_other_inputs(tables: Tables, found: DataFrame) -> str:
 def _limits(tables: Tables) -> Iterator[Limit]:
     """Yield what the description of an application could not have exposed."""
     pipeline = tables.pipeline
-    counted = pipeline.expectation.counted
-    for sink in (each for each in pipeline.sinks if each.compared and each.least < each.most and not counted):
+    by_count = pipeline.expectation.counted
+    for sink in (each for each in pipeline.sinks if each.compared and each.least < each.most and not by_count):
         classes = ["lost", "reset-skip", *(["duplicate", "reset-reprocess"] if sink.most > 1 else [])]
         hides = "a lost or a repeated output" if sink.most > 1 else "a lost output"
         yield Limit(
@@ -201,7 +203,8 @@ def _limits(tables: Tables) -> Iterator[Limit]:
     every = ["lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess", "reordered"]
     for name, numbers in blind_spots.inputs_without_id(tables).items():
         yield Limit(
-            classes=every, says=f"the id of {numbers.count():,} inputs of {name} is NULL, so they were not compared"
+            classes=every,
+            says=f"the id of {counted(numbers.count(), 'input')} of {name} is NULL; such inputs are not compared",
         )
     if sinks := blind_spots.sinks_without_ids(tables):
         yield Limit(classes=every, says=f"no output of {', '.join(sinks)} has an id")

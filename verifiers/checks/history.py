@@ -16,6 +16,7 @@ from collections.abc import Iterator
 
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.events import Exited, Started
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import fingerprints
@@ -38,13 +39,15 @@ def _judge(tables: Tables) -> Judged:
 def _gaps(tables: Tables) -> Iterator[str]:
     """Yield a line for each process of which events are missing."""
     for process, told in sorted(tables.irregular.items(), key=lambda each: str(each[0])):
-        counted = Counter(told)
-        twice = [n for n, times in counted.items() if times > 1]
-        if missing := max(counted) - len(counted):
-            first = next(n for n in itertools.count(1) if n not in counted)
-            yield f"{missing} events of {_name(process)} are missing, the first is number {first}"
+        numbers = Counter(told)
+        twice = [n for n, times in numbers.items() if times > 1]
+        if missing := max(numbers) - len(numbers):
+            first = next(n for n in itertools.count(1) if n not in numbers)
+            yield counted(missing, f"event|events of {_name(process)} is|are missing, the first is number {first}")
         if twice:
-            yield f"{len(twice)} events of {_name(process)} are there twice, the first is number {min(twice)}"
+            yield counted(
+                len(twice), f"event|events of {_name(process)} is|are there twice, the first is number {min(twice)}"
+            )
 
 
 def _name(process: tuple[str, int | None]) -> str:
@@ -79,7 +82,7 @@ def _untold(tables: Tables) -> Iterator[str]:
     for worker, incarnation, transaction, _ in strange[:_SHOWN]:
         yield f"transaction {transaction} of worker-{worker}.{incarnation} is in the log, but was never begun"
     if len(strange) > _SHOWN:
-        yield f"{len(strange)} transactions in the log were never begun"
+        yield counted(len(strange), "transaction|transactions in the log was|were never begun")
     for worker, incarnation, transaction, begun in found:
         if begun and (f"worker-{worker}", incarnation) in by_itself:
             yield f"no line says how transaction {transaction} of worker-{worker}.{incarnation} ended"

@@ -17,6 +17,7 @@ judged there.
 from functools import partial
 from typing import Any
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import input_ledger
 from onceproof.verifiers.evidence.check import INPUT_TOPIC, LOG, SOURCE_TOPIC, Check, Judged
@@ -58,10 +59,8 @@ def _strange(tables: Tables) -> list[Reason]:
         return []
     [row] = rows(strange.orderBy("partition", "offset").limit(1))
     first = tables.input_place(row["partition"], row["offset"])
-    says = (
-        f"{strange.count()} records of {first['topic']} are not in the ledger, the first at partition "
-        f"{first['partition']} offset {first['offset']}"
-    )
+    those = counted(strange.count(), f"record|records of {first['topic']} is|are")
+    says = f"{those} not in the ledger, the first at partition {first['partition']} offset {first['offset']}"
     return [Reason(kind="indeterminate", says=says)]
 
 

@@ -29,6 +29,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 from pyspark.sql.types import StructType
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.record.results import Finding, Limit, Reason, ReasonKind
 from onceproof.verifiers.collect import selection
@@ -54,8 +55,8 @@ _EACH = "outputs are none of those that the model gives for their input"
 _REPEATED = "inputs lack one of the outputs that the model gives for them, and have another one more than once"
 _BY_KEY = "outputs of a key are not what the model gives for it, or are missing"
 _LEFT: tuple[tuple[ReasonKind, str], ...] = (
-    ("stalled", "are at or above the committed offset"),
-    ("indeterminate", "have no known offset"),
+    ("stalled", "is|are at or above the committed offset"),
+    ("indeterminate", "has|have no known offset"),
 )
 
 
@@ -233,10 +234,11 @@ def _compares_values(tables: Tables, name: str, ignored: list[str]) -> bool:
 
 
 def _unstable(tables: Tables) -> Iterator[Reason]:
-    what = "inputs" if tables.pipeline.expectation.compare == "each" else "keys or steps"
+    what = "input|inputs" if tables.pipeline.expectation.compare == "each" else "key|keys or step|steps"
     for name, reference in reference_runs.of_sinks(tables).items():
         if reference.unstable is not None:
-            says = f"{reference.unstable.count()} {what} have another number of outputs on {name} in each reference run"
+            those = counted(reference.unstable.count(), f"{what} has|have")
+            says = f"{those} another number of outputs on {name} in each reference run"
             yield Reason(kind="indeterminate", says=f"{says}, so the application is not deterministic")
 
 
@@ -248,7 +250,10 @@ def _left(tables: Tables) -> list[Reason]:
     counts = F.expr("count_if(offset >= coalesce(position, 0))"), F.expr(f"count_if({nowhere})")
     [row] = rows(placed.agg(*counts))
     return [
-        Reason(kind=kind, says=f"{count} inputs {says}, so it is not known whether the outputs must have them")
+        Reason(
+            kind=kind,
+            says=counted(count, f"input|inputs {says}, so it is not known whether the outputs must have it|them"),
+        )
         for count, (kind, says) in zip(row, _LEFT, strict=True)
         if count
     ]

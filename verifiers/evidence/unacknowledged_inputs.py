@@ -8,12 +8,13 @@ so the others must be there as well:
 
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import Reason
 from onceproof.verifiers.evidence import suspects
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.tables import Tables
 
-_SAYS = "were never acknowledged and are not known to be in the log, and have some of their outputs, but not all"
+_SAYS = "was|were never acknowledged and is|are not known to be in the log, and has|have some outputs, but not all"
 
 
 def reasons(tables: Tables) -> list[Reason]:
@@ -31,6 +32,6 @@ def reasons(tables: Tables) -> list[Reason]:
         .agg(F.count("*").alias("there"))
     )
     both = needed.join(there, KEY, "full").groupBy("number")
-    counted = both.agg(F.expr("count(there) > 0 AND max(coalesce(there, 0) < coalesce(needed, 0)) AS partly"))
-    count = counted.where("partly").count()
-    return [Reason(kind="indeterminate", says=f"{count} inputs {_SAYS}")] if count else []
+    of_inputs = both.agg(F.expr("count(there) > 0 AND max(coalesce(there, 0) < coalesce(needed, 0)) AS partly"))
+    count = of_inputs.where("partly").count()
+    return [Reason(kind="indeterminate", says=counted(count, f"input|inputs {_SAYS}"))] if count else []

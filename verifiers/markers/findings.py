@@ -9,6 +9,7 @@ from operator import itemgetter
 from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason
 from onceproof.harness.record.snapshot import COORDINATORS
 from onceproof.verifiers.markers import open_spans
@@ -120,7 +121,7 @@ def _reasons(logs: TransactionLogs, tally: Tally, fates: Mapping[Fate, Sequence[
         yield _not_judged(count, why, fates["without-states"])
     elif tally.before and logs.of_run:  # the window of a run is all of it
         removed = sum(log.removed for log in logs.coordinators.values())
-        yield _not_judged(tally.before, f"compaction removed {removed} records of {COORDINATORS}")
+        yield _not_judged(tally.before, f"compaction removed {counted(removed, 'record')} of {COORDINATORS}")
     elif tally.before and not tally.spans:
         yield f"no transaction can be judged: the states of all {tally.before:,} are gone from {COORDINATORS}"
     if tally.unaligned:
@@ -133,24 +134,21 @@ def _reasons(logs: TransactionLogs, tally: Tally, fates: Mapping[Fate, Sequence[
 def _not_judged(count: int, why: str, still_open: Sequence[Sample] = ()) -> str:
     places = [f"{each['topic']}/{each['partition']} offset {each['offset']}" for each in still_open]
     where = f"; open, and perhaps hung: {first_of(places)}" if places else ""
-    return f"{_transactions(count)} cannot be judged: {why}{where}"
-
-
-def _transactions(count: int) -> str:
-    return "1 transaction" if count == 1 else f"{count:,} transactions"
+    return f"{counted(count, 'transaction')} cannot be judged: {why}{where}"
 
 
 def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int) -> Iterator[Limit]:
     if (before := tally.before - tally.without_states * logs.missing) and not logs.of_run:
         why = f"compaction has removed their states from {COORDINATORS}, or they were not read"
-        yield Limit(says=f"{before:,} transactions ended before the window: {why}")
+        yield Limit(says=f"{counted(before, 'transaction')} ended before the window: {why}")
     if after := tally.after + recent:
-        yield Limit(says=f"{after:,} transactions end after the window: they were in flight when the logs were read")
+        those = counted(after, "transaction|transactions ends|end")
+        yield Limit(says=f"{those} after the window: in flight when the logs were read")
     if tally.aborted:
         first = matched.where("kind = 'aborted'").select(*_ORDER).orderBy(*_ORDER).limit(4)
         places = [f"{topic}/{number} offset {offset}" for topic, number, offset in rows(first)]
         how = "hung until an abort without a decision, as `kafka-transactions.sh abort` writes it"
-        yield Limit(says=f"{_transactions(tally.aborted)} {how}: {first_of(places)}")
+        yield Limit(says=f"{counted(tally.aborted, 'transaction')} {how}: {first_of(places)}")
 
 
 def _alike(matched: DataFrame, tally: Tally) -> str:
@@ -160,7 +158,7 @@ def _alike(matched: DataFrame, tally: Tally) -> str:
     doubtful = matched.where(f"tally.undecided > 0 OR by_clock AND {not tally.clocks_agree}").select(*PARTITION)
     places = [f"{topic}/{number}" for topic, number in rows(doubtful.distinct().orderBy(*PARTITION).limit(4))]
     return (
-        f"it is undecided whether a marker is surplus or missing among {_transactions(undecided)}: without "
+        f"it is undecided whether a marker is surplus or missing among {counted(undecided, 'transaction')}: without "
         "transaction version 2 they are alike, a log may lack its beginning or its end, and no timestamps match "
         f"markers and states, in {first_of(places)}"
     )

@@ -206,7 +206,8 @@ def _unproved(evidence: Evidence, account: Account) -> Iterator[Limit]:
     if each.least < each.most and not evidence.snapshot.model:
         yield Limit(classes=["lost"], says=f"an input has {each.least} to {each.most} outputs in {each.name}")
     if account.vague_ids:
-        says = f"{account.vague_ids:,} ids have several inputs, so that an output of one may hide the loss of another"
+        those = counted(account.vague_ids, "id|ids has|have")
+        says = f"{those} several inputs, so that an output of one may hide the loss of another"
         yield Limit(classes=["lost"], says=f"{says}; --content says what tells them apart")
     if each.shape != "each":
         what = "one output for each id" if each.shape == "one-per-id" else "the last output of each id"

@@ -141,7 +141,7 @@ def stale_coordinator(run: RunEvidence, symptom: Symptom) -> Shown:
         return False
     cuts = {each.id for each in run.plan.faults if getattr(each.spec, "links", "") == "controllers"}
     during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.transactions[-1].end < each.end}
-    nodes = {each.node for each in run.events.of(FaultTarget) if each.fault in cuts & during}
+    nodes = {each.node for each in run.events.of(FaultTarget) if each.node and each.fault in cuts & during}
     return any(run.coordinated_by(each) & set(symptom.producers) for each in nodes)
 
 
