@@ -70,8 +70,6 @@ nav:
   - onceproof: index.md
   - Start:
       - Installation: installation.md
-      - Runtimes: runtimes.md
-      - In a container: container.md
       - Tutorial: tutorial.md
       - Limits: limits.md
       - Security: security.md
