@@ -82,9 +82,7 @@ nav:
       - Frameworks: frameworks.md
       - Examples: examples.md
   - Test it:
-      - Battery: battery.md
-      - Explore: explore.md
-      - Lints: lints.md
+      - Battery: testing.md
       - Writing a scenario: writing-a-scenario.md
       - Aged clusters and power failures: aged-clusters.md
       - Running scenarios: running.md

@@ -4,7 +4,7 @@
 
 Each run is an ordinary scenario: the file with the faults of one plan below it. It is written next to the page, and
 `onceproof run` repeats it. The page has the verdict of each plan, how long it took until every worker had committed
-again, and what the requests of the clients break (`docs/lints.md`).
+again, and what the requests of the clients break (`docs/testing.md`).
 """
 
 import re
