@@ -81,7 +81,6 @@ nav:
   - Test it:
       - Battery: testing.md
       - Writing a scenario: writing-a-scenario.md
-      - Aged clusters and power failures: aged-clusters.md
       - Running scenarios: running.md
       - pytest: pytest.md
   - Test Kafka and its clients:
@@ -98,8 +97,6 @@ nav:
       - The report: report.md
       - Investigating a run: investigating.md
       - How a run works: concepts/how-a-run-works.md
-      - An application in a run: concepts/applications-in-a-run.md
-      - Glossary: concepts/glossary.md
   - Look up:
       - Commands: reference/commands.md
       - Exit status: exit-status.md
