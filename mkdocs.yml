@@ -93,8 +93,6 @@ nav:
   - Understand a result:
       - The verdict: concepts/verdict.md
       - Anomalies: concepts/anomalies.md
-      - Causes: concepts/causes.md
-      - The report: report.md
       - Investigating a run: investigating.md
       - How a run works: concepts/how-a-run-works.md
   - Look up:
