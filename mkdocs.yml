@@ -82,7 +82,6 @@ nav:
       - Battery: testing.md
       - Writing a scenario: writing-a-scenario.md
       - Running scenarios: running.md
-      - pytest: pytest.md
   - Test Kafka and its clients:
       - Catalogue: catalogue.md
       - Hunt: hunt.md
@@ -105,7 +104,6 @@ nav:
       - JSON: reference/json.md
       - Python API: python-api.md
   - Go further:
-      - Extending: extending.md
       - A verdict on a Spark cluster: spark-cluster.md
   - See results:
       - Client libraries: clients.md

@@ -142,7 +142,7 @@ def test_pages_are_written(tmp_path: Path) -> None:
 
 def test_the_examples_of_the_page_are_the_tested_files() -> None:
     """The page includes the files of the example package, and a formatter has not changed the markers."""
-    page = (ROOT / "docs" / "extending.md").read_text()
+    page = (ROOT / "docs" / "python-api.md").read_text()
     extras = ROOT / "docs" / "examples" / "onceproof-extras"
     for name in ("pyproject.toml", *(f"onceproof_extras/{part}.py" for part in ("fault", "check", "workload"))):
         assert (extras / name).is_file()
