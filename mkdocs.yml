@@ -109,8 +109,6 @@ nav:
       - Client libraries: clients.md
       - Bugs: bugs.md
       - Contracts: contracts.md
-      - The cost of transactions: claims.md
-      - The speed of the built-in worker: worker-speed.md
       - Bench: bench.md
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md

@@ -1,4 +1,8 @@
-"""Write tables as Parquet files: frames by Spark's tasks, and rows that the driver reads."""
+"""Write tables as Parquet files: frames by Spark's tasks, and rows that the driver reads.
+
+Spark's writer passes each value through several layers. So in one process `TableWriter.java` writes a column at a time,
+and summarises the rows in the same pass. Executors elsewhere use Spark's writer.
+"""
 
 import shutil
 from collections.abc import Iterable, Mapping, Sequence
