@@ -108,7 +108,6 @@ nav:
   - See results:
       - Client libraries: clients.md
       - Bugs: bugs.md
-      - Contracts: contracts.md
       - Bench: bench.md
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md

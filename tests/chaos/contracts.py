@@ -1,6 +1,6 @@
 """What clients and brokers promise for a configuration: each contract tried with one client, on one cluster.
 
-    python -m tests.chaos.contracts docs/contracts.md        all of them, with each client and broker, as a page
+    python -m tests.chaos.contracts docs/clients.md        all of them, with each client and broker, as a table
 
 A contract is a function that raises AssertionError when it does not hold, and otherwise says what was met, by the names
 of the errors. librdkafka's errors have the broker's names or, where the client decides by itself, names with an
@@ -24,6 +24,7 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.pool import lease
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.model.spec import ClusterSpec, WorkloadSpec
+from onceproof.tools.marked_table import MarkedTable
 from onceproof.workloads.clients import ClientError, Reader, Writer
 from onceproof.workloads.clients.drivers import driver
 
@@ -266,34 +267,32 @@ def party(cluster: Cluster, client: str) -> Iterator[Party]:
         made.close()
 
 
-_HEAD = """# Contracts
+def table(observed: Mapping[tuple[str, str, str], str]) -> str:
+    """Return a row for each contract, from what was observed by contract, client and version of the brokers."""
 
-Each row is one promise that the documentation of Kafka or of a client, or a KIP, makes for a configuration. It was
-tried with the client and the brokers of the row. The last column has the error that the client reported, whether it
-calls the error abortable or fatal, and the call that raised it. `python -m tests.chaos.contracts FILE` tries all of
-them and writes this page. The Java client is that of Kafka 4.3.1, and librdkafka that of the confluent-kafka release in
-`requirements.lock`.
+    def cell(says: str, client: str) -> str:
+        seen = {version: observed[says, client, version] for version in BROKERS}
+        if len(set(seen.values())) == 1:
+            return seen[BROKERS[0]]
+        return "; ".join(f"on {version}: {each}" for version, each in seen.items())
 
-| contract | client | brokers | observed |
-|---|---|---|---|
-"""
+    rows = [("contract", *CLIENTS), ("---",) * (1 + len(CLIENTS))]
+    rows += [(says, *(cell(says, each) for each in CLIENTS)) for says in dict.fromkeys(key[0] for key in observed)]
+    return "".join(f"| {' | '.join(row)} |\n" for row in rows)
 
 
-def main(target: Path) -> None:
-    """Try every contract and write the page."""
-    rows = list[str]()
+def main(page: Path) -> None:
+    """Try every contract and rewrite the table in the page."""
+    marked, observed = MarkedTable(page, "contracts"), {}
     for version in BROKERS:
         with lease(ClusterSpec(version=version, settings=SETTINGS), keep=False) as cluster:
             for contract in CONTRACTS.values():
                 for client in CLIENTS:
                     with party(cluster, client) as one:
-                        says = (contract.__doc__ or "").strip()
-                        rows.append(f"| {says} | {client} | {version} | {contract(one)} |")
-                        print(rows[-1], flush=True)  # noqa: T201
-    # The rows of a contract side by side: they were tried broker by broker.
-    each = len(CONTRACTS) * len(CLIENTS)
-    lines = [row for number in range(each) for row in rows[number::each]]
-    target.write_text(_HEAD + "\n".join(lines) + "\n")
+                        key = (contract.__doc__ or "").strip(), client, version
+                        observed[key] = contract(one)
+                        print(*key, observed[key], sep=" | ", flush=True)  # noqa: T201
+    marked.write(table(observed))
 
 
 if __name__ == "__main__":

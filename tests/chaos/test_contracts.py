@@ -1,4 +1,4 @@
-"""What clients and brokers promise for a configuration holds with both clients (`contracts`, docs/contracts.md)."""
+"""What clients and brokers promise for a configuration holds with both clients (`contracts`, docs/clients.md)."""
 
 from typing import Any
 
