@@ -96,12 +96,9 @@ nav:
       - How a run works: concepts/how-a-run-works.md
   - Look up:
       - Commands: reference/commands.md
-      - Exit status: exit-status.md
       - Scenario keys: reference/scenario.md
       - Faults: reference/faults.md
-      - Environment variables: environment.md
-      - Events and tables: reference/events-and-tables.md
-      - JSON: reference/json.md
+      - Events and tables: reference/data.md
       - Python API: python-api.md
   - Go further:
       - A verdict on a Spark cluster: spark-cluster.md

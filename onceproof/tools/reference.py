@@ -4,12 +4,11 @@
 
     scenario.md             keys of a scenario, systems, workloads and checks
     faults.md               every registered fault with its keys
-    commands.md             commands of the command line, options of pytest
-    events-and-tables.md    what a run leaves in its history and in its tables
-    json.md                 what commands write with --json
+    commands.md             commands of the command line, options of pytest, exit statuses, environment variables
+    data.md                 what a run leaves in its history and in its tables, and what commands write with --json
 
 A key is described by its model, by `Field(description=…)` or by a line "- `key`: …" of the model's docstring. The
-first paragraphs of the pages are in docs/reference.toml.
+prose of the pages is in docs/reference.toml.
 """
 
 import argparse
@@ -21,6 +20,7 @@ import textwrap
 import tomllib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -108,8 +108,7 @@ def pages() -> dict[str, str]:
         "scenario.md": _page("Scenario keys", _scenario()),
         "faults.md": _page("Faults", _faults()),
         "commands.md": _page("Commands", _commands()),
-        "events-and-tables.md": _page("Events and tables", _records()),
-        "json.md": _page("JSON", _documents()),
+        "data.md": _page("Events, tables and JSON", chain(_records(), _documents())),
     }
 
 
@@ -251,6 +250,7 @@ def _commands() -> Iterator[str]:
     recorder: Any = _PytestOptions()
     pytest_plugin.pytest_addoption(recorder)
     yield f"## `pytest`\n\nOptions of the pytest plugin.\n\n{_options(recorder.parser)}"
+    yield _first("after_commands")
 
 
 def _command(parser: argparse.ArgumentParser) -> Iterator[str]:

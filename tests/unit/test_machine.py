@@ -58,7 +58,7 @@ def test_a_soak_as_json() -> None:
 
 
 def test_every_key_of_a_document_is_described() -> None:
-    page = reference.pages()["json.md"]
+    page = reference.pages()["data.md"]
     assert not re.findall(r"^\| `\w+` \| [^|]+ \| *\|$", page, re.MULTILINE)
 
 

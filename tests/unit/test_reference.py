@@ -79,7 +79,7 @@ def test_every_command_is_in_the_reference(capsys: pytest.CaptureFixture[str]) -
 
 
 def test_every_event_and_table_is_in_the_reference() -> None:
-    page = pages()["events-and-tables.md"]
+    page = pages()["data.md"]
     for kind in kinds():
         assert f"\n| `{kind}` | " in page
     for each in vars(tables).values():
@@ -98,7 +98,7 @@ def test_types_are_said_in_words() -> None:
     assert row("scenario.md", "issue") == ["string", "required"]
     assert row("faults.md", "lasts_s") == ["number, more than 0, at most 600", "`5.0`"]
     assert row("faults.md", "to") == ["one of `behind`, `up-to`, `past`", "required"]
-    assert row("events-and-tables.md", "sample")[0].startswith("`input_end`: integer<br>")
+    assert row("data.md", "sample")[0].startswith("`input_end`: integer<br>")
 
 
 def test_no_page_names_the_rows_of_a_list_that_no_reader_has() -> None:
