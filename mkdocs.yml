@@ -109,5 +109,4 @@ nav:
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md
       - Compatibility: compatibility.md
-      - How onceproof is tested: how-it-is-tested.md
       - Contributing: CONTRIBUTING.md
