@@ -68,44 +68,45 @@ validation:
 
 nav:
   - onceproof: index.md
-  - Start:
+  - Guides:
+      - Does my application hold?: guides/application.md
+      - Did my pipeline lose anything?: guides/pipeline.md
+      - Does this Kafka release hold?: guides/release.md
+  - Set up:
       - Installation: installation.md
-      - Tutorial: tutorial.md
       - Security: security.md
-  - Describe an application:
+      - A verdict on a Spark cluster: spark-cluster.md
+  - Test an application:
       - Your own application: applications.md
       - Inputs: inputs.md
-      - Outputs: outputs.md
+      - Outputs and models: outputs.md
       - Formats: formats.md
-      - Frameworks: frameworks.md
-  - Test it:
-      - Battery: testing.md
-      - Writing a scenario: writing-a-scenario.md
-      - Running scenarios: running.md
-  - Test Kafka and its clients:
-      - Catalogue: catalogue.md
-      - Hunt: hunt.md
+      - Frameworks and examples: frameworks.md
+      - Battery, explore and lints: testing.md
   - Examine a cluster:
       - Existing clusters: existing-clusters.md
       - Reconcile: reconcile.md
       - Audit: audit.md
+  - Test Kafka:
+      - Running scenarios: running.md
+      - Writing a scenario: writing-a-scenario.md
+      - Catalogue: catalogue.md
+      - Hunt: hunt.md
   - Understand a result:
       - The verdict: concepts/verdict.md
       - Anomalies: concepts/anomalies.md
       - Investigating a run: investigating.md
       - How a run works: concepts/how-a-run-works.md
+  - See results:
+      - Bugs: bugs.md
+      - Client libraries: clients.md
+      - Benchmarks: bench.md
   - Look up:
       - Commands: reference/commands.md
       - Scenario keys: reference/scenario.md
       - Faults: reference/faults.md
-      - Events and tables: reference/data.md
-      - Python API: python-api.md
-  - Go further:
-      - A verdict on a Spark cluster: spark-cluster.md
-  - See results:
-      - Client libraries: clients.md
-      - Bugs: bugs.md
-      - Bench: bench.md
+      - Events, tables and JSON: reference/data.md
+      - Python API and pytest: python-api.md
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md
       - Compatibility: compatibility.md

@@ -1,4 +1,4 @@
-"""The commands of docs/tutorial.md, and a reader who types them.
+"""The commands of a guide in docs/guides, and a reader who types them.
 
 In a block `console`, a line that begins with `$ ` is a command, and the lines after it must be among what it prints, in
 their order. There, `…` stands for any text and a number for any number. A command ends with status 0, unless its
@@ -12,7 +12,7 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-PAGE = Path(__file__).parents[1] / "docs" / "tutorial.md"
+DOCS = Path(__file__).parents[1] / "docs"
 _DEADLINE_S = 600
 _ENDS_S = 60
 _INPUT = re.compile(r"input number (\d+)")
@@ -29,8 +29,9 @@ class Step:
         return int(said[1]) if said else 0
 
 
-def steps():
-    blocks = re.findall(r"^```console\n(.*?)^```", PAGE.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
+def steps(guide="application"):
+    page = (DOCS / "guides" / f"{guide}.md").read_text(encoding="utf-8")
+    blocks = re.findall(r"^```console\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
     typed = [each.splitlines() for block in blocks for each in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]]
     return [Step(command, shown) for command, *shown in typed]
 

@@ -1,4 +1,6 @@
-"""Every command of docs/tutorial.md ends and prints as the page says: three runs on one cluster."""
+"""Every command of the guides to an application and to a pipeline ends and prints as its page says."""
+
+import shutil
 
 import pytest
 
@@ -19,3 +21,15 @@ def test_the_tutorial(tmp_path, chaos_clusters):
         with pool.lease(ClusterSpec(), keep=False):  # removes the kept cluster, as the last command would have
             pass
         raise
+
+
+def test_the_guide_to_reconcile(tmp_path, chaos_clusters):
+    chaos_clusters.close()
+    shutil.copytree(tutorial.DOCS / "examples", tmp_path / "docs" / "examples")
+    reader = tutorial.Reader(tmp_path)
+    try:
+        for step in tutorial.steps("pipeline"):
+            reader.follow(step)
+    finally:
+        with pool.lease(ClusterSpec(), keep=False):  # removes the kept cluster
+            pass

@@ -1,4 +1,4 @@
-"""The edits of docs/tutorial.md fit what `onceproof init` writes. A chaos test runs all its commands."""
+"""The edits of docs/guides/application.md fit what `onceproof init` writes. A chaos test runs all its commands."""
 
 import pytest
 
