@@ -320,7 +320,7 @@ def _records() -> Iterator[str]:
 def _documents() -> Iterator[str]:
     yield _first("json")
     for heading, document in _DOCUMENTS.items():
-        yield f"## {heading}\n\n{markdown(document).split(chr(10))[0]}"
+        yield f"### {heading}\n\n{markdown(document).split(chr(10))[0]}"
         schema = TypeAdapter(document).json_schema()
         rows = [
             (f"`{name}`", _type(key, schema.get("$defs", {})), _said(document, name))

@@ -25,6 +25,7 @@ HEADERS = (
     "each -> struct(string(each.key) AS key, each.value AS value))"
 )
 BY_CONSUMER = 500_000  # offsets of a topic, up to which Kafka's own consumer reads it
+# Fetches of several MiB for a partition are faster than those of 1 or 2 MiB.
 # Larger fetches outlive the young generation and are copied by the garbage collector. A fetch at the end of a partition
 # waits for new records, half a second by default, and closing the consumer waits for that fetch. The system sizes the
 # receive buffer: a fixed buffer of 2 MiB took a tenth to a third longer for records of one kilobyte.
