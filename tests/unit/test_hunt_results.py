@@ -33,6 +33,7 @@ SHOWN = {
     },
     "late-offsets": {"a late write joins the next transaction": "documented limit"},
     "upgrade": {},
+    "fenced-abort": {"the fenced abort": "known bug"},
     "cut-off": {
         "a late marker ends the next transaction": "documented limit",
         "librdkafka#4953": "known bug",
@@ -215,3 +216,9 @@ def test_the_runs_on_the_previous_release_tell_the_age_of_a_result(runs, before,
     left = [RunEvidence(runs / each).results for each in before]
     triage.compare(found, trials, replace(trials, failures=3), lambda _: left.pop(0), end)
     assert (found.age, left) == (age, [])
+
+
+def test_a_fenced_abort_is_new_if_the_transaction_before_it_was_complete(runs):
+    run = RunEvidence(runs / "fenced-abort")
+    run.states = [replace(each, name=each.name.replace("Prepare", "Complete")) for each in run.states]
+    assert kinds(run) == {"a client fails at abort: PRODUCER_FENCED": "new"}

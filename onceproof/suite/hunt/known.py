@@ -190,6 +190,12 @@ KNOWN = (
         ),
     ),
     Known(
+        name="the fenced abort",
+        about="A new coordinator that has yet to complete a transaction fences the abort of the next one.",
+        fixed=(FixedSpec(transaction_version=(0, 1)),),
+        shown=mechanisms.abort_while_completing,
+    ),
+    Known(
         name="librdkafka#4953",
         about="After a gap in one partition, an idempotent producer bumps its epoch and repeats batches of others.",
         shown=mechanisms.sent_again_in_new_epoch,

@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Sequence
-from math import inf
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.record.events import FaultTarget, PowerLost
@@ -102,8 +101,7 @@ def power_lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Sho
     """Return whether acknowledged records were lost. That excuses no node's failure, and no client's before it."""
     if symptom.signature.startswith(("a broker", "a controller")):
         return False
-    failed = min((each.end for each in symptom.transactions if symptom.kind == "client"), default=inf) + run.start
-    lost = [each for each in run.events.of(PowerLost) if each.unprotected and each.at < failed]
+    lost = [each for each in run.events.of(PowerLost) if each.unprotected and each.at < run.start + symptom.at]
     alone = any(len(each.brokers) == 1 and not each.eligible_leaders for each in lost)
     return alone and bool(run.results.findings) if last_replica else bool(lost)
 
@@ -137,10 +135,10 @@ def verification_cleared(run: RunEvidence, symptom: Symptom) -> Shown:
 
 def stale_coordinator(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a broker that had coordinated the producer could not reach the controllers when that failed."""
-    if not (_wrong_state(symptom) and symptom.transactions):
+    if not _wrong_state(symptom):
         return False
     cuts = {each.id for each in run.plan.faults if getattr(each.spec, "links", "") == "controllers"}
-    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.transactions[-1].end < each.end}
+    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.at < each.end}
     nodes = {each.node for each in run.events.of(FaultTarget) if each.node and each.fault in cuts & during}
     return any(run.coordinated_by(each) & set(symptom.producers) for each in nodes)
 
@@ -155,3 +153,16 @@ def sent_again_in_new_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     return logged(run, symptom, pattern=f"{gap}-input-", signatures="indeterminate: .* not in the ledger") or (
         of_workers and logged(run, symptom, pattern=f"{gap}-output-", signatures="duplicate$")
     )
+
+
+def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether an abort was fenced while the coordinator still had the state of the transaction before it."""
+    if symptom.signature != "a client fails at abort: PRODUCER_FENCED":
+        return False
+    begun = min((each.begin for each in symptom.transactions), default=0)
+    before = [each for each in run.states if each.producer in symptom.producers and each.at < begun]
+    opened = any(
+        each.producer in symptom.producers and begun < each.at < symptom.at and not each.name.startswith("Complete")
+        for each in run.states
+    )
+    return not opened and any(each.name.startswith("Prepare") for each in before[-1:])

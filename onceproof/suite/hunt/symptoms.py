@@ -10,6 +10,7 @@ undecided   onceproof has failed, or could not judge all of the run
 import re
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from math import inf
 from typing import Any, Literal
 
 from onceproof.harness.cluster import topology
@@ -32,6 +33,7 @@ class Symptom:
 
     `transactions` are those that it concerns, `producers` their producer ids, and `cause` the name of the cause that
     the verdict gives it. Each is empty if it is not known. `expect` has the keys of `[expect]` for its scenario.
+    `at` is the time at which a client gave up.
     """
 
     kind: Literal["finding", "stall", "client", "node", "undecided"]
@@ -40,6 +42,7 @@ class Symptom:
     transactions: tuple[timeline.Transaction, ...] = ()
     producers: Collection[int] = ()
     cause: str = ""
+    at: float = inf
     expect: Mapping[str, Any] = field(default_factory=dict)
 
 
@@ -125,6 +128,7 @@ def _client_errors(run: RunEvidence) -> Iterator[Symptom]:
                 kind="client",
                 signature=signature,
                 says=f"{died.source} cannot go on at {died.at - run.start:.2f} s: {said}",
+                at=died.at - run.start,
                 transactions=tuple(own[-1:]),
                 producers=run.producers_of(died.source, *own[-1:]),
                 expect={"client_error": {"call": died.call, "code": died.code, "fatal": died.fatal}},
