@@ -19,7 +19,7 @@ WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VEN
 unexport PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
-.PHONY: chaos test browser covering-mutants test-all workflows frameworks score clients mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test browser covering-mutants test-all workflows frameworks score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
@@ -67,6 +67,10 @@ score: setup
 clients: setup
 	@bash $(CI)/clients.sh
 	$(VENV)/python -m onceproof.tools.libraries docs/clients.md $(if $(NEWEST),--newest)
+
+# Rewrites the table of contracts in docs/clients.md.
+contracts: setup
+	$(WITH_JAVA) $(VENV)/python -m tests.chaos.contracts docs/clients.md
 
 # Needs Go.
 workflows:
