@@ -9,6 +9,7 @@ in the input are answered immediately.
 from __future__ import annotations
 
 import argparse
+import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -139,7 +140,8 @@ def print_results(results: Results) -> None:
     for lint in results.lints or ():
         waived = f" (waived: {lint.waived})" if lint.waived else ""
         console.print(shown(f"  lint {lint.name} × {lint.count:,}: {lint.says}{waived}"), markup=False, soft_wrap=True)
-    counts = ", ".join(f"{value:,} {name.replace('_', ' ')}" for name, value in results.counts.items())
+    names = ((value, re.sub("s(?=_|$)", "", name) if value == 1 else name) for name, value in results.counts.items())
+    counts = ", ".join(f"{value:,} {name.replace('_', ' ')}" for value, name in names)
     console.print(counts, markup=False, soft_wrap=True)
 
 

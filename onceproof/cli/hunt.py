@@ -64,7 +64,7 @@ def command(options: argparse.Namespace) -> int:
         page = write_up.write(hunt, folder)
     rows = write_up.rows(hunt)
     for signature, kind, _, first, releases in rows:
-        say(f"{kind}: {signature} (after {first}; {releases})")
+        say(f"{kind}: {signature} (first seen after {first}; releases: {releases})")
     say(f"{hunt.headline}\nwrite-up: {page}")
     status = commands.FAILED if hunt.of_kind("undecided") or not hunt.runs else commands.AS_EXPECTED
     status = commands.NOT_AS_EXPECTED if hunt.of_kind("new") else status

@@ -202,7 +202,7 @@ def _tables(options: argparse.Namespace) -> dict[str, Any]:
 
     given = [f"--{name.replace('_', '-')}" for name in _OF_OPTIONS if getattr(options, name)]
     if options.file is not None and given:
-        raise BadInput(f"reconcile: {given[0]}: not with {options.file}, whose tables say that")
+        raise BadInput(f"reconcile: {given[0]}: not with {options.file}, which describes the pipeline itself")
     if options.file is None and not (options.input and options.output and options.id):
         raise BadInput("reconcile: expected a file, or --input, --output and --id")
     tables = _of_options(options) if options.file is None else scenario.tables(options.file)

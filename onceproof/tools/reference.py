@@ -246,7 +246,6 @@ def _commands() -> Iterator[str]:
         yield from _command(commands.choices[choice.dest])
     old = [(f"`{'app check' if name == 'app' else name}`", f"`{new}`") for name, new in groups.REPLACED.items()]
     yield f"## Other spellings\n\n{_table(('also works', 'in place of'), old)}"
-    yield "The exit status of `lint` depends only on the lints, and that of `app check` only on the verdict."
     recorder: Any = _PytestOptions()
     pytest_plugin.pytest_addoption(recorder)
     yield f"## `pytest`\n\nOptions of the pytest plugin.\n\n{_options(recorder.parser)}"

@@ -15,9 +15,9 @@ from onceproof.verifiers.reconcile.snapshot import DIFFERENCES, TOMBSTONE
 from onceproof.verifiers.spark.frames import rows
 
 _SAYS = {
-    "aborted-read": "outputs are of inputs whose transactions were aborted",
-    "corrupted": "outputs are none of those that the model gives for their input",
-    "duplicate": "outputs are of inputs that have more of them than they may",
+    "aborted-read": "outputs come from inputs whose transactions were aborted",
+    "corrupted": "outputs differ from what the model gives for their input",
+    "duplicate": "outputs come from inputs that have too many outputs",
     "lost": "inputs were processed and lack an output",
     "wrong-aggregate": "outputs of a key are not what the model gives for it, or are missing",
 }

@@ -25,10 +25,10 @@ _SAYS = {
         "no input, which compaction has removed for a later record of its key",
     ),
     ("before-pipeline", ""): (
-        "no output in {output}, and the pipeline may have begun behind them; --began says when it first ran",
+        "no output in {output}, and the pipeline may have started at a later offset; --began says when it first ran",
         "",
     ),
-    ("without-id", ""): ("no id where --id says", "no id where --output-id says"),
+    ("without-id", ""): ("no id at the place that --id names", "no id at the place that --output-id names"),
     ("undecodable", ""): (
         "bytes that are not in the format of --format",
         "bytes that are not in the format of --output-format",
@@ -41,7 +41,7 @@ _SAYS = {
         "no output, and no record of {output} has the id of any input; if it has any, check the ids and the formats",
         "",
     ),
-    ("undecided", "no-content"): ("no content where --content says", ""),
+    ("undecided", "no-content"): ("no content at the place that --content names", ""),
     ("undecided", "repeated"): (
         f"no output in {{output}}, but their ids repeat, and records with them may be gone; {_CONTENT}",
         f"no input of their own, but their ids repeat, and records with them may be gone; {_CONTENT}",
@@ -51,7 +51,7 @@ _SAYS = {
         f"no input of their own, and their ids have inputs inside and outside of the window; {_CONTENT}",
     ),
     ("undecided", "retention"): (
-        "no output in {output}, and none that old is left in {cut}; they are lost unless those were deleted, "
+        "no output in {output}, and {cut} has no records of that age; they are lost unless those were deleted, "
         "the pipeline began later, or retention.ms is that short, and a later --since leaves them out",
         "no input of their own, which may have expired; a later --since leaves them out",
     ),
@@ -69,7 +69,7 @@ _SAYS = {
     ),
     ("undecided", "open"): ("no output in {output}, which may still come: {kept}; see --wait", ""),
     ("undecided", "contents"): (
-        "another content than the last output of their key, as most have; --content says what to compare",
+        "another content than the last output of their key, like most inputs; --content says what to compare",
         "",
     ),
     ("undecided", "deduplicated"): (

@@ -29,7 +29,10 @@ def judge(evidence: Evidence) -> tuple[CheckResult, Examination]:
     judged = max(sum(each.inputs[row] for row in _JUDGED) for each in balances)
     if not judged and not unsure and not every and not snapshot.increment:
         unsure.append(
-            Reason(kind="vacuous", says="no input of the window is known to be processed and to have kept its outputs")
+            Reason(
+                kind="vacuous",
+                says="no input of the window was judged: each may be unprocessed, or its outputs expired",
+            )
         )
     outputs = sum(sum(each.outputs.values()) for each in balances)
     check = CheckResult(

@@ -191,7 +191,7 @@ KNOWN = (
     ),
     Known(
         name="the fenced abort",
-        about="A new coordinator that has yet to complete a transaction fences the abort of the next one.",
+        about="A coordinator that moves while it completes a transaction fences the abort of the next one.",
         fixed=(FixedSpec(transaction_version=(0, 1)),),
         shown=mechanisms.abort_while_completing,
     ),
