@@ -61,6 +61,7 @@ class Reader:
         self.places: Callable[[], Mapping[int, int]] | None = None
         self._rebalanced = False
         self._assigned: list[int] = []
+        self._revoked: set[int] = set()
         self._next: dict[int, int] = {}
         self._group: Any = None
 
@@ -70,7 +71,8 @@ class Reader:
             self._consumer.assign(_list(partition_of(self._topic, partition) for partition in self._fixed))
             self._assigned, self._rebalanced = list(self._fixed), True
             return
-        self._consumer.subscribe(_list([jpype.JString(self._topic)]), self._listener())
+        listener = jpype.JProxy(f"{_PACKAGE}.ConsumerRebalanceListener", dict=self._callbacks())
+        self._consumer.subscribe(_list([jpype.JString(self._topic)]), listener)
 
     def poll(self) -> Batch:
         """Return the next records; after a rebalance none, and the partitions that were assigned."""
@@ -106,7 +108,12 @@ class Reader:
 
     def assigned(self) -> list[int]:
         """Return the partitions that are assigned to this consumer."""
-        return [int(each.partition()) for each in self._consumer.assignment()]
+        return [int(each.partition()) for each in self._assignment()]
+
+    def _assignment(self) -> Any:
+        """With the consumer protocol, the client still lists a revoked partition, until another thread removes it."""
+        kept = (each for each in self._consumer.assignment() if int(each.partition()) not in self._revoked)
+        return jpype.java.util.HashSet(_list(kept))
 
     def read_all(self, topic: str, partition: int) -> Iterator[tuple[bytes, bytes]]:
         """Yield key and value of each committed record of a partition, up to its high watermark at the call."""
@@ -135,7 +142,7 @@ class Reader:
 
         With `places`, seek to these.
         """
-        assigned = self._consumer.assignment()
+        assigned = self._assignment()
         if not len(assigned):
             return
         if self.places is not None:
@@ -184,20 +191,20 @@ class Reader:
             stage=self._stage,
         )
 
-    def _listener(self) -> Any:
-        """Return the rebalance listener. It is called inside `poll`, once or several times."""
+    def _callbacks(self) -> dict[str, Callable[[Any], None]]:
+        """Return the methods of the rebalance listener. They are called inside `poll`, once or several times."""
 
         def assigned(partitions: Any) -> None:
             self._rebalanced = True
             self._assigned += [int(each.partition()) for each in partitions]
+            self._revoked.difference_update(self._assigned)
 
         def revoked(partitions: Any) -> None:
             self._rebalanced = True
-            revoked_now = {int(each.partition()) for each in partitions}
-            self._assigned = [partition for partition in self._assigned if partition not in revoked_now]
+            self._revoked |= {int(each.partition()) for each in partitions}
+            self._assigned = [partition for partition in self._assigned if partition not in self._revoked]
 
-        calls = {"onPartitionsAssigned": assigned, "onPartitionsRevoked": revoked, "onPartitionsLost": revoked}
-        return jpype.JProxy(f"{_PACKAGE}.ConsumerRebalanceListener", dict=calls)
+        return {"onPartitionsAssigned": assigned, "onPartitionsRevoked": revoked, "onPartitionsLost": revoked}
 
 
 def _list(items: Any) -> Any:
