@@ -189,7 +189,7 @@ def _covered(folder: Folder, place: Place | None) -> Iterator[Fact]:
             first=before,
             last=position - 1,
             witness="group",
-            says=f"{position} was committed on {topic}/{partition}{who} {how}, at {at}, so this input counts as processed",
+            says=f"{position} was committed on {topic}/{partition}{who} {how}, at {at}, so it counts as processed",
         )
 
 

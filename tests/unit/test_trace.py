@@ -47,7 +47,7 @@ def test_an_input_that_is_fine(tmp_path: Path) -> None:
         (
             "group",
             "20 was committed on input/1 by worker-1.1 in a transaction of producer 101 epoch 0, at "
-            "__consumer_offsets/0 offset 6, so this input counts as processed",
+            "__consumer_offsets/0 offset 6, so it counts as processed",
         ),
     ]
 
