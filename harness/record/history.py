@@ -144,7 +144,10 @@ class History:
         self._changed = threading.Condition()
         self._events: list[Event] = []
         self._listeners: list[Callable[[Event], None]] = []
-        self.append("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=datetime.now(UTC).isoformat()))
+        at = time.monotonic()
+        ahead_s = max(time.time() - time.monotonic() for _ in range(3))  # another thread may run between two readings
+        wall = datetime.fromtimestamp(at + ahead_s, UTC).isoformat()
+        self._append("harness", HistoryBegins(schema_version=SCHEMA_VERSION, wall=wall), at)
 
     @property
     def folder(self) -> Path:
@@ -156,8 +159,11 @@ class History:
 
         Events are not written after `close`.
         """
+        return self._append(source, event, time.monotonic())
+
+    def _append(self, source: str, event: E, at: float) -> E:
         texts = {key: self._redact(value) for key in _TEXTS if isinstance(value := getattr(event, key, None), str)}
-        entry = event.model_copy(update={"at": round(time.monotonic(), 6), "source": source, **texts}).slim()
+        entry = event.model_copy(update={"at": round(at, 6), "source": source, **texts}).slim()
         with self._changed:
             if self._file.closed:
                 return entry
