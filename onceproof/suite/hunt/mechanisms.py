@@ -138,7 +138,7 @@ def stale_coordinator(run: RunEvidence, symptom: Symptom) -> Shown:
     if not _wrong_state(symptom):
         return False
     cuts = {each.id for each in run.plan.faults if getattr(each.spec, "links", "") == "controllers"}
-    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.at < each.end}
+    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.at < each.end + _NEAR_S}
     nodes = {each.node for each in run.events.of(FaultTarget) if each.node and each.fault in cuts & during}
     return any(run.coordinated_by(each) & set(symptom.producers) for each in nodes)
 
