@@ -20,7 +20,7 @@ from onceproof.harness.artifacts import conda_forge, jars, java, pins, spark_mod
 from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.paths import jars_dir
 
-KAFKA = ("3.5.2", "3.7.0", "3.9.2", "4.0.2", "4.1.0", "4.1.2", "4.2.0", "4.2.1", "4.3.1", "4.4.0")
+KAFKA = ("3.5.2", "3.7.0", "3.9.0", "3.9.2", "4.0.2", "4.1.0", "4.1.2", "4.2.0", "4.2.1", "4.3.1", "4.3.2", "4.4.0")
 SPARK = ("4.0.0", "4.3.0")
 # The newest version of each of these minor lines of confluent-kafka.
 CLIENT_LINES = range(3, 17)
