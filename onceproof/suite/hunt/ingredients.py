@@ -96,7 +96,8 @@ def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys
     idempotent = "epochs" not in aged and "time-outs" not in themes
     plain = {"scatter": 4, "copy": 3, "copy-per-partition": 2, "produce": 2 * idempotent}
     name = swarm.one("workload", {"keyed": 1} if "compaction" in aged else plain)
-    workers = dice.randint(2, 3) + ("epochs" in aged)  # each id passes its last epoch only once
+    # Each id passes its last epoch only once, and meets the beginning of a long outage only once.
+    workers = 4 if "ages" in themes else dice.randint(2, 3) + ("epochs" in aged)
     work: Keys = {
         "name": name,
         "client": client,
@@ -129,17 +130,21 @@ def _outages(swarm: Swarm, *, long: bool) -> Iterator[Keys]:
     dice = swarm.dice
     if long:
         shape = swarm.one("long outage", {"network": 1, "machine": 4, "network, machine": 1, "machine, machine": 1})
-        yield from _outage(swarm, shape, dice.uniform(3, 6), dice.uniform(18, 30))
+        yield from _outage(swarm, shape, dice.uniform(3, 6), dice.uniform(18, 30), power=0.5)
         return
     for at_s in (dice.uniform(3, 6), dice.uniform(27, 30)):
         shape = swarm.one(
             "outage", {"network": 1, "machine": 1, "network, machine": 6, "machine, machine": 1}, again=True
         )
-        yield from _outage(swarm, shape, at_s, dice.uniform(8, 13))
+        yield from _outage(swarm, shape, at_s, dice.uniform(8, 13), power=4)
 
 
-def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float) -> Iterator[Keys]:
-    """Yield up to two faults of nodes. The second begins during the first, and a bad network is often a bad machine."""
+def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float, *, power: float) -> Iterator[Keys]:
+    """Yield up to two faults of nodes. The second begins during the first, and a bad network is often a bad machine.
+
+    `power` is the share of power failures, beside 1 for each other failure. They matter if the broker is back before
+    others have taken over. After a long outage, what it has kept matters more.
+    """
     dice = swarm.dice
     kinds = list(filter(None, shape.split(", ")))
     nodes = [f"broker-{each}" for each in dice.sample((1, 2, 3), 2)]
@@ -153,7 +158,7 @@ def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float) -> Iterator[K
             links = swarm.one("cut off from", {"brokers": 2, "controllers": 1, "all": 1})
             yield keys | {"name": "partition", "links": links, "mode": dice.choice(("cut", "blackhole", "stall"))}
         else:
-            failures = {"power-failure": 4 * node.startswith("broker"), "kill": 1, "stop": 1, "pause": 1}
+            failures = {"power-failure": power * node.startswith("broker"), "kill": 1, "stop": 1, "pause": 1}
             yield keys | {"name": swarm.one("machine", failures, again=True)}
         at_s, lasts_s = at_s + lasts_s * dice.uniform(0.5, 0.95), dice.uniform(1, 5)
 
