@@ -33,6 +33,7 @@ SHOWN = {
     },
     "late-offsets": {"a late write joins the next transaction": "documented limit"},
     "upgrade": {},
+    "renewed-id": {},
     "fenced-abort": {"the fenced abort": "known bug"},
     "cut-off": {
         "a late marker ends the next transaction": "documented limit",
@@ -222,3 +223,9 @@ def test_a_fenced_abort_is_new_if_the_transaction_before_it_was_complete(runs):
     run = RunEvidence(runs / "fenced-abort")
     run.states = [replace(each, name=each.name.replace("Prepare", "Complete")) for each in run.states]
     assert kinds(run) == {"a client fails at abort: PRODUCER_FENCED": "new"}
+
+
+def test_an_unknown_producer_id_is_new_unless_a_time_out_has_used_up_its_epochs(runs):
+    run = RunEvidence(runs / "renewed-id")
+    run.states = [replace(each, epoch=min(each.epoch, 7)) for each in run.states]
+    assert kinds(run)["a client fails at commit: INVALID_PRODUCER_ID_MAPPING"] == "new"

@@ -30,6 +30,7 @@ from onceproof.harness.record.tables import STATES
 from onceproof.report import timeline
 from onceproof.suite.hunt import node_errors
 
+FENCING_EPOCH = 32_767
 _HOW: dict[str, str] = {action: how for how, action in ACTIONS.items()}
 _ENDS = ("PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort")
 _COORDINATED = re.compile(r"\[TransactionCoordinator id=\d+\] .*?[Tt]ransactionalId:? ([\w.-]+)")

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from onceproof.harness.artifacts import clients
 from onceproof.harness.record.events import FaultTarget, PowerLost
 from onceproof.report import timeline
-from onceproof.suite.hunt.evidence import LateRequest, RunEvidence
+from onceproof.suite.hunt.evidence import FENCING_EPOCH, LateRequest, RunEvidence
 from onceproof.suite.hunt.symptoms import Symptom
 
 Shown = bool | list[LateRequest]  # whether the mechanism is there, or the requests that show it
@@ -20,7 +20,6 @@ _OF_TRANSACTIONS = (
     "unprotected",
 )
 _NEAR_S = 1.0
-_FENCING_EPOCH = 32_767
 
 
 def near(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
@@ -108,7 +107,7 @@ def power_lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Sho
 
 def open_at_last_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a transaction is open at the epoch that is kept for fencing."""
-    stuck = {each.producer for each in run.states if (each.name, each.epoch) == ("Ongoing", _FENCING_EPOCH)}
+    stuck = {each.producer for each in run.states if (each.name, each.epoch) == ("Ongoing", FENCING_EPOCH)}
     return bool(stuck) if symptom.kind == "stall" else symptom.kind == "client" and bool(stuck & set(symptom.producers))
 
 

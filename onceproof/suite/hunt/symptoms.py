@@ -18,7 +18,7 @@ from onceproof.harness.record import own_errors
 from onceproof.harness.record.events import ClientFailed, Died, NodeExited, Stalled
 from onceproof.harness.record.results import Finding
 from onceproof.report import timeline
-from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.hunt.evidence import FENCING_EPOCH, RunEvidence
 
 _OF_PRODUCER = ("init-transactions", "begin", "produce", "flush", "send-offsets", "commit", "abort")
 _FENCED = re.compile("FENCED|PRODUCER_EPOCH")
@@ -114,7 +114,8 @@ def _client_errors(run: RunEvidence) -> Iterator[Symptom]:
         own = [each for each in run.transactions if (each.source, each.incarnation) == died.process]
         before = run.events.of(ClientFailed, process=died.process, transaction=own[-1].number) if own else []
         errors = [each for each in (*before, died) if each.code != own_errors.ABORTED_ON_PURPOSE]
-        if not _has_a_reason(run, died, own, fenced=any(_FENCED.search(each.code) for each in errors)):
+        fenced = any(_FENCED.search(each.code) or _renewed(run, died, own, each.code) for each in errors)
+        if not _has_a_reason(run, died, own, fenced=fenced):
             said = "; then ".join(dict.fromkeys(f"{each}: {each.text[:200]}" for each in errors))
             # The Java client has one class for all answers that it does not expect, and repeats it at the abort.
             what = f": {_general(died.text)}" if died.code == "KafkaException" else f" at {died.call}: {died.code}"
@@ -133,6 +134,15 @@ def _client_errors(run: RunEvidence) -> Iterator[Symptom]:
                 producers=run.producers_of(died.source, *own[-1:]),
                 expect={"client_error": {"call": died.call, "code": died.code, "fatal": died.fatal}},
             )
+
+
+def _renewed(run: RunEvidence, died: Died, own: list[timeline.Transaction], code: str) -> bool:
+    """Return whether an error tells of a fence at the last epoch, which takes the producer id away."""
+    if "PRODUCER_ID_MAPPING" not in code or not own:
+        return False
+    producers = run.producers_of(died.source, own[-1])
+    fences = (each for each in run.states if (each.name, each.epoch) == ("PrepareAbort", FENCING_EPOCH))
+    return any(each.producer in producers and own[-1].begin < each.at < died.at - run.start for each in fences)
 
 
 def _has_a_reason(run: RunEvidence, died: Died, own: list[timeline.Transaction], *, fenced: bool) -> bool:
