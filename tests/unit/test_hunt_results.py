@@ -33,6 +33,7 @@ SHOWN = {
     },
     "late-offsets": {"a late write joins the next transaction": "documented limit"},
     "upgrade": {},
+    "expiry-in-abort": {"the expiry in an abort": "known bug"},
     "renewed-id": {},
     "fenced-abort": {"the fenced abort": "known bug"},
     "cut-off": {

@@ -196,6 +196,12 @@ KNOWN = (
         shown=mechanisms.abort_while_completing,
     ),
     Known(
+        name="the expiry in an abort",
+        about="After a batch has expired during an abort, the Java producer can begin no transaction.",
+        scenario="expiry-in-abort",
+        shown=mechanisms.expiry_in_abort,
+    ),
+    Known(
         name="librdkafka#4953",
         about="After a gap in one partition, an idempotent producer bumps its epoch and repeats batches of others.",
         shown=mechanisms.sent_again_in_new_epoch,

@@ -165,3 +165,10 @@ def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
         for each in run.states
     )
     return not opened and any(each.name.startswith("Prepare") for each in before[-1:])
+
+
+def expiry_in_abort(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a producer waits for an epoch after an abort that took long enough for a batch to expire."""
+    timeout_s = run.plan.scenario.workload.message_timeout_ms / 1000
+    expired = any(not each.asked and symptom.at - each.begin > timeout_s for each in symptom.transactions)
+    return symptom.kind == "client" and expired and "from state INITIALIZING to state IN_TRANSACTION" in symptom.says
