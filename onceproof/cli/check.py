@@ -41,9 +41,9 @@ def run(options: argparse.Namespace) -> int:
     from onceproof.cli.scenarios import find
     from onceproof.suite import preflight
 
-    if options.run:
+    if getattr(options, "run", False):
         return _run_once(options)
-    for name in (each for each in ("kafka", "keep") if getattr(options, each)):
+    for name in (each for each in ("kafka", "keep") if getattr(options, each, None)):
         raise BadInput(f"--{name}: allowed with --run")
     loaded: list[tuple[Path, Scenario]] = []
     refused = False

@@ -48,7 +48,7 @@ def add(subcommands: Any) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Judge a run's folder again, print the verdict, and write its report."""
-    if options.report_only:
+    if getattr(options, "report_only", False):
         if not isinstance(options.run, Path) or options.storage or options.check or options.workload or options.json:
             raise BadInput("--report-only: allowed with a folder on this machine and no other option")
         return commands.report(options)

@@ -292,3 +292,7 @@ def test_a_field_is_found_in_another_case_unless_several_fit(read):
     assert read("a.jsonl", '{"Order": {"ID": 7}}', key_field="order.id")[0].key == b"7"
     with pytest.raises(BadInput, match="no field 'id'; allowed: ID, Id"):
         read("a.csv", "ID,Id\n7,8\n", key_field="id")
+
+
+def test_a_column_of_values_beside_one_without_a_name_is_no_title(read):
+    assert pairs(read("a.csv", "Value,\na,1\nb,2\n")) == [(None, b"a"), (None, b"b")]

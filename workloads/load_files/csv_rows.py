@@ -47,7 +47,9 @@ def of_file(path: Path, *, default_delimiter: str) -> Generator[Row, None, None]
 
 def _is_title(names: list[str], below: list[list[str]]) -> bool:
     """Return whether the first row has only its first field. A spreadsheet fills a title's row with empty ones."""
-    return len(below) > 1 and not any(names[1:]) and all(any(cells[1:]) for cells in below)
+    if len(below) < 2 or (len(names) > 1 and names[0].lower() in ("value", "payload")):  # records ignore other columns
+        return False
+    return not any(names[1:]) and all(any(cells[1:]) for cells in below)
 
 
 def _split(file: TextFile, default_delimiter: str) -> Iterator[tuple[str, list[str]]]:
