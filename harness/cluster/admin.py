@@ -423,12 +423,14 @@ class Admins:
     def __init__(self, connection: Connection, name: str) -> None:
         self._connection, self._name = connection, name
         self._made: dict[bool, Admin] = {}
+        self._making = threading.Lock()
 
     def get(self, *, patient: bool) -> Admin:
         """Return the client with the long or with the short time-out."""
-        if patient not in self._made:
-            self._made[patient] = Admin(self._connection, name=self._name, patient=patient)
-        return self._made[patient]
+        with self._making:
+            if patient not in self._made:
+                self._made[patient] = Admin(self._connection, name=self._name, patient=patient)
+            return self._made[patient]
 
     def close(self) -> None:
         """Close them. This call is idempotent."""

@@ -3,10 +3,12 @@
 # ruff: noqa: D102  # the protocol describes the methods
 
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import docker
+import psutil
 
 from onceproof.harness.artifacts import images
 from onceproof.harness.base import host
@@ -31,6 +33,7 @@ class ComposeServices(Services):
         self._earlier_logs: dict[str, bytes] = {}
         self._engine = docker.from_env(timeout=ENGINE_TIMEOUT_S)
         self.planned, self.links = Planned(), list(topology.links())
+        self.links += topology.spare_links() if spec.system == "kafka" else ()
 
     def container(self, service: str) -> Any:
         """Return the container of a service, as it is now."""
@@ -49,6 +52,13 @@ class ComposeServices(Services):
         self.create("wire", profile="wire")
         return {link.name: link.wired for link in self.links}
 
+    def direct(self) -> list[str]:
+        """A rootless engine has its networks in a namespace of its own, and this machine has no address in them."""
+        mine = {each.address for addresses in psutil.net_if_addrs().values() for each in addresses}
+        subnet, networks = self._address.subnet, [16 * (each + 1) for each in topology.BROKERS]  # as in cluster.yaml
+        reached = all(f"{subnet}.{each + 1}" in mine for each in networks)
+        return [f"{subnet}.{each + 14}:9220" for each in networks] if reached else []
+
     def start_database(self) -> None:
         images.postgresql()
         self.create(topology.DATABASE, profile=topology.DATABASE, healthy=True)
@@ -65,7 +75,8 @@ class ComposeServices(Services):
 
     def remove(self, service: str) -> None:
         self.planned.begin(service)
-        remove_container(self.container(service))
+        with suppress(docker.errors.NotFound):
+            remove_container(self.container(service))
 
     def remove_all(self) -> None:
         remove(self._address.name, self._engine)
@@ -108,7 +119,7 @@ class ComposeServices(Services):
 
     def running(self) -> int:
         mine = self._engine.containers.list(all=True, filters={"label": f"{LABEL}={self._address.name}"})
-        return sum(container.status == "running" for container in mine)
+        return sum(container.status == "running" and not container.name.endswith("-wire-1") for container in mine)
 
     def exit_code(self, node: str) -> int:
         return int(self.container(node).attrs["State"]["ExitCode"])

@@ -142,9 +142,9 @@ class Daemons:
         state = last.process.state
         return "running" if state == "exited" and self._end_of(last) is None else state
 
-    def running(self) -> int:
-        """Return the number of services that run."""
-        return sum(self.state(name) == "running" for name in {each.name for each in self._launches})
+    def running(self, *, but: str = "") -> int:
+        """Return the number of services that run, `but` for one."""
+        return sum(self.state(name) == "running" for name in {each.name for each in self._launches} - {but})
 
     def exit_code(self, name: str) -> int:
         """Return the exit status of a service; 0 while it runs."""

@@ -18,6 +18,7 @@ set to no delay instead, and stays until all links are healed. If the removal of
 the link's connections are closed.
 """
 
+import copy
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -28,7 +29,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import count
 from threading import Lock, RLock
-from typing import Any, Literal
+from typing import Any, Literal, Self
 
 import requests
 import toxiproxy.proxy
@@ -115,7 +116,8 @@ class Proxies:
         self, api_port: int, links: Iterable[topology.Link] | None = None, restart: Callable[[], None] = lambda: None
     ) -> None:
         self._api_port, self._restart = api_port, restart
-        self._restarting, self._restarts = Lock(), 0
+        self._restarting, self._restarts = Lock(), list[float]()
+        self._names: Mapping[str, str] | None = None
         self._detours: dict[str, str] = {}  # the upstreams of the links that do not lead directly to their nodes
         self._known = {
             link.name: toxiproxy.proxy.Proxy(name=link.name, upstream=link.upstream, listen=link.listen, enabled=True)
@@ -124,6 +126,15 @@ class Proxies:
         self._damage: dict[str, dict[str, _Damage]] = defaultdict(dict)
         self._number = count()  # makes the names of toxics unique
         self._changing = RLock()
+
+    def renamed(self, names: Mapping[str, str]) -> Self:
+        """Return a view of some links, whose names in it are the keys of `names`. It breaks and heals no others."""
+        view = copy.copy(self)
+        view._names = names
+        return view
+
+    def _real(self, name: str) -> str:
+        return name if self._names is None else self._names[name]
 
     @contextmanager
     def _here(self, *, removal_s: float = _API_TIMEOUT_S) -> Iterator[None]:
@@ -147,14 +158,16 @@ class Proxies:
     def lead(self, upstreams: Mapping[str, str]) -> None:
         """Change the upstreams of links, which closes their open connections."""
         with self._here(), self._changing:
-            routes = self._detours | dict(upstreams)
-            self._detours = {name: to for name, to in routes.items() if to != self._known[name].upstream}
-            for name, upstream in upstreams.items():
+            for name, upstream in dict(upstreams).items():
+                self._detours[name] = upstream
+                if upstream == self._known[name].upstream:
+                    del self._detours[name]
                 _Endpoint.post(f"/proxies/{name}", json=self._definition(name, upstream))
 
     def lead_directly(self) -> None:
         """Give all links the upstreams back that `lead` has changed."""
-        self.lead({name: self._known[name].upstream for name in self._detours})
+        mine = self._known if self._names is None else self._names.values()
+        self.lead({name: self._known[name].upstream for name in mine if name in self._detours})
 
     def break_links(self, names: Iterable[str], mode: Mode, *, fault: str) -> None:
         """Break these links in one of the modes that the module describes."""
@@ -172,7 +185,7 @@ class Proxies:
         `close` also closes their open connections, which is necessary when bytes are missing from them. A link that
         another fault has cut has none.
         """
-        names = list(names)
+        names = list(map(self._real, names))
         with self._changing:
             for name in names:  # of all of them first: `apply_again` must not break them again if one cannot be healed
                 self._damage[name].pop(fault, None)
@@ -222,6 +235,7 @@ class Proxies:
         )
 
     def _strike(self, name: str, fault: str, damage: _Damage) -> None:
+        name = self._real(name)
         with self._here(), self._changing:
             self._damage[name][fault] = damage
             self._inflict(name, damage)
@@ -256,18 +270,25 @@ class Proxies:
         """Return those of these links that are missing, disabled or have a toxic."""
         with self._here():
             raw = _Endpoint.get("/proxies").json()
-        return [name for name in names if name not in raw or not raw[name]["enabled"] or _in_effect(raw[name])]
+        found = ((name, raw.get(self._real(name))) for name in names)
+        return [name for name, proxy in found if not proxy or not proxy["enabled"] or _in_effect(proxy)]
 
     def close_connections(self, names: Iterable[str]) -> None:
         """Close the open connections of these links, so that no byte of a dead client can still arrive."""
         with self._here(), self._changing:
-            for name in names:
+            for name in map(self._real, names):
                 self._known[name].disable()
                 if not self._cut(name):
                     self._known[name].enable()
 
     def heal_all(self) -> None:
         """Remove every toxic and enable every proxy."""
+        if self._names is not None:
+            with self._changing:
+                for name, link in self._names.items():
+                    for fault in list(self._damage[link]):
+                        self.heal_links([name], fault=fault, close=True)
+            return
         with self._changing, self._here(removal_s=_RESET_TIMEOUT_S):
             self._damage.clear()
             toxiproxy.server.Toxiproxy().reset()
@@ -285,16 +306,16 @@ class Proxies:
 
         A restart closes the connections of every link and loses the bytes that Toxiproxy held.
         """
-        restarts = self._restarts
+        restarts = len(self._restarts)
         with suppress(HarnessError):
             heal()
             return True
         with self._restarting:
-            if self._restarts > restarts:  # by another thread, meanwhile
+            if len(self._restarts) > restarts:  # by another thread, meanwhile
                 with suppress(HarnessError):
                     heal()
                     return False
-            self._restarts += 1
+            self._restarts.append(time.monotonic())
             self._restart()
             until("Toxiproxy to restart with healthy links", self.healthy, deadline_s=_RESTART_DEADLINE_S)
             self.lead(self._detours)

@@ -90,6 +90,9 @@ class LocalServices(Services):
         self._daemons.launch("wire", [*java, "-XX:TieredStopAtLevel=4", "-Xmx384m", "-Xss512k", *proxy])
         return {name: f"{host}:{port}" for name, (host, port) in loopback.wired(self._address).items()}
 
+    def direct(self) -> list[str]:
+        return [loopback.direct(self._address, topology.broker(each)) for each in topology.BROKERS]
+
     def start_database(self) -> None:
         host, port = loopback.listens(self._address, topology.DATABASE)
         local_database.start(self._daemons, self._data(topology.DATABASE), host, port)
@@ -130,7 +133,7 @@ class LocalServices(Services):
         return self._daemons.state(node)
 
     def running(self) -> int:
-        return self._daemons.running()
+        return self._daemons.running(but="wire")
 
     def exit_code(self, node: str) -> int:
         return self._daemons.exit_code(node)

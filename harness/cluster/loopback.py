@@ -18,7 +18,7 @@ from onceproof.harness.cluster.topology import Link
 _NET = "127.213"
 _NUMBERS = {name: number for number, name in enumerate((*topology.NODES, topology.DATABASE), 1)} | {"app": 7}
 _WIRE = 8
-_NODE_PORT, _LANE_PORTS, _APP_PORT, _WIRE_PORT = 50, 51, 56, 57
+_NODE_PORT, _APP_PORT, _WIRE_PORT, _DIRECT_PORT, _LANE_PORTS = 50, 56, 57, 58, 90
 # Toxiproxy cannot change a link while it connects to a paused node whose backlog is full, for up to two minutes.
 _BACKLOG = 4096
 
@@ -28,14 +28,20 @@ def listens(address: Address, node: str) -> tuple[str, int]:
     return f"{_NET}.{_NUMBERS[node]}.100", _port(address, _NODE_PORT)
 
 
+def direct(address: Address, broker: str) -> str:
+    """Return the address at which clients reach a broker without a proxy."""
+    return f"{listens(address, broker)[0]}:{_port(address, _DIRECT_PORT)}"
+
+
 def links(address: Address) -> list[Link]:
-    """Return the links of `topology.links`, with their addresses on loopback."""
-    return [_link(address, *each.name.split("->")) for each in topology.links()]
+    """Return the links of `topology`, with their addresses on loopback."""
+    return [_link(address, *each.name.split("->")) for each in (*topology.links(), *topology.spare_links())]
 
 
 def wired(address: Address) -> dict[str, tuple[str, int]]:
     """Return the host and the port at which the request proxy listens for each link that can be led through it."""
     port, names = _port(address, _WIRE_PORT), [*topology.to_brokers(), *topology.to_controllers()]
+    names += [each.name for each in topology.spare_links()]
     return {name: (f"{_NET}.{_WIRE}.{number}", port) for number, name in enumerate(names, 1)}
 
 
@@ -58,10 +64,11 @@ def settings(address: Address, node: str) -> dict[str, str | int]:
     }
     if topology.is_controller(node):
         return common | {"node.id": topology.CONTROLLER_ID_BASE + number, "listeners": f"CONTROLLER://{node}:{port}"}
-    clients = {f"LANE{lane}": _link(address, f"lane{lane}", node) for lane in topology.LANES}
+    clients = {f"LANE{lane}": _link(address, f"lane{lane}", node) for lane in topology.LANES + topology.SPARE_LANES}
     clients["APP"] = _link(address, "app", node)
-    listening = [f"LINK://{host}:{port}", *(f"{name}://{link.upstream}" for name, link in clients.items())]
-    advertised = [f"LINK://{node}:{port}", *(f"{name}://{link.listen}" for name, link in clients.items())]
+    own = f"DIRECT://{direct(address, node)}"
+    listening = [f"LINK://{host}:{port}", own, *(f"{name}://{link.upstream}" for name, link in clients.items())]
+    advertised = [f"LINK://{node}:{port}", own, *(f"{name}://{link.listen}" for name, link in clients.items())]
     return common | {"node.id": number, "listeners": ",".join(listening), "advertised.listeners": ",".join(advertised)}
 
 

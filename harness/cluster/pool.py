@@ -95,12 +95,12 @@ class Clusters:
 
     def get(self, spec: ClusterSpec) -> Cluster:
         """Return the session's cluster for a spec; an unhealthy cluster is replaced."""
-        self._pinned.add(_key(spec))
+        self._pinned.add(spec.key)
         return self._get(spec)
 
     def borrow(self, spec: ClusterSpec) -> Cluster:
         """Return a cluster as `get` does, which the caller needs only until the next `release_idle`."""
-        self._borrowed.append(_key(spec))
+        self._borrowed.append(spec.key)
         return self._get(spec)
 
     def release_idle(self) -> None:
@@ -113,7 +113,7 @@ class Clusters:
             self._end_lease(key)
 
     def _get(self, spec: ClusterSpec) -> Cluster:
-        key = _key(spec)
+        key = spec.key
         if key in self._held and not self._held[key][0].healthy():
             self._held[key][0].down()
             self._end_lease(key)
@@ -125,7 +125,7 @@ class Clusters:
     def keep_only(self, specs: Iterable[ClusterSpec]) -> None:
         """End the leases of all clusters but those for these specs."""
         with ExitStack() as leases:  # ends the other leases even if one of them raises
-            for key in set(self._held) - {_key(spec) for spec in specs}:
+            for key in set(self._held) - {spec.key for spec in specs}:
                 leases.callback(self._end_lease, key)
 
     def close(self) -> None:
@@ -135,11 +135,6 @@ class Clusters:
     def _end_lease(self, key: str) -> None:
         _, lease_stack = self._held.pop(key)
         lease_stack.close()
-
-
-def _key(spec: ClusterSpec) -> str:
-    """Return what is equal for specs that one cluster can serve. A run ages the epochs of its own ids itself."""
-    return spec.model_copy(update={"aged": tuple(each for each in spec.aged if each != "epochs")}).model_dump_json()
 
 
 def next_run_number(cluster: Cluster) -> int:
@@ -178,7 +173,7 @@ def _take(spec: ClusterSpec, say: Say) -> _Lease:
 def _reopen(name: str, spec: ClusterSpec, runtime: str) -> Cluster | None:
     try:
         stored = json.loads((paths.clusters_dir() / name / "cluster.json").read_text())
-        same = ClusterSpec.model_validate({**stored["spec"], "runtime": spec.runtime}) == spec
+        same = ClusterSpec.model_validate({**stored["spec"], "runtime": spec.runtime}).key == spec.key
         if spec.has_secrets or not same or stored.get("runtime", "docker") != runtime:
             return None
         return StartedCluster(spec, Address(**stored["address"]), runtime)

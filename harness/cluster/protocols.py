@@ -20,7 +20,7 @@ from onceproof.harness.cluster.creations import Creations
 from onceproof.harness.cluster.exits import Exit, Planned, Watch
 from onceproof.harness.cluster.links import Proxies
 from onceproof.harness.cluster.request_proxy import Wire
-from onceproof.harness.cluster.topology import Link
+from onceproof.harness.cluster.topology import OBSERVER_LANE, Link
 from onceproof.harness.model.spec import ClusterSpec
 from onceproof.harness.model.system import Capability, System
 
@@ -56,6 +56,10 @@ class Cluster(Protocol):
     def connection(self, lane: int) -> Connection:
         """Return the connection from which the clients of a lane are configured."""
 
+    def reading(self) -> Connection:
+        """Return the connection over which topics are collected, which no fault needs to reach."""
+        return self.connection(OBSERVER_LANE)
+
     def log_dirs(self) -> dict[str, Path]:
         """Return the folder of this machine that has each broker's segments, by node name."""
 
@@ -80,7 +84,7 @@ class Cluster(Protocol):
     def put_wire(
         self, links: Iterable[str], on_event: OnEvent, *, report: Iterable[str] = (), release: str = ""
     ) -> None:
-        """Start the request proxy and route these links through it, which closes their open connections.
+        """Route these links through the request proxy, which closes their open connections.
 
         `on_event` is called with each line that the proxy reports: what happens to the requests that a rule takes, and
         all requests on the links in `report`. `release` is the newest Kafka release that the brokers will run (default:
@@ -88,7 +92,7 @@ class Cluster(Protocol):
         """
 
     def take_wire_out(self) -> None:
-        """Route every link directly again and remove the request proxy, if there is one."""
+        """Route every link directly again, and drop what the request proxy holds. This call is idempotent."""
 
     def watch_exits(self, on_exit: Callable[[Exit], None], on_blind: Callable[[str], None]) -> Watch:
         """Call `on_exit` when a node or a proxy exits unplanned, and `on_blind` with the reason if the watch fails."""
@@ -177,6 +181,9 @@ class Services(Protocol):
     def start_wire(self, release: str) -> dict[str, str]:
         """Start the request proxy; return the upstream with which each link leads through it."""
 
+    def direct(self) -> list[str]:
+        """Return the addresses of the brokers' listeners DIRECT; none if this machine has no route to them."""
+
     def start_database(self) -> None:
         """Do as `Database.put_database` does."""
 
@@ -184,7 +191,7 @@ class Services(Protocol):
         """Start a stopped node with another release on its own data."""
 
     def remove(self, service: str) -> None:
-        """End a service, and remove its log and its data."""
+        """End a service, if there is one, and remove its log and its data."""
 
     def remove_all(self) -> None:
         """End all services in any state. This call is idempotent."""
@@ -193,7 +200,7 @@ class Services(Protocol):
         """Kill Toxiproxy and start it again."""
 
     def running(self) -> int:
-        """Return the number of services that run and are not paused."""
+        """Return the number of services that run and are not paused, without the request proxy."""
 
     def log(self, service: str, *, since_s: float) -> bytes:
         """Return what a service has printed since a Unix time; 0 is all."""
@@ -222,6 +229,11 @@ def database(cluster: Cluster) -> Database:
 def shared(cluster: Cluster) -> Shared | None:
     """Return what protects the others who use a cluster; None if nobody else does."""
     return cast("Shared", cluster) if "shared" in cluster.system.capabilities else None
+
+
+def has_neighbours(cluster: Cluster) -> bool:
+    """Return whether other clients than those of one run may write to the internal topics."""
+    return not cluster.system.capabilities.isdisjoint({"shared", "partial"})
 
 
 def _offering(cluster: Cluster, capability: Capability) -> object:

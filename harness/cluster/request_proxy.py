@@ -46,6 +46,13 @@ class Wire:
         self._reader = threading.Thread(target=self._read, name="request proxy reader", daemon=True)
         self._reader.start()
 
+    def own(self, names: Mapping[str, str]) -> None:
+        """Take new connections of some links for this client alone, until `close` ends them with what they hold.
+
+        `names` maps what its commands and events call a link to what the cluster calls it.
+        """
+        self._do(do="own", links={link: name for name, link in names.items()})
+
     def rule(
         self,
         name: str,
@@ -111,7 +118,7 @@ class Wire:
         self._do(do="hello")
 
     def close(self) -> None:
-        """Close the connection; the proxy keeps its rules and held requests. This call is idempotent."""
+        """Close the connection; without `own`, the proxy keeps rules and held requests. This call is idempotent."""
         with suppress(OSError):
             self._socket.shutdown(socket.SHUT_RDWR)
         self._reader.join(_CONNECTED_DEADLINE_S)

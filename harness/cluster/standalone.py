@@ -118,7 +118,7 @@ def reaching(master: str, cluster: Cluster) -> Iterator[str]:
     """
     workers = [each for each in containers_of(master) if each.labels[_SERVICE_LABEL] == _WORKER]
     if not workers:
-        yield cluster.bootstrap(topology.OBSERVER_LANE)
+        yield cluster.reading().bootstrap
         return
     name = workers[0].labels[containers.LABEL]
     try:

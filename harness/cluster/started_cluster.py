@@ -4,8 +4,10 @@
 
 import json
 import re
+import socket
+import threading
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import asdict
@@ -33,6 +35,9 @@ _UP_DEADLINE_S = 90
 _SLOW_START_S = 30  # until then the logs are not read for progress, which takes time from the nodes
 _LOGGER = re.compile(rb"\(([\w.$]+)\)$", re.MULTILINE)  # at the end of a line of a node's log
 _STACK = ("\tat ", "\t... ")  # how lines of Java's stack traces begin
+_CONNECT_S = 1.0
+# What a scenario's own list of listeners may lack, since those of release 0.2.0 did not have it.
+_OPTIONAL_LISTENERS = {f"LANE{lane}": 9200 + lane for lane in topology.SPARE_LANES} | {"DIRECT": 9220}
 _RUNTIMES: dict[str, Callable[[ClusterSpec, Address, Path], Services]] = {
     "docker": ComposeServices,
     "local": LocalServices,
@@ -53,6 +58,7 @@ class StartedCluster(Cluster, Nodes, Database):
         self.runtime, self._services = runtime, _RUNTIMES[runtime](spec, address, self.folder)
         self.proxies = Proxies(address.toxiproxy_port, self._services.links, self._services.restart_toxiproxy)
         self._admins = Admins(self.connection(topology.OBSERVER_LANE), address.name)
+        self._starting_wire, self._wire_release, self._wired = threading.Lock(), "", dict[str, str]()
 
     @property
     def admin(self) -> Admin:
@@ -68,6 +74,13 @@ class StartedCluster(Cluster, Nodes, Database):
     def connection(self, lane: int) -> Connection:
         return Connection(bootstrap=self.bootstrap(lane))
 
+    def reading(self) -> Connection:
+        """Return the connection to the brokers themselves if they accept it, which a firewall may prevent."""
+        direct = self._services.direct() if self.spec.usual_listeners else []
+        if direct and all(map(_accepts, direct)):
+            return Connection(bootstrap=",".join(direct))
+        return self.connection(topology.OBSERVER_LANE)
+
     def log_dirs(self) -> dict[str, Path]:
         return {f"broker{n}": self.folder / "data" / f"broker{n}" / "log" for n in topology.BROKERS}
 
@@ -81,6 +94,8 @@ class StartedCluster(Cluster, Nodes, Database):
             if self.spec.disk_mb is not None and node in self.log_dirs():
                 disks.mount(self.folder / "data" / node, self.spec.disk_mb)
             settings = {**(ageing.settings(self.spec.aged) if node in self.log_dirs() else {}), **self.spec.settings}
+            if node in self.log_dirs() and self.spec.system == "kafka":
+                settings |= _with_all_listeners(settings)
             # A file, since no value of a scenario may become a part of Compose's environment.
             (self.folder / "data" / node / "settings.properties").write_text(properties(settings))
         formatted.use(self.spec, self.folder / "data")
@@ -180,19 +195,31 @@ class StartedCluster(Cluster, Nodes, Database):
     def put_wire(
         self, links: Iterable[str], on_event: OnEvent, *, report: Iterable[str] = (), release: str = ""
     ) -> None:
-        upstreams = self._services.start_wire(release or self.spec.release)
-        self.wire = Wire(self.address.wire_port, on_event)
-        if report := set(report):
-            self.wire.report(report)
-        wanted = set(links)
-        self.proxies.lead({name: upstream for name, upstream in upstreams.items() if name in wanted})
+        self.wire = self.open_wire({each: each for each in links}, on_event, report, release)
+
+    def open_wire(self, names: Mapping[str, str], on_event: OnEvent, report: Iterable[str], release: str) -> Wire:
+        """Do as `put_wire` does, for links with `names` as in `Wire.own`. One process serves all runs of a release."""
+        release = release or self.spec.release
+        with self._starting_wire:
+            if release != self._wire_release or self.state("wire") != "running":
+                self._wire_release = ""
+                self._services.remove("wire")
+                self._wired, self._wire_release = self._services.start_wire(release), release
+        wire = Wire(self.address.wire_port, on_event)
+        try:
+            wire.own(names)
+            wire.report(report)
+            self.proxies.lead({link: upstream for link, upstream in self._wired.items() if link in names.values()})
+        except BaseException:
+            wire.close()
+            raise
+        return wire
 
     def take_wire_out(self) -> None:
         if self.wire is not None:
             self.wire.close()
             self.wire = None
-            self.proxies.lead_directly()
-            self._services.remove("wire")
+        self.proxies.lead_directly()
 
     def put_database(self) -> None:
         self._services.start_database()
@@ -251,3 +278,20 @@ class StartedCluster(Cluster, Nodes, Database):
     def make_room(self) -> None:
         for broker in self.log_dirs():
             disks.make_room(self.folder / "data" / broker)
+
+
+def _accepts(address: str) -> bool:
+    host, _, port = address.partition(":")
+    with suppress(OSError), socket.create_connection((host, int(port)), timeout=_CONNECT_S):
+        return True
+    return False
+
+
+def _with_all_listeners(settings: Mapping[str, object]) -> dict[str, str]:
+    """Return those of a broker's settings that list its listeners, with all that it advertises."""
+    forms = {"listeners": ",{}://:{}", "listener.security.protocol.map": ",{}:PLAINTEXT"}
+    return {
+        key: given + "".join(form.format(*each) for each in _OPTIONAL_LISTENERS.items() if f"{each[0]}:" not in given)
+        for key, form in forms.items()
+        if (given := str(settings.get(key, "")))
+    }

@@ -17,6 +17,7 @@ BROKERS = (1, 2, 3)
 CONTROLLERS = (1, 2, 3)
 CONTROLLER_ID_BASE = 100
 LANES = (0, 1, 2, 3, 4)
+SPARE_LANES = (5, 6, 7, 8)  # for the workers of runs that share a cluster; the system `kafka` has them
 OBSERVER_LANE = 0
 WIRE_LINK_PORTS = 20_000
 DATABASE = "database"
@@ -40,11 +41,11 @@ class Link:
     @property
     def wired(self) -> str:
         """The upstream of this link when it is routed through the request proxy."""
-        return f"wire:{WIRE_LINK_PORTS + [each.name for each in links()].index(self.name)}"
+        return f"wire:{WIRE_LINK_PORTS + [each.name for each in (*links(), *spare_links())].index(self.name)}"
 
 
 def links() -> Iterator[Link]:
-    """Yield every link of a cluster, in the order of compose/links.json."""
+    """Yield the links that every system has, in the order of compose/links.json."""
     for source in NODES:
         for target in NODES:
             if source == target and is_controller(target):
@@ -52,18 +53,27 @@ def links() -> Iterator[Link]:
             number = int(target[-1])
             listen, port = (29200 + number, 9300) if is_controller(target) else (29100 + number, 9100)
             yield Link(name=link(source, target), listen=f"gw-{source}:{listen}", upstream=f"{target}:{port}")
+    yield from _of_lanes(LANES)
+    for broker in BROKERS:
+        gateway = f"gw-apps:{_APP_PORTS + broker}"
+        yield Link(name=f"app->broker{broker}", listen=gateway, upstream=f"broker{broker}:9210")
     for lane in LANES:
+        yield Link(name=f"lane{lane}->{DATABASE}", listen=f"0.0.0.0:90{lane}5", upstream=f"{DATABASE}:5432")
+
+
+def spare_links() -> Iterator[Link]:
+    """Yield the links of the spare lanes, which follow the others in compose/links.json."""
+    return _of_lanes(SPARE_LANES)
+
+
+def _of_lanes(lanes: Iterable[int]) -> Iterator[Link]:
+    for lane in lanes:
         for broker in BROKERS:
             yield Link(
                 name=f"lane{lane}->broker{broker}",
                 listen=f"0.0.0.0:90{lane}{broker}",
                 upstream=f"broker{broker}:920{lane}",
             )
-    for broker in BROKERS:
-        gateway = f"gw-apps:{_APP_PORTS + broker}"
-        yield Link(name=f"app->broker{broker}", listen=gateway, upstream=f"broker{broker}:9210")
-    for lane in LANES:
-        yield Link(name=f"lane{lane}->{DATABASE}", listen=f"0.0.0.0:90{lane}5", upstream=f"{DATABASE}:5432")
 
 
 def to_brokers() -> list[str]:

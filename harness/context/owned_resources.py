@@ -26,7 +26,7 @@ class OwnedResources:
     """The record of one run. It is safe to use from several threads.
 
     `log_starts` has the ends of the internal topics when the run began. What is below them is of earlier runs, which
-    may have had the same topics, group and transactional ids.
+    may have had the same topics, group and transactional ids. `seen_topics` are all that `topics` has returned.
     """
 
     def __init__(self) -> None:
@@ -37,6 +37,7 @@ class OwnedResources:
         self._groups_before: frozenset[str] | None = None  # None without an application
         self._tables: list[tuple[str, str]] = []
         self.log_starts: Mapping[Partition, int] = {}
+        self.seen_topics: set[str] = set()
         self._creations: Creations | None = None
         self._recorded: set[tuple[str, str]] = set()
 
@@ -118,6 +119,7 @@ class OwnedResources:
         found = {name: id_ for id_, name in there.items() if named & {id_, name} and name not in self._before}
         with self._lock:
             self._record(found)
+            self.seen_topics.update(found)
         return set(found)
 
     def record_ids(self, admin: Admin) -> None:

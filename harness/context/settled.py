@@ -61,12 +61,12 @@ def transactions(context: FaultContext) -> dict[str, str]:
 
 def own_internal_topics(context: FaultContext) -> tuple[str, ...]:
     """Return Kafka's internal topics; none on a shared cluster, where no fault touches them and they may be hidden."""
-    return () if protocols.shared(context.cluster) else INTERNAL_TOPICS
+    return () if protocols.has_neighbours(context.cluster) else INTERNAL_TOPICS
 
 
 def own_offsets_partitions(context: FaultContext) -> list[Partition]:
     """Return the groups' partitions of `__consumer_offsets`; none if others may have transactions open in them."""
-    groups = () if protocols.shared(context.cluster) else context.names.groups
+    groups = () if protocols.has_neighbours(context.cluster) else context.names.groups
     return list(map(context.cluster.patient_admin.offsets_partition, groups))
 
 

@@ -16,7 +16,12 @@ def system_of(spec: ClusterSpec) -> System:
 
 
 def missing(system: System, fault: FaultSpec) -> list[Capability]:
-    """Return what a fault needs and a system does not offer: by the fault's `needs`, and by what it is aimed at."""
+    """Return what a fault needs and a system does not offer."""
+    return sorted(needed(fault) - system.capabilities)
+
+
+def needed(fault: FaultSpec) -> set[Capability]:
+    """Return what a fault needs: by its `needs`, and by what it is aimed at."""
     needed: set[Capability] = set(getattr(registry.fault(fault.name), "needs", ()))
     target, peer = getattr(fault, "target", None) or "worker-", getattr(fault, "peer", None) or ""
     if "links" in needed and not target.startswith("worker-"):
@@ -25,7 +30,7 @@ def missing(system: System, fault: FaultSpec) -> list[Capability]:
         needed.add("node-links")
     if peer.startswith(("broker-", "controller-", "database")):
         needed.add("node-names")
-    return sorted(needed - system.capabilities)
+    return needed
 
 
 def refusal(system: System, absent: list[Capability]) -> str:

@@ -93,6 +93,16 @@ class ClusterSpec(Strict):
         return self.version if self.system == "kafka" else DEFAULT_KAFKA
 
     @property
+    def key(self) -> str:
+        """What is equal for tables that one cluster can serve. A run ages the epochs of its own ids itself."""
+        return self.model_copy(update={"aged": tuple(each for each in self.aged if each != "epochs")}).model_dump_json()
+
+    @property
+    def usual_listeners(self) -> bool:
+        """Whether the brokers have the listeners of compose/kafka, the spare lanes and DIRECT among them."""
+        return self.system == "kafka" and not self.bootstrap and not any("listener" in each for each in self.settings)
+
+    @property
     def has_secrets(self) -> bool:
         """Whether a setting may be a secret."""
         return redaction.HIDDEN in redaction.shown(self.settings).values()

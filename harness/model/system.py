@@ -27,11 +27,13 @@ Capability = Literal[
     "settings",  # it has the settings of the scenario, and a fault may change it as a whole
     "database",  # it can run PostgreSQL (`protocols.Database`)
     "shared",  # others use it, and what they have is protected from a run (`protocols.Shared`)
+    "partial",  # it is some lanes of a cluster, and other runs have the others (`LaneShare`)
 ]
 # Of a cluster that onceproof has started, in addition to those of its system.
 OF_STARTED = frozenset[Capability]({"node-links", "node-names", "settings", "database"})
 # Of a cluster that onceproof has not started. Its logs are fetched.
 OF_EXISTING = frozenset[Capability]({"links", "log-access", "transaction-state", "shared"})
+OF_LANES = frozenset[Capability]({"links", "log-access", "transaction-state", "partial"})
 
 
 @dataclass(frozen=True, kw_only=True)

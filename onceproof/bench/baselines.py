@@ -22,7 +22,6 @@ import psutil
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.memory import resident_mb
-from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.workloads import processes
 
@@ -129,4 +128,4 @@ def run(command: Sequence[str], *what: Look) -> tuple[str, float, list[float]]:
 
 
 def _bootstrap(context: FaultContext) -> str:
-    return context.cluster.bootstrap(topology.OBSERVER_LANE)
+    return context.cluster.reading().bootstrap

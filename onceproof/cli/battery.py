@@ -30,6 +30,7 @@ def add(subcommands: Any) -> None:
     )
     battery.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
     battery.add_argument("--quiet", action="store_true", help="print one line for each run, and the page")
+    values.add_jobs(battery)
     values.add_spark_master(battery)
     battery.set_defaults(command=command)
 

@@ -42,6 +42,7 @@ def add(subcommands: Any) -> None:
     machine.add_json(explore, "the cells")
     explore.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
     explore.add_argument("--quiet", action="store_true", help="print lines for runs and findings, and none for cells")
+    values.add_jobs(explore)
     values.add_spark_master(explore)
     explore.set_defaults(command=command)
 

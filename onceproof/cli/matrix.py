@@ -66,6 +66,7 @@ def add(subcommands: Any) -> None:
     matrix.add_argument("--dry-run", action="store_true", help="print the cells and run none")
     matrix.add_argument("--runs", type=Path, default=Path("runs"), help="parent of the matrix's folder (default: runs)")
     matrix.add_argument("--quiet", action="store_true", help="print the table only")
+    values.add_jobs(matrix)
     values.add_spark_master(matrix)
     matrix.set_defaults(command=command)
 

@@ -17,11 +17,13 @@ __all__ = ["find", "find_one", "on_release", "runner", "twin", "with_options", "
 
 
 def runner(options: argparse.Namespace, folder: Path, *, source: str | Path = "", silent: bool = False) -> "Runner":
-    """Return a runner with `--spark-master`, `--quiet` and `--keep`, if there is one. `silent` implies `--quiet`."""
+    """Return a runner with `--spark-master`, `--quiet`, and any `--keep` and `--jobs`. `silent` implies `--quiet`."""
+    from onceproof.suite import sharing
     from onceproof.suite.runner import Runner
 
     keep, quiet = getattr(options, "keep", False), options.quiet or silent
-    return Runner(folder=folder, master=options.spark_master, keep=keep, quiet=quiet, source=source)
+    jobs = getattr(options, "jobs", 1) or sharing.default_jobs()
+    return Runner(folder=folder, master=options.spark_master, keep=keep, quiet=quiet, source=source, jobs=jobs)
 
 
 def with_options(loaded: Scenario, options: argparse.Namespace) -> Scenario:

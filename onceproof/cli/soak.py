@@ -52,6 +52,7 @@ def add(subcommands: Any) -> None:
     hunt.add_options(soak)
     soak.add_argument("--quiet", action="store_true", help="print one line for each run, and the summary")
     machine.add_options(soak, "the soak")
+    values.add_jobs(soak)
     values.add_spark_master(soak)
     soak.set_defaults(command=command)
 

@@ -32,6 +32,12 @@ def add_spark_master(parser: argparse.ArgumentParser, what: str = "that collects
     )
 
 
+def add_jobs(parser: argparse.ArgumentParser) -> None:
+    """Add the option `--jobs` to the parser of a command that executes many runs."""
+    says = "execute up to N runs at a time (default: by the cores and the memory of this machine)"
+    parser.add_argument("--jobs", type=between(1, 64), metavar="N", help=says)
+
+
 def add_runtime(parser: argparse.ArgumentParser) -> None:
     """Add the option `--runtime` to the parser of a command that starts clusters."""
     parser.add_argument(

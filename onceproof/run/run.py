@@ -10,15 +10,17 @@ done is still collected and judged.
 
 import json
 import shutil
+import threading
 import time
 import traceback
-from collections.abc import Callable, Mapping
-from contextlib import closing, suppress
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any, TypeVar
 
+from onceproof.harness.base import listening
 from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool, protocols, topology
@@ -48,6 +50,7 @@ from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
 from onceproof.run.room import Room, keep, new_folder
 from onceproof.run.source import source_of
+from onceproof.run.spark_turn import ONE_RUN
 from onceproof.workloads import processes
 
 PROGRAMS = Programs(
@@ -57,6 +60,7 @@ PROGRAMS = Programs(
     observer=processes.OBSERVER,
 )
 _WORK_MARGIN_S = 900.0
+_PLOTTING = threading.Lock()  # matplotlib is not safe for threads
 T = TypeVar("T")
 
 
@@ -111,6 +115,8 @@ class Run:
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
         self.before_load: Callable[[], None] = lambda: None  # called when the workers are ready
         self._say, self._on_cluster = self.progress.say, True
+        self._interrupted = False
+        self.new_ports: set[int] = set()  # on which something began to listen while the workers ran
 
     def all(self, at_rest: Callable[["Run"], Any] | None = None) -> Results:
         """Execute every step and return the results; `at_rest` is called between quiesce and collect.
@@ -149,6 +155,19 @@ class Run:
         self.progress = Progress(quiet=True)
         self.progress.seconds.update(seconds)
         return self._guarded(self.verify)
+
+    def interrupt(self) -> None:
+        """Let a run that another thread executes end soon, as interrupted."""
+        self._interrupted = True
+        self.workers.failures.end(HarnessError("interrupted"))
+        self._nemesis.give_up()
+
+    @contextmanager
+    def _with_spark(self) -> Iterator[None]:
+        with ONE_RUN:
+            if self._interrupted:
+                raise HarnessError("interrupted")
+            yield
 
     def _record(self, at_rest: Callable[["Run"], Any] | None) -> None:
         try:
@@ -219,6 +238,7 @@ class Run:
         self.workers.processes.schema_registry = self._schema_registry()
         subjects.register(self.names.pipeline.endpoints.values(), self.workers.processes.schema_registry)
         self.workers.processes.preload(self.context.created)
+        ports = listening.chosen_ports()
         self.workers.start()
         self._monitor.start()
         ready.await_workers(self.context)
@@ -239,6 +259,7 @@ class Run:
             self._nemesis.leave_out()
         self._ageing.wait()
         self.workers.processes.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
+        self.new_ports = listening.chosen_ports() - ports
 
     def _schema_registry(self) -> str:
         """Return the URL of the run's Schema Registry, which is started unless the scenario names one; or nothing."""
@@ -299,9 +320,11 @@ class Run:
         reads_database = databases.of_cluster(self.plan) and pipeline.tables
         if reads_database and (left := prepared_transactions.roll_back(source.database)):
             self.progress.say(f"prepared transactions that were never committed, and are rolled back: {len(left):,}")
-        collect.write_tables(pipeline, source, self.folder, mode=self._mode, master=self._master, say=self.progress.far)
-        if self.plan.scenario.collect.read_uncommitted:
-            collect.write_hidden(pipeline, source, self.folder, master=self._master)
+        with self._with_spark():
+            say = self.progress.far
+            collect.write_tables(pipeline, source, self.folder, mode=self._mode, master=self._master, say=say)
+            if self.plan.scenario.collect.read_uncommitted:
+                collect.write_hidden(pipeline, source, self.folder, master=self._master)
         if self.history.lost is not None:
             raise self.history.lost
 
@@ -311,14 +334,15 @@ class Run:
         from onceproof.verifiers.judge import judge
 
         checks = self.plan.scenario.checks
-        results = judge(
-            self.folder,
-            master=self._master,
-            look=self._collect_hidden,
-            checks=checks,
-            say=self.progress.far,
-            samples_max=self.samples_max,
-        )
+        with self._with_spark():
+            results = judge(
+                self.folder,
+                master=self._master,
+                look=self._collect_hidden,
+                checks=checks,
+                say=self.progress.far,
+                samples_max=self.samples_max,
+            )
         self._report()
         return results
 
@@ -329,7 +353,9 @@ class Run:
         try:
             from onceproof.verifiers.collect.collect import write_hidden
 
-            write_hidden(self.names.pipeline, source_of(self.context, self.folder), self.folder, master=self._master)
+            source = source_of(self.context, self.folder)
+            with self._with_spark():
+                write_hidden(self.names.pipeline, source, self.folder, master=self._master)
         except Exception as error:
             self.progress.say(self._redact(f"the hidden records were not read: {type(error).__name__}: {error}")[:300])
 
@@ -342,6 +368,7 @@ class Run:
         if self.history.lost is not None:
             self.workers.close()  # what still runs would fill the disk again
         self.history.resume()
+        error = KeyboardInterrupt() if self._interrupted else error
         why = failed.reason(error, self.workers.failures.crashes, self._redact)
         self.history.append("harness", failed.event(why))
         self.progress.say(why.says)
@@ -404,7 +431,8 @@ class Run:
         try:
             from onceproof.report import report
 
-            report.write(self.folder)
+            with _PLOTTING:
+                report.write(self.folder)
         except Exception as error:
             self._say(f"the report was not written: {type(error).__name__}: {error}")
 

@@ -38,7 +38,7 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
         connection=cluster.connection(topology.OBSERVER_LANE),
         connect=partial(standalone.executor_connection, cluster=cluster),
         logs=logs,
-        shared=shared,
+        shared=protocols.has_neighbours(cluster),
         on_hung=on_hung if "transaction-state" in cluster.system.capabilities else None,
         created_topics=partial(context.created.topics, admin),
         database=databases.url(context.plan, cluster, folder),

@@ -1,10 +1,14 @@
-"""Let one call of the API or of a fixture use Spark although the caller has a live session of its own."""
+"""Take turns with Spark: with a live session of the user's, and among runs that are executed side by side."""
 
 import sys
+import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from onceproof.run import spark_warmup
+
+# Runs of one process collect and are judged in turn: each sets the session up for itself, and may cancel all its jobs.
+ONE_RUN = threading.RLock()
 
 
 @contextmanager

@@ -8,6 +8,7 @@ again, and what the requests of the clients break (`docs/testing.md`).
 """
 
 import re
+import time
 import tomllib
 import zlib
 from collections.abc import Callable, Mapping, Sequence
@@ -60,7 +61,8 @@ class Battery:
     """The plans of a battery that have been tried so far, and the others, with the reasons.
 
     Those `skipped` do not fit what the application sent, `impossible` ones its cluster, and `excluded` ones its
-    description. `untried` is the number of those that were to run and have not.
+    description. `untried` is the number of those that were to run and have not. `seconds` is the time so far; runs
+    side by side take less than the sum of theirs.
     """
 
     name: str
@@ -69,6 +71,7 @@ class Battery:
     impossible: dict[str, str] = field(default_factory=dict)
     excluded: dict[str, str] = field(default_factory=dict)
     untried: int = 0
+    seconds: float = 0.0
 
     @property
     def held(self) -> bool:
@@ -78,7 +81,7 @@ class Battery:
     def page(self) -> str:
         """Return the battery in Markdown: a table of its plans, its lints, and how to repeat what was not valid."""
         valid = sum(each.verdict == "valid" for each in self.tried)
-        took_s = sum(each.seconds for each in self.tried)
+        took_s = self.seconds or sum(each.seconds for each in self.tried)
         rows = (
             (each.plan, each.headline, _seconds(each.recovery_s), Link("report", str(each.report)))
             for each in self.tried
@@ -200,7 +203,7 @@ def try_plans(
     excluded: Mapping[str, str] = MappingProxyType({}),
     first: bool = False,
 ) -> Battery:
-    """Try the plans on one cluster, and return what came of them.
+    """Try the plans, and return what came of them.
 
     `name` is the name of what is tried, and `plans` has the scenario of each plan. `battery.md` in the runner's
     folder is rewritten after each run, and `say` gets a line about it. With `adapt`, plans are skipped that do not
@@ -208,6 +211,7 @@ def try_plans(
     `first`, no plan begins after a run that was not valid. Raises HarnessError when a cluster does not come up.
     """
     done = Battery(name=name, impossible=dict(impossible), excluded=dict(excluded))
+    began = time.monotonic()
     plan_of = {each.name: plan for plan, each in plans}
     jobs = [(each, seed + number) for number, (_, each) in enumerate(plans)]
 
@@ -221,6 +225,7 @@ def try_plans(
             reasons = {each: unfit(each, tracker) or unwritten(each, pipeline, outputs) for each, _ in plans}
             done.skipped = {each: reason for each, reason in reasons.items() if reason}
         done.untried = len(plans) - len(done.skipped) - len(done.tried)
+        done.seconds = time.monotonic() - began
         files.write(runner.folder / "battery.md", done.page())
         say(f"{len(done.tried)}/{len(plans) - len(done.skipped)}  {plan}: {results.headline}")
 

@@ -62,6 +62,7 @@ class FinishedRun:
     phases: dict[str, float]
     audit: str = ""
     usage: Usage = field(default_factory=Usage)
+    had_neighbours: bool = False  # whether other runs were executed at the same time
 
     @cached_property
     def line(self) -> Line:

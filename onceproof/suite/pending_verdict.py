@@ -44,40 +44,63 @@ class PendingVerdict:
                 initializer=host.end_with_parent,
                 max_tasks_per_child=_RUNS_OF_ONE_PROCESS,
             )
-        self._judge: Callable[[], _Verdict] | None = None
-        self._verdict: futures.Future[_Verdict] | None = None
+        self._put: Callable[[], Callable[[], FinishedRun]] | None = None
+        self._started: Callable[[], FinishedRun] | None = None
+
+    @property
+    def waits(self) -> bool:
+        """Whether it holds a run."""
+        return bool(self._put or self._started)
 
     def put(self, run: Run, phases: dict[str, float]) -> None:
         """Take a run that `Run.record` has ended, whose phases took so many seconds."""
-        self._run, self._phases, self._ended_at = run, phases, time.time()
-        if self._own_process:
-            disk_mb = shutil.disk_usage(run.folder).used / 1e6
-            self._usage = Usage(memory_mb=round(resident_mb(psutil.Process())), disk_mb=round(disk_mb))
-            self._judge = partial(_judge_folder, run.folder, self._master, run.plan.scenario.checks)
-        else:
-            self._usage, self._judge = Usage(), partial(_judge_run, run, phases)
+        self._put = partial(self._submit, run, phases, self._usage(run), time.time())
 
     def start(self) -> None:
         """Begin to judge."""
-        judge, self._judge = self._judge, None
-        if judge is not None:
-            self._verdict = self._executor.submit(judge)
+        submit, self._put = self._put, None
+        if submit is not None:
+            self._started = submit()
 
     def finish(self) -> None:
-        """Wait for the verdict, if it was started, and pass it on.
+        """Wait for the verdict, if it was started, and pass it on. Raises as `judged` does."""
+        if self._started is None:
+            return
+        try:
+            finished = self._started()
+        except Exception:  # after Ctrl-C it is waited for again
+            self._started = None
+            raise
+        self._started = None
+        self._done(finished)
+
+    def judged(self, run: Run, phases: dict[str, float]) -> FinishedRun:
+        """Return a recorded run with its verdict, without holding it. Several threads may call this.
 
         A thread has the deadlines of the checks (`verifiers/spark/time_limit.py`). Raises TimeoutError when a process
         has no verdict after half an hour.
         """
-        if self._verdict is None:
-            return
-        futures.wait([self._verdict], _PROCESS_DEADLINE_S if self._own_process else None)
-        verdict, self._verdict = self._verdict, None
-        if not verdict.done():
-            raise TimeoutError(f"{self._run.folder} is still being judged after {_PROCESS_DEADLINE_S:g} s")
-        results, audit, judged_at = verdict.result()
-        usage = replace(self._usage, lag_s=round(judged_at - self._ended_at, 1)) if self._own_process else self._usage
-        self._done(FinishedRun(run=self._run, results=results, phases=self._phases, audit=audit, usage=usage))
+        return self._submit(run, phases, self._usage(run), time.time())()
+
+    def _usage(self, run: Run) -> Usage:
+        if not self._own_process:
+            return Usage()
+        disk_mb = shutil.disk_usage(run.folder).used / 1e6
+        return Usage(memory_mb=round(resident_mb(psutil.Process())), disk_mb=round(disk_mb))
+
+    def _submit(self, run: Run, phases: dict[str, float], usage: Usage, ended_at: float) -> Callable[[], FinishedRun]:
+        """Begin to judge a run, and return what waits for its verdict."""
+        elsewhere = partial(_judge_folder, run.folder, self._master, run.plan.scenario.checks)
+        verdict = self._executor.submit(elsewhere if self._own_process else partial(_judge_run, run, phases))
+
+        def wait() -> FinishedRun:
+            if not futures.wait([verdict], _PROCESS_DEADLINE_S if self._own_process else None).done:
+                raise TimeoutError(f"{run.folder} is still being judged after {_PROCESS_DEADLINE_S:g} s")
+            results, audit, judged_at = verdict.result()
+            used = replace(usage, lag_s=round(judged_at - ended_at, 1)) if self._own_process else usage
+            return FinishedRun(run=run, results=results, phases=phases, audit=audit, usage=used)
+
+        return wait
 
     def close(self) -> None:
         """End the thread or the process."""

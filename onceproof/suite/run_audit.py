@@ -5,6 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput
+from onceproof.run.spark_turn import ONE_RUN
 
 _log = logging.getLogger(__name__)
 
@@ -18,7 +19,8 @@ def audit_of(folder: Path, master: str) -> str:
     from onceproof.verifiers.spark.session import session
 
     try:
-        return audit.audit(copies.of_run(folder, partial(session, master))).verdict
+        with ONE_RUN:
+            return audit.audit(copies.of_run(folder, partial(session, master))).verdict
     except BadInput:
         return ""
     except Exception:

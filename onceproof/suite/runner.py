@@ -10,9 +10,9 @@ import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import BrokenExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import Literal, Self
 
@@ -25,9 +25,10 @@ from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import failed, spark_warmup
 from onceproof.run.run import Run
-from onceproof.suite import preflight, provision, repeat
+from onceproof.suite import preflight, provision, repeat, sharing
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.pending_verdict import PendingVerdict
+from onceproof.suite.side_by_side import SideBySide
 
 Job = tuple[Scenario, int]  # with its seed
 Overlap = Literal["none", "start", "run"]
@@ -40,7 +41,8 @@ class Runner:
 
     `master`, `mode`, `faults` and `quiet` are the options of `onceproof run`. `source` is the scenarios' file, from
     which the command that repeats a run takes its secrets; `command` returns that command in place of
-    `repeat.command`. `shared_clusters` are the clusters of a longer session, which removes them itself.
+    `repeat.command`. `shared_clusters` are the clusters of a longer session, which removes them itself. `jobs` is how
+    many runs `each` executes at a time, and `samples_max` how many samples their findings have.
     """
 
     folder: Path
@@ -52,6 +54,9 @@ class Runner:
     source: str | Path = ""
     command: Callable[[Scenario, int], str] | None = None
     shared_clusters: Clusters | None = None
+    jobs: int = 1
+    samples_max: int = SAMPLES_MAX
+    _fixed: dict[str, str] = field(default_factory=dict, init=False)  # `sharing.fixed_in` of each application
     _failed_starts: dict[str, list[HarnessError]] = field(default_factory=dict, init=False)
 
     @cached_property
@@ -60,7 +65,8 @@ class Runner:
         return Progress(quiet=self.quiet)
 
     @cached_property
-    def _clusters(self) -> Clusters:
+    def clusters(self) -> Clusters:
+        """The clusters of the runs that are executed alone."""
         return self.shared_clusters or Clusters(keep=self.keep, say=self.progress.say)
 
     def __enter__(self) -> Self:
@@ -95,6 +101,7 @@ class Runner:
         run.samples_max = samples_max
         with self._naming_if_interrupted(run):
             results = run.all()
+        self._learn(run)
         return FinishedRun(run=run, results=results, phases=self._end_phases())
 
     def each(
@@ -105,8 +112,12 @@ class Runner:
         overlap: Overlap = "none",
         skip: Callable[[Scenario], bool] | None = None,
         not_started: Callable[[Results], None] | None = None,
+        searching: bool = False,
     ) -> None:
-        """Execute jobs one after the other, and give each run to `done`, in their order. Raises as `prepare` does.
+        """Execute jobs, and give each run to `done`, in their order. Raises as `prepare` does.
+
+        Those that can run `side_by_side` do. A caller that is `searching` confirms findings and looks for `stop`
+        itself, and keeps its cluster.
 
         Of a sequence, the progress says how far it is, and a cluster is removed after its last job. Other jobs may be
         endless. A file `stop` in the folder ends them before the next one, and is removed.
@@ -115,37 +126,41 @@ class Runner:
         judges while the workers start, and the load waits for the verdict, so that no fault meets a busy machine. With
         `run`, a process judges and audits, and nothing waits for it until the next run has ended.
 
-        `skip` is asked before each job. It may depend on the first run, which is therefore judged at once.
+        `skip` is asked before each job. It may depend on the first run of an application, which is judged at once.
         `not_started` gets the results of a job whose cluster did not come up, in place of the HarnessError.
         """
         began = time.monotonic()
         told_to_stop(self.folder)  # removes a file that was meant for earlier jobs
-        pending = PendingVerdict(done, own_process=overlap == "run", master=self.master)
+        beside = SideBySide(self, done, skip=skip, confirm=not searching)
+        pending = PendingVerdict(beside.done, own_process=overlap == "run", master=self.master)
+        listed = jobs if isinstance(jobs, Sequence) else ()
+
+        def stopped(number: int) -> bool:
+            if told := not searching and told_to_stop(self.folder):
+                total = f" of {len(listed)}" if listed else ""
+                self.progress.say(f"stopped after {number}{total} runs, because there was a file stop")
+            return told
+
         try:
-            for number, (scenario, seed) in enumerate(jobs):
-                if told_to_stop(self.folder):
-                    total = f" of {len(jobs)}" if isinstance(jobs, Sequence) else ""
-                    self.progress.say(f"stopped after {number}{total} runs, because there was a file stop")
-                    break
-                if skip is not None and skip(scenario):
-                    continue
-                if isinstance(jobs, Sequence) and len(jobs) > 1:
-                    self.keep_clusters_of(jobs[number:])
-                    self.progress.say(_how_far(number, len(jobs), time.monotonic() - began))
-                try:
-                    run = self.prepare(scenario, seed)
-                except HarnessError as error:
-                    if not_started is None:
-                        raise
-                    not_started(self._not_started(scenario, seed, error))
-                    continue
-                at_once = overlap == "none" or (skip is not None and not number)
-                self._execute(run, pending, done, overlap, at_once=at_once)
+            with closing(beside):
+                for scenario, seed in beside.alone(jobs, pending, stopped):
+                    if len(listed) > 1:
+                        self.keep_clusters_of([(scenario, seed), *beside.waiting])
+                        self.progress.say(_how_far(beside.begun - 1, len(listed), time.monotonic() - began))
+                    try:
+                        run = self.prepare(scenario, seed)
+                    except HarnessError as error:
+                        if not_started is None:
+                            raise
+                        beside.not_started(partial(not_started, self._not_started(scenario, seed, error)))
+                        continue
+                    at_once = overlap == "none" or (skip is not None and beside.begun == 1)
+                    self._execute(run, pending, beside.done, overlap, at_once=at_once)
         except BaseException:
             with suppress(BrokenExecutor):  # Ctrl-C also ends a process that judges
                 self._finish(pending)
             raise
-        self._finish(pending)
+        self._finish(pending, listed if searching else ())
 
     def _execute(
         self, run: Run, pending: PendingVerdict, done: Callable[[FinishedRun], None], overlap: Overlap, *, at_once: bool
@@ -156,6 +171,7 @@ class Runner:
             run.before_load = pending.finish
         with self._naming_if_interrupted(run):
             results = run.all() if at_once else run.record(hidden=overlap == "start")
+        self._learn(run)
         pending.finish()
         phases = self._end_phases()
         if results is None:
@@ -163,45 +179,71 @@ class Runner:
         else:
             done(FinishedRun(run=run, results=results, phases=phases))
 
-    def _finish(self, pending: PendingVerdict) -> None:
-        """Judge the last run while the clusters are removed."""
+    def _learn(self, run: Run) -> None:
+        """Note whether an application can run beside itself, from its first run that has come to rest alone."""
+        scenario = run.plan.scenario
+        if self.jobs == 1 or scenario.app is None or not (run.folder / "tables").exists():
+            return
+        if (key := scenario.app.model_dump_json()) not in self._fixed:
+            self._fixed[key] = sharing.why_alone(scenario) or sharing.fixed_in(run)
+            if self._fixed[key]:
+                self.progress.say(f"the application runs once at a time: {self._fixed[key]}")
+
+    def may_share(self, scenario: Scenario) -> bool:
+        """Return whether runs of a scenario may have neighbours, as far as earlier runs have shown."""
+        known = scenario.app is None or self._fixed.get(scenario.app.model_dump_json()) == ""
+        return known and self.jobs > 1
+
+    def _finish(self, pending: PendingVerdict, later: Sequence[Job] = ()) -> None:
+        """Judge the last run while the clusters are removed, but for those of `later` jobs."""
         with ExitStack() as steps:  # in reverse order, and each even if another raises
             steps.callback(pending.close)
             steps.callback(pending.finish)
-            steps.callback(self.keep_clusters_of, ())
+            steps.callback(self.keep_clusters_of, later)
             pending.start()
 
-    def prepare(self, scenario: Scenario, seed: int) -> Run:
+    def prepare(
+        self,
+        scenario: Scenario,
+        seed: int,
+        *,
+        cluster: Callable[[], Cluster] | None = None,
+        progress: Progress | None = None,
+    ) -> Run:
         """Return a run whose cluster and Spark are up, and to which the link `latest` leads.
+
+        A run that has neighbours brings a function that gives it its `cluster`, and a `progress` of its own.
 
         Raises BadInput when Spark does not accept a workload's SQL, and HarnessError when the cluster does not come
         up. A cluster that has failed twice in a row is not tried again: its last error is raised at once.
         """
-        self.progress.seconds.clear()
-        failures = self._failed_starts.setdefault(scenario.cluster.model_dump_json(), [])
+        progress = progress or self.progress
+        failures = self._failed_starts.setdefault(scenario.cluster.key, [])
         if len(failures) >= _STARTS_MAX:
             raise failures[-1]
-        self.progress.phase("up")
+        progress.phase("up")
+        progress.seconds.clear()
         try:
             analysed = spark_warmup.start_spark(self.master, scenario)
-            cluster = self._clusters.borrow(scenario.cluster)
+            up = cluster() if cluster else self.clusters.borrow(scenario.cluster)
             analysed()
-            run = self.new_run(scenario, seed, cluster)
+            run = self.new_run(scenario, seed, up, progress)
         except HarnessError as error:
             failures.append(error)
             raise
         failures.clear()
+        run.samples_max = self.samples_max
         _link_latest(run.folder)
         return run
 
-    def new_run(self, scenario: Scenario, seed: int, cluster: Cluster) -> Run:
+    def new_run(self, scenario: Scenario, seed: int, cluster: Cluster, progress: Progress | None = None) -> Run:
         """Return a run on a cluster that is up, whose steps the caller takes."""
         return Run(
             scenario,
             seed=seed,
             cluster=cluster,
             runs=self.folder,
-            progress=self.progress,
+            progress=progress or self.progress,
             command=self.repeat_command(scenario, seed),
             master=self.master,
             mode=self.mode,
@@ -229,7 +271,7 @@ class Runner:
     def keep_clusters_of(self, jobs: Iterable[Job]) -> None:
         """Remove the clusters that these jobs do not need, unless they are shared."""
         if self.shared_clusters is None:
-            self._clusters.keep_only(scenario.cluster for scenario, _ in jobs)
+            self.clusters.keep_only(scenario.cluster for scenario, _ in jobs)
 
     def _not_started(self, scenario: Scenario, seed: int, error: HarnessError) -> Results:
         why = failed.reason(error, (), scenario.redaction.text)
@@ -247,7 +289,7 @@ def by_cluster(runs: Iterable[Job]) -> list[Job]:
     """
     of_clusters: dict[str, list[Job]] = {}
     for scenario, seed in runs:
-        of_clusters.setdefault(scenario.cluster.model_dump_json(), []).append((scenario, seed))
+        of_clusters.setdefault(scenario.cluster.key, []).append((scenario, seed))
     return [each for mine in of_clusters.values() for each in mine]
 
 

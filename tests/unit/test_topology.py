@@ -9,7 +9,7 @@ from onceproof.harness.cluster import topology
 
 def test_the_committed_links_are_those_of_the_topology() -> None:
     committed = json.loads((compose_dir() / "links.json").read_text())
-    assert committed == [{**asdict(link), "enabled": True} for link in topology.links()]
+    assert committed == [{**asdict(link), "enabled": True} for link in (*topology.links(), *topology.spare_links())]
 
 
 def test_every_directed_pair_and_every_brokers_self_link() -> None:
@@ -23,7 +23,7 @@ def test_the_compose_file_advertises_what_the_links_listen_on() -> None:
     text = (compose_dir() / "cluster.yaml").read_text()
     for broker in topology.BROKERS:
         assert f"LINK://toxiproxy:2910{broker}" in text
-        for lane in topology.LANES:
+        for lane in topology.LANES + topology.SPARE_LANES:
             assert f"LANE{lane}://127.0.0.1:${{ONCEPROOF_PORTS:-190}}{lane}{broker}" in text
 
 

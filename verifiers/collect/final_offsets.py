@@ -1,5 +1,6 @@
 """Where a run stands when it is at rest: the committed offsets, and the transactions that are still open."""
 
+from collections.abc import Collection
 from functools import partial
 
 from pyspark.sql import SparkSession
@@ -31,13 +32,21 @@ def committed(spark: SparkSession, pipeline: Pipeline, source: RunSource) -> lis
 
 
 def open_transactions(
-    pipeline: Pipeline, source: RunSource, partitions: list[Partition]
+    pipeline: Pipeline, source: RunSource, partitions: list[Partition], committers: Collection[int] = ()
 ) -> list[OpenTransaction] | None:
-    """Return the open transactions with what their coordinators know of them; None if the system does not tell."""
+    """Return the open transactions with what their coordinators know of them; None if the system does not tell.
+
+    Where other runs commit offsets too, only the producer ids `committers` count in __consumer_offsets.
+    """
     if source.on_hung is None:
         return None
-    of_groups = [] if source.shared else [source.admin.offsets_partition(stage.group) for stage in pipeline.stages]
-    producers = source.admin.open_producers([*partitions, *of_groups])
+    stages = pipeline.stages if committers or not source.shared else ()
+    of_groups = [source.admin.offsets_partition(stage.group) for stage in stages]
+    producers = [
+        each
+        for each in source.admin.open_producers([*partitions, *of_groups])
+        if not source.shared or each.partition not in of_groups or each.producer_id in committers
+    ]
     known = _known(source.admin) if producers else {}
     found = [
         OpenTransaction(

@@ -112,7 +112,7 @@ def prepare(
             *aged.steps,
         ],
         partitions=partitions,
-        internal=[_with_compaction(logs, each) for each in found],
+        internal=[_with_compaction(logs, each, shared=source.shared) for each in found],
         compacted=aged.compacted,
         stored=aged.stored,
     )
@@ -183,15 +183,13 @@ def _since(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], earlier: s
     return " AND ".join(conditions) or "true"
 
 
-def _with_compaction(logs: BrokerLogs, each: PartitionSnapshot) -> InternalSnapshot:
+def _with_compaction(logs: BrokerLogs, each: PartitionSnapshot, *, shared: bool) -> InternalSnapshot:
     found = InternalSnapshot(
         **asdict(each), compacted=internal.compacted(_replica(logs, each).folder, release=logs.release)
     )
-    if not logs.fetched:
-        return found
-    # Only what is gone since the run began counts, and others' transactions may be open.
-    compacted = max(0, found.compacted - logs.starts.get(each.place, 0))
-    return replace(found, start=0, end=each.high_watermark, compacted=compacted)
+    if logs.fetched:  # only what is gone since the run began counts
+        found = replace(found, start=0, compacted=max(0, found.compacted - logs.starts.get(each.place, 0)))
+    return replace(found, end=each.high_watermark) if shared else found  # the transactions of others may be open
 
 
 def _once(step: Callable[[], int]) -> Callable[[], int]:

@@ -19,17 +19,18 @@ _LOCAL = re.compile(r"local\[(\d+|\*)")
 
 def resolved(master: str) -> str:
     """Return a master with a number in place of `*`."""
-    tasks = max(2, min(_cores(), _memory_mb() // _SHARE // _MB_OF_A_TASK))
+    tasks = max(2, min(cores(), memory_mb() // _SHARE // _MB_OF_A_TASK))
     return master.replace("local[*", f"local[{tasks}")
 
 
 def heap_mb(master: str) -> int:
     """Return the size of the driver's heap."""
     local = _LOCAL.match(resolved(master))
-    return max(_MB_LEAST, min(int(local[1]) * _MB_OF_A_TASK if local else 0, _memory_mb() // _SHARE))
+    return max(_MB_LEAST, min(int(local[1]) * _MB_OF_A_TASK if local else 0, memory_mb() // _SHARE))
 
 
-def _cores() -> int:
+def cores() -> int:
+    """Return the number of cores that this process may use."""
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     with suppress(OSError, ValueError):  # "max 100000" is no limit
         quota, period = map(int, (_CGROUP / "cpu.max").read_text().split())
@@ -37,7 +38,8 @@ def _cores() -> int:
     return cores
 
 
-def _memory_mb() -> int:
+def memory_mb() -> int:
+    """Return the memory that this process and its children may use."""
     total = int(psutil.virtual_memory().total)
     with suppress(OSError, ValueError):
         total = min(total, int((_CGROUP / "memory.max").read_text()))

@@ -5,6 +5,9 @@ anomalies began is run alone, and is a finding if that run is not valid either. 
 neighbours, share a later run, as do those whose inputs were processed again, which would hide a loss. The remaining
 ones are safe only if every later streak of their run was explained so. A run whose anomalies cannot be placed in time
 is halved.
+
+Shared runs are executed side by side. If something in one of them stays unexplained, its neighbours may have caused it:
+its cells stay open, and the exploration goes on with one run at a time.
 """
 
 import fnmatch
@@ -57,7 +60,7 @@ class Explorer:
         self._runner, self._state, self._limits, self._say = runner, state, limits, say
         self._folder = runner.folder
         self._began, self._before_s = time.monotonic(), state.seconds
-        self._stopped = False
+        self._stopped = self._disturbed = False
 
     def explore(self) -> Exploration:
         """Go on until nothing is left, or the time is up. Raises BadInput if no cell is wanted, and HarnessError."""
@@ -70,8 +73,11 @@ class Explorer:
             raise BadInput(
                 f"--only, --skip: no cell is left; allowed: patterns of the ids in {exploration.FILE}: {some}"
             )
-        while self._may_go_on() and (chosen := self._next()):
-            self._decide(chosen)
+        while self._may_go_on() and (groups := self._next()):
+            if len(groups) > 1:
+                self._decide_each(groups)
+            else:
+                self._decide(groups[0])
         self._save()
         return state
 
@@ -111,32 +117,44 @@ class Explorer:
     def _found_enough(self) -> bool:
         return self._limits.first and any(each.status != "hole" for each in self._state.failed)
 
-    def _next(self) -> list[Cell]:
-        """Return the cells of the next run: open ones in a drawn order, and then new pairs."""
+    def _next(self) -> list[list[Cell]]:
+        """Return the cells of each of the next runs: open ones in a drawn order, and then new pairs."""
         state = self._state
+        jobs = 1 if self._disturbed else getattr(self._runner, "jobs", 1)  # a runner of release 0.2.0 has none
         most = _FAULTS_UNTIL_FIRST if self._limits.first else _FAULTS_IN_RUN
         room = int(min(most, (self._left_s() - _RUN_S) / _CELL_S))
         waiting = [each for each in state.cells if each.status == "untried" and self._limits.wants(each)]
         if not waiting and self._limits.minutes is not None:
             waiting = list(
-                itertools.islice(filter(self._limits.wants, cells.pairs(state.cells, state.seed)), room // 2)
+                itertools.islice(filter(self._limits.wants, cells.pairs(state.cells, state.seed)), room // 2 * jobs)
             )
             state.cells += waiting
         random.Random(f"{state.seed} {state.runs}").shuffle(waiting)
         if suspect := next((each for each in waiting if each.suspected >= _SUSPECTED_MAX), None):
-            return [suspect]
+            return [[suspect]]
         if waiting and self._limits.first:
             best = min(map(cells.rank, waiting))
             waiting = [each for each in waiting if cells.rank(each) == best]
-        waiting = [each for each in waiting if each.one_instance == waiting[0].one_instance]
-        faults = itertools.accumulate(len(each.faults) for each in waiting)
-        return [each for each, count in zip(waiting, faults, strict=True) if count <= room]
+        return _groups(waiting, jobs, room)
+
+    def _decide_each(self, groups: Sequence[Sequence[Cell]]) -> None:
+        state = self._state
+        seeds = {state.seed * 1000 + number: each for number, each in enumerate(groups, state.runs + 1)}
+        state.runs += len(groups)
+        for chosen, trial in zip(groups, self._runner.run_each(seeds), strict=True):
+            unplaced = trial.results.verdict == "unknown" and trial.streaks() is None
+            if unplaced and trial.had_neighbours:
+                self._unexplained(trial)
+            else:
+                self._examine(chosen, self._accepted(trial))
 
     def _decide(self, chosen: Sequence[Cell]) -> None:
         if len(chosen) == 1:
             self._alone(chosen[0], repeat=bool(chosen[0].attempts or chosen[0].suspected))
             return
-        trial = self._run(chosen, shared=True)
+        self._examine(chosen, self._run(chosen, shared=True))
+
+    def _examine(self, chosen: Sequence[Cell], trial: Trial) -> None:
         streaks = [] if trial.results.verdict == "valid" else trial.streaks()
         if streaks is None:
             self._halve(chosen, trial)
@@ -249,6 +267,11 @@ class Explorer:
 
     def _unexplained(self, trial: Trial) -> None:
         results, state = trial.results, self._state
+        if trial.had_neighbours and not self._disturbed:
+            self._disturbed = True
+            self._say(f"{trial.folder.name} beside other runs: {results.headline}; going on with one run at a time")
+        if trial.had_neighbours and not results.findings:
+            return
         one = Unexplained(headline=results.headline, says=trial.says, run=trial.folder.name, command=results.command)
         if one not in state.unexplained:
             state.unexplained.append(one)
@@ -256,7 +279,11 @@ class Explorer:
     def _run(self, chosen: Sequence[Cell], *, shared: bool) -> Trial:
         state = self._state
         state.runs += 1
-        trial = self._runner.run(chosen, seed=state.seed * 1000 + state.runs, shared=shared)
+        return self._accepted(self._runner.run(chosen, seed=state.seed * 1000 + state.runs, shared=shared))
+
+    def _accepted(self, trial: Trial) -> Trial:
+        """Take the lints of a run. Raises HarnessError if it has failed."""
+        state = self._state
         if broken := next((each for each in trial.results.reasons if each.kind == "harness-error"), None):
             self._save()
             raise HarnessError(f"{trial.folder}: {broken.says}")
@@ -268,6 +295,24 @@ class Explorer:
         self._state.seconds = round(self._before_s + time.monotonic() - self._began, 1)
         self._state.write(self._folder)
         coverage.write(self._state, self._folder)
+
+
+def _groups(waiting: Sequence[Cell], jobs: int, room: int) -> list[list[Cell]]:
+    """Return up to `jobs` groups of about equal size, each with `room` faults at most and one number of instances."""
+    kinds: dict[bool, list[Cell]] = {}
+    for each in waiting:
+        kinds.setdefault(each.one_instance, []).append(each)
+    runs = dict.fromkeys(list(kinds)[:jobs], 1)
+    while runs and sum(runs.values()) < jobs:
+        largest = max(runs, key=lambda kind: len(kinds[kind]) / runs[kind])
+        if len(kinds[largest]) / runs[largest] * _CELL_S < _RUN_S:
+            break
+        runs[largest] += 1
+    groups = []
+    for group in (kinds[kind][first::count] for kind, count in runs.items() for first in range(count)):
+        faults = itertools.accumulate(len(each.faults) for each in group)
+        groups.append([each for each, count in zip(group, faults, strict=True) if count <= room])
+    return list(filter(None, groups))
 
 
 def _first_of_each_stage(loaded: Scenario) -> list[int]:

@@ -2,7 +2,7 @@
 
 import hashlib
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -22,6 +22,7 @@ from onceproof.harness.record.results import SAMPLES_MAX, Results
 from onceproof.suite import battery
 from onceproof.suite import runner as runners
 from onceproof.suite.explore import suspects
+from onceproof.suite.finished_run import FinishedRun
 
 _SHARED_SAMPLES_MAX = 200_000
 _FIRST_AT_S = 0.5
@@ -49,6 +50,7 @@ class Trial:
     events: Events
     input_topic: str
     met: list[CellOutcome]
+    had_neighbours: bool = False
 
     @cached_property
     def requests(self) -> list[Request]:
@@ -90,6 +92,24 @@ class CellRunner:
 
     def run(self, cells: Sequence[Cell], *, seed: int, shared: bool) -> Trial:
         """Run cells one after the other. In a `shared` run they are optional. Raises HarnessError without a cluster."""
+        path, wanted = self._scenario(cells, seed, shared=shared)
+        finished = self.runner.run(wanted, seed, samples_max=_SHARED_SAMPLES_MAX if shared else SAMPLES_MAX)
+        return _trial(path, cells, finished)
+
+    @property
+    def jobs(self) -> int:
+        """How many shared runs can be executed at a time."""
+        return self.runner.jobs if self.runner.may_share(self.loaded) else 1
+
+    def run_each(self, groups: Mapping[int, Sequence[Cell]]) -> Iterator[Trial]:
+        """Execute a shared run for the cells of each seed, side by side."""
+        made = {seed: self._scenario(cells, seed, shared=True) for seed, cells in groups.items()}
+        ended: list[FinishedRun] = []
+        self.runner.samples_max = _SHARED_SAMPLES_MAX
+        self.runner.each([(wanted, seed) for seed, (_, wanted) in made.items()], ended.append, searching=True)
+        return (_trial(made[each.results.seed][0], groups[each.results.seed], each) for each in ended)
+
+    def _scenario(self, cells: Sequence[Cell], seed: int, *, shared: bool) -> tuple[Path, Scenario]:
         faults: list[dict[str, Any]] = []
         for keys in (keys for cell in cells for keys in cell.faults):
             start = {"after": len(faults) - 1} if faults else {"at_s": _FIRST_AT_S}
@@ -104,15 +124,22 @@ class CellRunner:
         path = self.folder / "scenarios" / f"{slug}.toml"
         path.parent.mkdir(exist_ok=True)
         files.write(path, "\n".join(tables))
-        wanted = scenario.load(path).model_copy(update={"cluster": self.loaded.cluster})
-        finished = self.runner.run(wanted, seed, samples_max=_SHARED_SAMPLES_MAX if shared else SAMPLES_MAX)
-        run, results = finished.run, finished.results
-        events, ids = run.history.events(), iter(each.id for each in run.plan.faults)
-        met = [_outcome(cell, [next(ids) for _ in cell.faults], events) for cell in cells]
-        topic = run.names.pipeline.sources[0].location
-        return Trial(
-            file=path, folder=run.folder, results=results, events=events, input_topic=topic, met=list(filter(None, met))
-        )
+        return path, scenario.load(path).model_copy(update={"cluster": self.loaded.cluster})
+
+
+def _trial(file: Path, cells: Sequence[Cell], finished: FinishedRun) -> Trial:
+    run = finished.run
+    events, ids = run.history.events(), iter(each.id for each in run.plan.faults)
+    met = [_outcome(cell, [next(ids) for _ in cell.faults], events) for cell in cells]
+    return Trial(
+        file=file,
+        folder=run.folder,
+        results=finished.results,
+        events=events,
+        input_topic=run.names.pipeline.sources[0].location,
+        met=list(filter(None, met)),
+        had_neighbours=finished.had_neighbours,
+    )
 
 
 def _slug(name: str) -> str:

@@ -72,7 +72,7 @@ final class Connection {
             while (held() && responses.isAlive() && System.nanoTime() < deadline) {
                 responses.join(50);
             }
-        } catch (InterruptedException never) {
+        } catch (InterruptedException ended) {
             Thread.currentThread().interrupt();
         }
         client.close();

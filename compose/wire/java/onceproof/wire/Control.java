@@ -29,6 +29,7 @@ import com.fasterxml.jackson.databind.ObjectMapper;
  *
  * <pre>
  * {"do": "hello"}
+ * {"do": "own", "links": {"lane3->broker2": "lane1->broker2"}}
  * {"do": "rule", "rule": "r1", "links": ["lane1->broker2"], "api": 26, "action": "hold", "requests": 1}
  * {"do": "release", "rule": "r1"}
  * {"do": "report", "links": ["lane1->broker2"]}
@@ -42,6 +43,9 @@ import com.fasterxml.jackson.databind.ObjectMapper;
  * (stopped, went-on; see {@link Lane}), and, of the links that are reported, each request of the APIs of {@link Decoder}
  * (request), its response (response), and that no further request of a connection is read (closed). What happened first
  * is told first, whatever connection it happened on.
+ *
+ * With {@code own}, a run takes new connections of some links for itself, under the names that it gives them. It then has
+ * rules and events of its own. When it disconnects, these connections are closed, and what they hold is not delivered.
  */
 final class Control {
     private static final ObjectMapper JSON = new ObjectMapper();
@@ -51,6 +55,17 @@ final class Control {
     private final Set<String> reported = ConcurrentHashMap.newKeySet();
     private final Map<String, Lane> lanes = new ConcurrentHashMap<>();
     private final List<BlockingQueue<Object>> told = new CopyOnWriteArrayList<>();
+    private final Map<String, Owner> owners = new ConcurrentHashMap<>();
+    final ThreadGroup connections = new ThreadGroup("connections");
+
+    /** Whose rules apply to a link, and the name that it has for them. */
+    record Owner(Control control, String link) {
+    }
+
+    /** Return the owner of a link. */
+    Owner owner(String link) {
+        return owners.getOrDefault(link, new Owner(this, link));
+    }
 
     /** Accept those who control this proxy, in a thread of their own. */
     void listen(InetAddress host, int port) throws IOException {
@@ -108,20 +123,43 @@ final class Control {
         BlockingQueue<Object> events = new LinkedBlockingQueue<>();
         told.add(events);
         start("told", () -> write(socket.getOutputStream(), events));
+        Control mine = this;
         try (socket) {
             BufferedReader lines = new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8));
             for (String line = lines.readLine(); line != null; line = lines.readLine()) {
                 try {
-                    obey(JSON.readTree(line));
-                    answer(events, Map.of("event", "done", "at", System.nanoTime() / 1e9));
+                    JsonNode command = JSON.readTree(line);
+                    if (mine == this && command.get("do").asText().equals("own")) {
+                        mine = owning(command.get("links"), events);
+                    } else {
+                        mine.obey(command);
+                    }
+                    mine.answer(events, Map.of("event", "done", "at", System.nanoTime() / 1e9));
                 } catch (JsonProcessingException | RuntimeException error) {
-                    answer(events, Map.of("event", "refused", "why", error.toString()));
+                    mine.answer(events, Map.of("event", "refused", "why", error.toString()));
                 }
             }
         } finally {
-            told.remove(events);
+            mine.told.remove(events);
             events.add("");
+            if (mine != this) {
+                end(mine);
+            }
         }
+    }
+
+    private Control owning(JsonNode links, BlockingQueue<Object> events) {
+        Control own = new Control();
+        own.told.add(events);
+        links.fieldNames().forEachRemaining(link -> owners.put(link, new Owner(own, links.get(link).asText())));
+        told.remove(events);
+        return own;
+    }
+
+    /** An interrupt closes the channel on which a thread waits. */
+    private void end(Control own) {
+        owners.values().removeIf(owner -> owner.control() == own);
+        own.connections.interrupt();
     }
 
     /** Answer a command, behind everything that has happened before. */
@@ -147,7 +185,7 @@ final class Control {
                 inOrder.remove(rule);
             }
             case "report" -> command.get("links").forEach(link -> reported.add(link.asText()));
-            default -> throw new IllegalArgumentException("do: allowed: hello, rule, release, follow, stop, go, report");
+            default -> throw new IllegalArgumentException("do: allowed: hello, own, rule, release, follow, stop, go, report");
         }
     }
 

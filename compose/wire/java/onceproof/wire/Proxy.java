@@ -105,16 +105,17 @@ public final class Proxy {
         }
         client.setOption(StandardSocketOptions.TCP_NODELAY, true);
         int number = ++link.connections;
-        Thread thread = new Thread(() -> serve(client, link, number, control), link.name + " " + number);
+        Control.Owner owner = control.owner(link.name);
+        Thread thread = new Thread(owner.control().connections, () -> serve(client, link, number, owner), link.name + " " + number);
         thread.setDaemon(true);
         thread.start();
     }
 
-    private static void serve(SocketChannel client, Link link, int number, Control control) {
+    private static void serve(SocketChannel client, Link link, int number, Control.Owner owner) {
         try (client; SocketChannel broker = SocketChannel.open()) {
             link.connect(broker);
             broker.setOption(StandardSocketOptions.TCP_NODELAY, true);
-            new Connection(number, link.name, control, client, broker).run();
+            new Connection(number, owner.link(), owner.control(), client, broker).run();
             return;
         } catch (IOException down) {
             // The broker does not accept connections now; the client learns it from the end of its own.
