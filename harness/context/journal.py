@@ -9,22 +9,26 @@ reports a Fetch without its response: the first one of a connection for each top
 """
 
 import json
+import sqlite3
 import threading
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
+from pickle import dumps, loads
 from typing import Any
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from onceproof.harness.base import spilled
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import topology
 from onceproof.harness.record import apis
 from onceproof.harness.record.tables import REQUESTS
 
 _ASKED_MAX = 3
+_ROWS_AT_ONCE = 8_192
 _REPORTED = ("request", "response")
 # What the request proxy reports of a request that waits at a phase of its transaction.
 AT_PHASES = ("stopped", "went-on")
@@ -33,47 +37,48 @@ OF_CLIENTS = (*AT_PHASES, "closed")
 
 
 class Journal:
-    """The requests of one run, in memory until they are written. It is safe to use from several threads."""
+    """The requests of one run, in a temporary file until they are written. It is safe to use from several threads."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._rows: list[dict[str, Any]] = []
-        self._waiting: dict[tuple[str, int, int], dict[str, Any]] = {}
+        self._rows = spilled.temporary(self, "requests (at REAL, request BLOB, answered REAL, response BLOB)")
+        self._waiting: dict[tuple[str, int, int], int | None] = {}
+        self._error: sqlite3.Error | None = None
 
     def takes(self, event: Mapping[str, Any]) -> bool:
         """Add an event of the request proxy. Returns False if it is about a rule, and so is not for the journal."""
         if event["event"] not in _REPORTED:
             return False
         with self._lock:
-            if event["event"] == "request":
-                self._asked(event)
-            elif event["event"] == "response":
-                row = self._waiting.pop(_key(event), None)
-                if row is not None:
-                    row |= {"answered": event["at"], "response": event["body"]}
+            try:
+                self._add(event)
+            except sqlite3.Error as error:
+                self._error = error
         return True
 
-    def _asked(self, event: Mapping[str, Any]) -> None:
-        row = {name: event.get(name) for name in REQUESTS.columns}
-        row |= {
-            "worker": topology.worker_of_link(event["link"]),
-            "request": event["body"],
-            "response": None,
-            "answered": None,
-        }
-        self._rows.append(row)
-        if is_answered(event):
-            self._waiting[_key(event)] = row
+    def _add(self, event: Mapping[str, Any]) -> None:
+        if event["event"] == "request":
+            added = self._rows.execute("INSERT INTO requests VALUES (?, ?, NULL, NULL)", (event["at"], dumps(event)))
+            if is_answered(event):
+                self._waiting[_key(event)] = added.lastrowid
+        elif row := self._waiting.pop(_key(event), None):
+            answer = event["at"], dumps(event["body"]), row
+            self._rows.execute("UPDATE requests SET answered = ?, response = ? WHERE rowid = ?", answer)
 
     def write(self, target: Path, names: Mapping[str, str]) -> int:
-        """Write the table of all requests so far; return their number.
+        """Write the table of all requests so far; return their number. Raises HarnessError if some were not kept.
 
         `names` maps the ids of topics to their names. Newer versions of requests have only the id.
         """
-        with self._lock:
-            rows = [_as_json(row, names) for row in sorted(self._rows, key=lambda row: float(row["at"]))]
-        pq.write_table(pa.Table.from_pylist(rows, REQUESTS.arrow), target)
-        return len(rows)
+        if self._error:
+            raise HarnessError(f"the requests could not be kept in a temporary file (TMPDIR): {self._error}")
+        count = 0
+        with self._lock, pq.ParquetWriter(target, REQUESTS.arrow) as table:
+            rows = self._rows.execute("SELECT request, answered, response FROM requests ORDER BY at, rowid")
+            while part := rows.fetchmany(_ROWS_AT_ONCE):
+                table.write_table(pa.Table.from_pylist([_row(names, *each) for each in part], REQUESTS.arrow))
+                count += len(part)
+        return count
 
 
 def is_answered(request: Mapping[str, Any]) -> bool:
@@ -81,9 +86,18 @@ def is_answered(request: Mapping[str, Any]) -> bool:
     return bool(request["api"] != apis.FETCH and request["body"].get("acks") != 0)
 
 
-def _as_json(row: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:
-    told = {each: json.dumps(named(row[each], names)) for each in ("request", "response") if row[each] is not None}
-    return {**row, **told}
+def _row(names: Mapping[str, str], request: bytes, answered: float | None, response: bytes | None) -> dict[str, Any]:
+    def text(body: Any, stored: bytes) -> str:
+        return json.dumps(named(body, names) if b"topicId" in stored else body)
+
+    event = loads(request)
+    return {
+        **event,
+        "worker": topology.worker_of_link(event["link"]),
+        "request": text(event["body"], request),
+        "answered": answered,
+        "response": None if response is None else text(loads(response), response),
+    }
 
 
 def named(body: Any, names: Mapping[str, str]) -> Any:
@@ -112,7 +126,9 @@ class TopicNames:
 
     def named(self, body: Any) -> Any:
         """Return a body as the function `named` does. An id that stays unknown is asked for three times."""
-        new = {each for each in _ids(body) if each not in self._names and self._unknown[each] < _ASKED_MAX}
+        if not (ids := set(_ids(body))):
+            return body
+        new = {each for each in ids if each not in self._names and self._unknown[each] < _ASKED_MAX}
         if new:
             self._unknown.update(new)
             with suppress(HarnessError):

@@ -5,18 +5,20 @@ killed process had sent is its own, even if it is read after its successor has s
 """
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from onceproof.harness.record import apis, undecodable
 from onceproof.harness.record.events import RequestDropped, Started
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.refusals import error_codes
-from onceproof.harness.record.tables import REQUESTS
+from onceproof.harness.record.tables import REQUESTS, parts
 
 Body = Mapping[str, Any]
 Partition = tuple[str, int]
@@ -148,33 +150,57 @@ def read(folder: Path, events: Events | None, *, window: tuple[float, float] | N
     return list(stream(folder, events, window=window)) if (folder / _TABLE).exists() else None
 
 
-def stream(folder: Path, events: Events | None, *, window: tuple[float, float] | None = None) -> Iterator[Request]:
-    """Yield what `read` returns of a folder that has the table. Only some rows are Python objects at a time."""
+def stream(
+    folder: Path, events: Events | None, *, window: tuple[float, float] | None = None, of: Collection[int] = ()
+) -> Iterator[Request]:
+    """Yield what `read` returns of a folder that has the table; with `of`, the requests of these APIs."""
     REQUESTS.check([path := folder / _TABLE])
     events = Events([]) if events is None else events
     processes = _processes(path, events)
     dropped = {(each.link, each.connection, each.correlation) for each in events.of(RequestDropped)}
-    filters = None if window is None else [("at", ">=", window[0]), ("at", "<=", window[1])]
-    for part in pq.read_table(path, filters=filters).sort_by("at").to_batches(max_chunksize=4096):
-        for row in part.to_pylist():
-            yield Request(
-                at=row["at"],
-                answered=row["answered"],
-                process=processes[row["worker"], row["link"], row["connection"]],
-                link=row["link"],
-                api=row["api"],
-                version=row["version"],
-                body=json.loads(row["request"]),
-                response=json.loads(row["response"] or "{}"),
-                dropped=(row["link"], row["connection"], row["correlation"]) in dropped,
-            )
+    wanted = pc.field("api").isin(list(of)) if of else pc.scalar(True)
+    if window is not None:
+        wanted &= (pc.field("at") >= window[0]) & (pc.field("at") <= window[1])
+    for row in rows(path, wanted):
+        yield Request(
+            at=row["at"],
+            answered=row["answered"],
+            process=processes[row["worker"], row["link"], row["connection"]],
+            link=row["link"],
+            api=row["api"],
+            version=row["version"],
+            body=json.loads(row["request"]),
+            response=json.loads(row["response"] or "{}"),
+            dropped=(row["link"], row["connection"], row["correlation"]) in dropped,
+        )
+
+
+def count(folder: Path) -> int:
+    """Return the number of requests that a run has recorded. Raises BadInput when the table is damaged."""
+    return sum(each.num_rows for each in REQUESTS.check(filter(Path.exists, [folder / _TABLE])).values())
+
+
+def rows(path: Path, wanted: Any = None) -> Iterator[dict[str, Any]]:
+    """Yield the rows of a table for which a condition of PyArrow holds, in the order of their times.
+
+    A run writes them in that order, and then only some are in memory at a time.
+    """
+    times = (at for part in parts(path, ["at"]) for at in part["at"].to_pylist())
+    ordered = all(before <= after for before, after in pairwise(times))
+    for part in parts(path) if ordered else [pq.read_table(path).sort_by("at")]:
+        yield from (part if wanted is None else part.filter(wanted)).to_pylist()
 
 
 def _processes(path: Path, events: Events) -> dict[tuple[int, str, int], Process]:
     """Return the process of each worker, link and connection."""
-    key, starts, found = ["worker", "link", "connection"], events.of(Started), {}
-    for row in pq.read_table(path, columns=[*key, "at"]).group_by(key).aggregate([("at", "min")]).to_pylist():
-        before = (each for each in starts if each.source == f"worker-{row['worker']}" and each.at <= row["at_min"])
-        incarnation = max((each.incarnation or 1 for each in before), default=1)
-        found[row["worker"], row["link"], row["connection"]] = Process(row["worker"], incarnation)
-    return found
+    key, starts, firsts = ["worker", "link", "connection"], events.of(Started), dict[tuple[int, str, int], float]()
+    for part in parts(path, [*key, "at"]):
+        for row in part.group_by(key).aggregate([("at", "min")]).to_pylist():
+            connection = row["worker"], row["link"], row["connection"]
+            firsts[connection] = min(row["at_min"], firsts.get(connection, row["at_min"]))
+
+    def process(worker: int, at: float) -> Process:
+        before = (each for each in starts if each.source == f"worker-{worker}" and each.at <= at)
+        return Process(worker, max((each.incarnation or 1 for each in before), default=1))
+
+    return {connection: process(connection[0], at) for connection, at in firsts.items()}

@@ -10,7 +10,7 @@ In every table, `number` is the input's number as the payload contains it, `dige
 an input is its partition index (`harness/model/pipeline.py`).
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain
@@ -194,3 +194,11 @@ TRANSACTIONS = _table(
     "event string, source string, incarnation int, transaction bigint, type string, t double, "
     "sources map<string,array<bigint>>, outputs map<string,array<bigint>>",
 )
+
+
+def parts(path: Path, columns: list[str] | None = None) -> Iterator[pa.Table]:
+    """Yield the rows of a Parquet file, or of a folder that Spark has written, some thousand at a time."""
+    for each in sorted(path.glob("[!_.]*")) if path.is_dir() else [path]:
+        with pq.ParquetFile(each) as file:
+            for batch in file.iter_batches(4096, columns=columns, use_threads=False):
+                yield pa.Table.from_batches([batch])

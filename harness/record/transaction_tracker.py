@@ -26,6 +26,7 @@ moved an offset; without those, a Produce that was acknowledged; without these, 
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from onceproof.harness.base.spilled import SpilledDict
 from onceproof.harness.record import apis, memberships, undecodable
 from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.last_requests import LastRequests
@@ -63,8 +64,8 @@ class TransactionTracker:
         )
         self.profile, self.memberships, self.last_requests = ClientProfile(), memberships.Memberships(), LastRequests()
         self.members = self.memberships.member_ids
-        self.batches: dict[tuple[Any, ...], dict[int | None, Owner]] = {}
-        self.positions: dict[tuple[Any, ...], list[Owner]] = {}
+        self.batches = SpilledDict[tuple[Any, ...], dict[int | None, Owner]]()
+        self.positions = SpilledDict[tuple[Any, ...], list[Owner]]()
         self.unconfirmed: set[tuple[tuple[Any, ...], Owner]] = set()
         self.transactional_ids: dict[int, str] = {}
         self.all_transactional_ids: set[str] = set()

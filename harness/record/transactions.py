@@ -45,6 +45,7 @@ class Transaction:
         return min([self.initialised_at, *(each.at for each in (*self.commits[:1], *self.aborts[:1]))])
 
 
+_PRODUCERS_MAX = 1_000  # of a transactional id that are remembered; with KIP-890 each transaction has an epoch
 _T = TypeVar("_T", bound=Transaction)
 
 
@@ -88,6 +89,8 @@ class Transactions(Generic[_T]):
         if producer and producer != found.producer:
             latest.pop(found.producer or producer, None)  # so that it is the last one, and under one producer
             found.producer, latest[producer] = producer, found
+            if len(latest) > _PRODUCERS_MAX:
+                del latest[next(iter(latest))]
         return found
 
 

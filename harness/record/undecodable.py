@@ -15,7 +15,7 @@ import pyarrow.dataset as ds
 
 from onceproof.harness.record.apis import NAMES
 from onceproof.harness.record.results import Reason
-from onceproof.harness.record.tables import REQUESTS
+from onceproof.harness.record.tables import REQUESTS, parts
 
 KEY = "unreadable"
 _OFFSETS = ("topics.name|topicId", "topics.partitions.partitionIndex", "topics.partitions.committedOffset")
@@ -74,7 +74,8 @@ def reasons(table: Path) -> list[Reason]:
     errors: dict[str, str] = {}
     for direction in ("request", "response"):
         unreadable = pc.starts_with(ds.field(direction), f'{{"{KEY}"')
-        for row in ds.dataset(table).to_table(["api", "version", direction], filter=unreadable).to_pylist():
+        found = (part.filter(unreadable) for part in parts(table, ["api", "version", direction]))
+        for row in (row for part in found for row in part.to_pylist()):
             if (api := NAMES.get(row["api"], f"API {row['api']}")) not in _LINTS_ONLY:
                 what = f"{direction}s of {api} v{row['version']}"
                 counts[what] += 1

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.model import plan
-from onceproof.harness.record import history, results
+from onceproof.harness.record import long_history, results
 from onceproof.report import timeline
 
 _ABSENT = "—"
@@ -62,7 +62,7 @@ def _properties(folder: Path) -> Iterator[tuple[str, str]]:
     for name, version in judged.versions.items():
         yield f"version of {name}", version
     yield from _of_plan(planned)
-    for span in timeline.faults(history.read(folder / "history.jsonl")):
+    for span in timeline.faults(long_history.read(folder / "history.jsonl")):
         yield f"fault {span.id}", f"on {span.note or 'no node'}, for {span.end - span.begin:.1f} s"
         yield f"first commit after {span.id}", _seconds(span.first_commit_s)
 

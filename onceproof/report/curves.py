@@ -10,8 +10,11 @@ request to commit until its answer. A value that is not known is None.
 
 import itertools
 import math
+from array import array
 from collections import defaultdict
 from collections.abc import Sequence
+
+import numpy as np
 
 from onceproof.harness.record.events import ClusterSample, ReplicasChanged
 from onceproof.harness.record.history import Events
@@ -21,14 +24,32 @@ _POINTS_MAX = 1_000  # of a curve over the whole run
 _PARTITIONS_MAX = 24  # curves of single partitions, those that were furthest behind
 
 
-def of(events: Events, told: Sequence[Transaction]) -> Json:
+class Totals:
+    """What the curves need of the transactions of a run, in 24 bytes for each."""
+
+    def __init__(self, events: Events) -> None:
+        self.width = max(1.0, (events[-1].at - events[0].at) / _POINTS_MAX)
+        self.changes = array("q")  # twice the milliseconds of each end, and one more for a beginning
+        self.records: dict[int, int] = defaultdict(int)
+        self.spent: dict[int, array[float]] = defaultdict(lambda: array("d"))
+
+    def add(self, each: Transaction) -> Transaction:
+        """Count a transaction, and return it."""
+        self.changes.extend((2 * ms(each.begin) + 1, 2 * ms(each.end)))
+        if each.outcome == COMMITTED:
+            bucket = int(each.end / self.width)
+            self.records[bucket] += each.records
+            if each.asked is not None:
+                self.spent[bucket].append((each.end - each.asked) * 1000)
+        return each
+
+
+def of(events: Events, told: Sequence[Transaction] | Totals) -> Json:
     """Return all curves of a run."""
-    return {
-        "sampled": _sampled(events),
-        "isr": _isr(events),
-        "open": _open(told),
-        "commits": _commits(told, events[-1].at - events[0].at),
-    }
+    totals = told if isinstance(told, Totals) else Totals(events)
+    for each in () if isinstance(told, Totals) else told:
+        totals.add(each)
+    return {"sampled": _sampled(events), "isr": _isr(events), "open": _open(totals), "commits": _commits(totals)}
 
 
 def _sampled(events: Events) -> Json:
@@ -75,29 +96,21 @@ def _isr(events: Events) -> Json:
     return {"at": at, "least": least}
 
 
-def _open(told: Sequence[Transaction]) -> Json:
+def _open(totals: Totals) -> Json:
     """Return how many transactions are open, at each change; of many changes, the greatest number of an interval."""
-    changes = sorted([(ms(each.begin), 1) for each in told] + [(ms(each.end), -1) for each in told])
-    width = max(1, (changes[-1][0] - changes[0][0]) // _POINTS_MAX) if changes else 1
+    changes = np.sort(totals.changes)
+    width = max(1, int(changes[-1] // 2 - changes[0] // 2) // _POINTS_MAX) if len(changes) else 1
     count, most = 0, dict[int, int]()
-    for at, change in changes:
-        count += change
+    for at, begins in (divmod(int(each), 2) for each in changes):
+        count += 1 if begins else -1
         bucket = at // width * width
         most[bucket] = max(most.get(bucket, 0), count)
     return {"at": list(most), "count": list(most.values())}
 
 
-def _commits(told: Sequence[Transaction], length_s: float) -> Json:
+def _commits(totals: Totals) -> Json:
     """Return the committed records a second and the latencies of commits, by second or by a longer interval."""
-    width = max(1.0, length_s / _POINTS_MAX)
-    records: dict[int, int] = defaultdict(int)
-    spent: dict[int, list[float]] = defaultdict(list)
-    for each in told:
-        if each.outcome == COMMITTED:
-            bucket = int(each.end / width)
-            records[bucket] += each.records
-            if each.asked is not None:
-                spent[bucket].append((each.end - each.asked) * 1000)
+    width, records, spent = totals.width, totals.records, totals.spent
     buckets = range(max(records) + 1) if records else range(0)
     found: Json = {
         "at": [ms(bucket * width) for bucket in buckets],

@@ -25,14 +25,20 @@ from onceproof.report.timeline import FaultSpan, Json, Transaction, ms
 
 BYTES_MAX = 2_000_000
 ROWS_MAX = 400_000  # of records; more do not fit, however well they compress
-_FACTS_MAX = 200_000
+_FACTS_MAX, _STATES_MAX = 200_000, 100_000
 
 
-def of(events: Events, told: Sequence[Transaction], spans: Sequence[FaultSpan], folder: Path) -> str:
+def of(
+    events: Events,
+    told: Sequence[Transaction],
+    spans: Sequence[FaultSpan],
+    folder: Path,
+    totals: curves.Totals | None = None,
+) -> str:
     """Return the data of a run for its report, as text.
 
     `told` and `spans` are the transactions and faults of these events. `folder` may lack tables, as after a run that
-    ended early.
+    ended early. `totals` is of all transactions, if `told` has only some.
     """
     lanes = timeline.lanes(events, told)
     data: Json = {
@@ -41,7 +47,7 @@ def of(events: Events, told: Sequence[Transaction], spans: Sequence[FaultSpan], 
         "transactions": timeline.columns(told, lanes),
         "faults": [{"id": each.id, "begin": ms(each.begin), "end": ms(each.end), "note": each.note} for each in spans],
         "ticks": list(timeline.ticks(events)),
-        "curves": curves.of(events, told),
+        "curves": curves.of(events, totals or told),
         "words": {"no_output": trace.NO_OUTPUT, "no_input": trace.NO_INPUT, "not_covered": trace.NOT_COVERED},
         "left_out": [],
     }
@@ -78,8 +84,9 @@ def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
         for each in folder.pipeline.endpoints.values()
         if each in folder.pipeline.sources or (each.first_index and each.name in folder.pipeline.read_topics)
     )
-    yield "the transactional ids", {"ids": _ids(folder), "indexes": [[each.name, each.first_index] for each in read]}
-    rows = folder.snapshot.rows
+    rows, indexes = folder.snapshot.rows, [[each.name, each.first_index] for each in read]
+    yield "the names of the inputs", {"ids": {}, "indexes": indexes}
+    yield "the transactional ids", {"ids": _ids(folder)} if rows.states < _STATES_MAX else None
     if rows.batches + rows.commits + len(folder.events) < _FACTS_MAX:
         told = facts.of(folder, observed=rows.outputs < ROWS_MAX)
         yield "the batches of the logs", {"facts": _by_place(told), "grouped": facts.without_cover(folder)}

@@ -10,7 +10,7 @@ import pyarrow.dataset as ds
 
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.migration.run_folder import Evidence
-from onceproof.harness.record import history, results, snapshot
+from onceproof.harness.record import history, long_history, results, snapshot
 
 Row = Mapping[str, Any]
 _BY_TOPIC = ds.partitioning(pa.schema([("topic", pa.string())]), flavor="hive")  # a name may look like a number
@@ -24,7 +24,7 @@ class Folder:
         self.path = path
         self.evidence = Evidence(path)
         self.snapshot = snapshot.read(self.evidence.path)
-        self.events = history.read(path / "history.jsonl") if events is None else events
+        self.events = long_history.read(path / "history.jsonl") if events is None else events
         self.pipeline = pipeline_file.read(self.evidence.path)
         self.start = self.events[0].at if self.events else 0.0
 

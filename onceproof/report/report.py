@@ -14,9 +14,8 @@ from pydantic import TypeAdapter
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan
-from onceproof.harness.record import examination, history, manifest, own_errors, results
+from onceproof.harness.record import examination, long_history, manifest, own_errors, results
 from onceproof.harness.record.events import (
-    Began,
     ClientFailed,
     FaultBegins,
     FaultTarget,
@@ -26,7 +25,7 @@ from onceproof.harness.record.events import (
 )
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Results
-from onceproof.report import embedded, explained, incident_bars, pages, sequence, timeline
+from onceproof.report import curves, embedded, explained, incident_bars, pages, selection, sequence, timeline
 from onceproof.report.junit import Case, junit
 from onceproof.report.timeline import FaultSpan
 
@@ -51,8 +50,9 @@ def write(folder: Path) -> Path:
         files.write(cases, junit("onceproof", [_case(judged)]))
         return target
     scenario = plan.read(folder / "plan.json").scenario
-    events = history.read(folder / "history.jsonl")
-    told, spans = timeline.transactions(events), timeline.faults(events)
+    events = long_history.read(folder / "history.jsonl")
+    spans, totals = timeline.faults(events), curves.Totals(events)
+    told = selection.drawn(map(totals.add, timeline.each_transaction(events)), spans, judged.findings)
     page = (
         pages.environment()
         .get_template("report.html.j2")
@@ -60,7 +60,8 @@ def write(folder: Path) -> Path:
             results=judged,
             about=scenario.about.strip(),
             start=events[0].at,
-            data=embedded.of(events, told, spans, folder) if events.first(Began) else "",
+            data=embedded.of(events, told, spans, folder, totals) if told else "",
+            undrawn=len(totals.changes) // 2 - len(told),
             style=pages.text("uplot/uPlot.min.css", "style.css"),
             script=pages.text("uplot/uPlot.iife.min.js", *_SCRIPTS),
             tables=(folder / "tables" / "collect.json").exists(),
@@ -168,17 +169,17 @@ def _open_count(begins: FaultBegins | None) -> str:
 
 def _workers(events: Events) -> list[dict[str, Any]]:
     """Return the rows of the table of workers: incarnations, outcomes of transactions, and client errors."""
-    rows = []
-    for name in sorted({event.source for event in events if event.source.startswith("worker-")}):
-        outcomes = Counter(event.type for event in events.of(Outcome, source=name))
+    rows, outcomes = [], Counter((event.source, event.type) for event in events.each(Outcome))
+    sources = {event.source for event in events.without_transactions()} | {source for source, _ in outcomes}
+    for name in sorted(each for each in sources if each.startswith("worker-")):
         errors = Counter(f"{event.call}: {event.code}" for event in events.of(ClientFailed, source=name))
         rows.append(
             {
                 "name": name,
                 "incarnations": len(events.of(Started, source=name)),
-                "ok": outcomes["ok"],
-                "fail": outcomes["fail"],
-                "info": outcomes["info"],
+                "ok": outcomes[name, "ok"],
+                "fail": outcomes[name, "fail"],
+                "info": outcomes[name, "info"],
                 "errors": ", ".join(f"{error} × {count}" if count > 1 else error for error, count in errors.items()),
             }
         )

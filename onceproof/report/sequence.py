@@ -108,7 +108,7 @@ def _around(
 
 def _marks(events: Events, workers: Collection[int]) -> Iterator[Mark]:
     sources = {f"worker-{each}" for each in workers}
-    for event in events:
+    for event in events.without_transactions():
         if isinstance(event, Started) and event.source in sources:
             again = " again" if (event.incarnation or 1) > 1 else ""
             yield Mark(at=event.at, says=f"{event.source} is started{again}")

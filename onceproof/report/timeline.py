@@ -10,6 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+import numpy as np
+from numpy.typing import NDArray
+
 from onceproof.harness.cluster import topology
 from onceproof.harness.model.ageing import PARTS
 from onceproof.harness.record.events import (
@@ -37,6 +40,7 @@ from onceproof.harness.record.history import Events
 
 COMMITTED, ABORTED, INDETERMINATE, OPEN = "committed", "aborted", "indeterminate", "open"
 _OUTCOMES = {"ok": COMMITTED, "fail": ABORTED, "info": INDETERMINATE}
+_RECENT = 1_000  # transactions for which an error may still be reported after their outcome
 Json = dict[str, Any]
 Name = tuple[str, int | None, int]  # a worker, its incarnation, and the number of a transaction
 
@@ -81,7 +85,7 @@ class Transaction:
 def faults(events: Events) -> list[FaultSpan]:
     """Return the faults that were injected, in the order of their injection."""
     start, last = events[0].at, events[-1].at
-    commits = _commits(events)
+    commits = _commits(events) if events.first(FaultInjected) else np.empty(0)
     spans = []
     for injected in events.of(FaultInjected):
         fault = injected.fault
@@ -104,27 +108,29 @@ def faults(events: Events) -> list[FaultSpan]:
     return spans
 
 
-def _first_after(commits: Sequence[float], at: float) -> float | None:
-    return next((commit - at for commit in commits if commit >= at), None)
+def _first_after(commits: NDArray[np.float64], at: float) -> float | None:
+    later = commits[np.searchsorted(commits, at) :]
+    return float(later[0] - at) if len(later) else None
 
 
-def _commits(events: Events) -> list[float]:
+def _commits(events: Events) -> NDArray[np.float64]:
     """Return when the workers were told of their commits, in order, on the clock of the history."""
-    return sorted(event.t or event.at for event in events.of(Outcome) if event.type == "ok")
+    return np.sort(np.fromiter((event.t or event.at for event in events.each(Outcome, type="ok")), float))
 
 
 def longest_without(events: Events) -> tuple[float, float] | None:
     """Return the longest time between two commits, and when it began, in seconds; None with less than two commits."""
-    commits = [at - events[0].at for at in _commits(events)]
-    gaps = [(after - before, before) for before, after in itertools.pairwise(commits)]
-    return max(gaps, default=None)
+    commits = map(float, _commits(events) - events[0].at)
+    return max(((after - before, before) for before, after in itertools.pairwise(commits)), default=None)
 
 
 def transactions(events: Events) -> list[Transaction]:
-    """Return all transactions in the order in which they began.
+    """Return all transactions in the order in which they began."""
+    return stacked(each_transaction(events))
 
-    One without an outcome ends with its process, or with the run.
-    """
+
+def each_transaction(events: Events) -> Iterator[Transaction]:
+    """Yield all transactions, without slots. One without an outcome ends with its process, or with the run."""
     start, last = events[0].at, events[-1].at - events[0].at
     described = events.first(RunDescribed)
     roles = {name: role for role, name in described.names.items()} if described else {}
@@ -145,9 +151,10 @@ def transactions(events: Events) -> list[Transaction]:
                     each.end = min(each.end, at)
         elif key in found:
             _tell(found[key], event, event.t - start if event.t else at, roles)
-    ordered = sorted(found.values(), key=lambda each: each.begin)
-    _stack(ordered)
-    return ordered
+        if isinstance(event, Outcome) and len(found) > 2 * _RECENT:
+            oldest = itertools.islice(found.items(), len(found) - _RECENT)
+            yield from map(found.pop, [name for name, each in oldest if each.outcome != OPEN])
+    yield from found.values()
 
 
 def by_name(told: Iterable[Transaction]) -> dict[Name, Transaction]:
@@ -181,13 +188,15 @@ def _tell(transaction: Transaction, event: ProcessEvent, at: float, roles: Mappi
         transaction.errors.append(str(event))
 
 
-def _stack(ordered: Sequence[Transaction]) -> None:
-    """Give each transaction the first slot of its worker that is free when it begins."""
+def stacked(told: Iterable[Transaction]) -> list[Transaction]:
+    """Return transactions in the order of their beginnings, each in the first slot of its worker that is free then."""
+    ordered = sorted(told, key=lambda each: each.begin)
     busy: dict[str, list[float]] = defaultdict(list)
     for each in ordered:
         slots = busy[each.source]
         each.slot = next((slot for slot, until in enumerate(slots) if until <= each.begin), len(slots))
         slots[each.slot : each.slot + 1] = [each.end]
+    return ordered
 
 
 def ms(seconds: float) -> int:
@@ -197,7 +206,8 @@ def ms(seconds: float) -> int:
 
 def lanes(events: Events, told: Sequence[Transaction]) -> list[tuple[str, int]]:
     """Return the lanes of the chart, each a worker and a slot."""
-    named = {event.source for event in events if event.source.startswith("worker-")}
+    named = {event.source for event in events.without_transactions() if event.source.startswith("worker-")}
+    named |= {each.source for each in told}
     workers = sorted(named, key=lambda each: int(each.removeprefix("worker-")))
     slots = {name: max((each.slot for each in told if each.source == name), default=0) for name in workers}
     return [(name, slot) for name in workers for slot in range(slots[name] + 1)]
@@ -211,7 +221,7 @@ def ticks(events: Events) -> Iterator[Json]:
     start = events[0].at
     matched: dict[tuple[str, int, int], RequestMatched] = {}
     known: dict[tuple[str, int], ReplicasChanged] = {}
-    for event in events:
+    for event in events.without_transactions():
         at = ms(event.at - start)
         if isinstance(event, RequestEvent):
             request = (event.link, event.connection, event.correlation)

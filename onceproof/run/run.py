@@ -10,7 +10,6 @@ done is still collected and judged.
 
 import json
 import shutil
-import threading
 import time
 import traceback
 from collections.abc import Callable, Iterator, Mapping
@@ -60,7 +59,6 @@ PROGRAMS = Programs(
     observer=processes.OBSERVER,
 )
 _WORK_MARGIN_S = 900.0
-_PLOTTING = threading.Lock()  # matplotlib is not safe for threads
 T = TypeVar("T")
 
 
@@ -431,8 +429,7 @@ class Run:
         try:
             from onceproof.report import report
 
-            with _PLOTTING:
-                report.write(self.folder)
+            report.write(self.folder)
         except Exception as error:
             self._say(f"the report was not written: {type(error).__name__}: {error}")
 

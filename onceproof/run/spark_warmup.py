@@ -73,7 +73,7 @@ def _start(master: str, scenario: Scenario | None, records: int, answer: "Future
         return
     answer.set_result(problem)
     with suppress(Exception):  # collect meets the same error again, in the thread of the run
-        from onceproof.report import report  # noqa: F401  (matplotlib takes a second to import)
+        from onceproof.report import report  # noqa: F401
         from onceproof.verifiers.spark.session import warm_up
 
         warm_up(master, records=records)

@@ -24,7 +24,7 @@ from markdown_it import MarkdownIt
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, registry
-from onceproof.harness.record import history, results
+from onceproof.harness.record import long_history, results
 from onceproof.harness.record.results import Results
 from onceproof.report import explained, pages, timeline, trace
 from onceproof.report.archive import runs as archived
@@ -211,7 +211,7 @@ def _findings(judged: Sequence[Judged]) -> Iterator[Found]:
             found.setdefault((run.results.name, cls), []).append(run)
     for (scenario, cls), runs in found.items():
         example = runs[0]
-        events = history.read(example.folder / "history.jsonl")
+        events = long_history.read(example.folder / "history.jsonl")
         told, faults = timeline.transactions(events), timeline.faults(events)
         all_of = explained.of(example.results, told, faults, events[0].at)
         one = next(each for each in all_of if each.finding.cls == cls)

@@ -264,7 +264,7 @@ def recovery_s(events: Events, workers: int) -> float | None:
     if fault is None:
         return None
     first: dict[str, float] = {}
-    for each in events.of(Outcome, type="ok"):
+    for each in events.each(Outcome, type="ok"):
         if each.at > fault.at:
             first.setdefault(each.source, each.at)
     return round(max(first.values()) - fault.at, 1) if len(first) == workers else None

@@ -15,7 +15,7 @@ from pathlib import Path
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, registry, scenario
-from onceproof.harness.record import history
+from onceproof.harness.record import long_history
 from onceproof.harness.record.events import FaultTarget
 from onceproof.report.table import Table
 
@@ -98,7 +98,7 @@ def measured(folder: Path) -> Measured:
 
 def _errors_met(name: str, run: Path) -> Iterator[tuple[str, ...]]:
     """Yield (scenario, phase, time-outs passed, first error) for each fault of a run that fenced a worker."""
-    events = history.read(run / "history.jsonl")
+    events = long_history.read(run / "history.jsonl")
     for planned in plan.read(run / "plan.json").faults:
         spec, target = planned.spec.model_dump(), events.first(FaultTarget, fault=planned.id)
         if spec.get("fenced") and target is not None:

@@ -7,7 +7,7 @@ finding does not name probably has not. Both are tried at once before single fau
 from pathlib import Path
 
 from onceproof.harness.model import plan
-from onceproof.harness.record import history, results
+from onceproof.harness.record import history, long_history, results
 from onceproof.harness.record.events import FaultInjected, FaultTarget
 from onceproof.report import timeline
 
@@ -20,7 +20,7 @@ def of(folder: Path, cls: str) -> list[set[int]]:
 
     There is none if the finding names no transaction, since then every fault may be the cause.
     """
-    planned, events = plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")
+    planned, events = plan.read(folder / "plan.json"), long_history.read(folder / "history.jsonl")
     samples = [
         sample
         for finding in results.read(folder / "results.json").findings

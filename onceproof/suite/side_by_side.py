@@ -176,7 +176,7 @@ class SideBySide:
         return pays and has_room and self._runner.may_share(job.scenario)
 
     def _start_one(self, pending: PendingVerdict) -> bool:
-        """Start the first job for which there is room, unless it would be the only one. Return whether one was tried."""
+        """Start the first job that has room, unless it would stay the only one. Return whether anything was done."""
         if not self._running:
             two = len(list(islice(filter(self._shares, self._waiting), 2))) == 2
             if not self._shares(self._waiting[0]) or not (two or self._is_endless):

@@ -13,12 +13,16 @@ is not compared.
 """
 
 import json
+from array import array
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, MutableSequence
+from functools import partial
+from heapq import heappop, heappush
+from operator import itemgetter
 from typing import Any
 
-import pyarrow.parquet as pq
-
+from onceproof.harness.base.spilled import SpilledDict
+from onceproof.harness.record import requests
 from onceproof.harness.record.events import Began, Invoked, Outcome, Started
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.tables import REQUESTS as TABLE
@@ -29,7 +33,9 @@ from onceproof.verifiers.evidence.tables import Tables
 CLAIM = "what the workers say of their transactions is what their clients sent and were told"
 _SHOWN = 5
 _OF_A_TRANSACTION = ("begin", "invoke", "outcome")
+_START, _REQUEST, _RESPONSE = range(3)  # their order at equal times
 Key = tuple[int, int, int]
+_Began = dict[tuple[int, int], tuple[MutableSequence[float], MutableSequence[int]]]  # times in order, and numbers
 
 
 def narrated(tables: Tables) -> list[tuple[int, dict[str, Any]]]:
@@ -37,88 +43,76 @@ def narrated(tables: Tables) -> list[tuple[int, dict[str, Any]]]:
 
     Raises BadInput when the table is damaged.
     """
-    path = tables.folder / "tables" / "requests.parquet"
+    return list(_narrated(tables))
+
+
+def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Give a tracker the starts, requests and responses in the order of their times, and yield its events."""
+    path, pipeline = tables.folder / "tables" / "requests.parquet", tables.pipeline
     TABLE.check([path])
-    pipeline = tables.pipeline
     found: list[tuple[int, dict[str, Any]]] = []
     tracker = TransactionTracker(
         read=lambda worker: pipeline.reads(pipeline.stage_of(worker)),
         emit=lambda worker, event: found.append((worker, event)),
     )
-    for step in _steps(tables, pq.read_table(path).to_pylist(), tracker):
-        step()
-    return found
-
-
-def _steps(tables: Tables, rows: list[dict[str, Any]], tracker: TransactionTracker) -> Iterator[Any]:
-    """Yield what the tracker is to do, in the order of the times of starts, requests and responses."""
-    requests: dict[int, Any] = {}
-    times: list[tuple[float, int, Any]] = [
-        (each.at, 0, lambda each=each: tracker.started(each.worker, each.incarnation or 1))
-        for each in tables.events.of(Started)
+    due: list[tuple[float, int, int, Callable[[], None]]] = sorted(
+        (each.at, _START, nth, partial(tracker.started, each.worker, each.incarnation or 1))
+        for nth, each in enumerate(tables.events.of(Started))
         if each.source.startswith("worker-")
-    ]
-    for number, row in enumerate(rows):
-        body = json.loads(row["request"])
-
-        def ask(number: int = number, row: dict[str, Any] = row, body: Any = body) -> None:
-            requests[number] = tracker.on_request(row, body)
-
-        def tell(number: int = number, row: dict[str, Any] = row, body: Any = body) -> None:
-            tracker.on_response(row, body, json.loads(row["response"]), requests[number])
-
-        times.append((row["at"], 1, ask))
+    )
+    for nth, row in enumerate(requests.rows(path)):
+        while due and due[0][:2] < (row["at"], _REQUEST):
+            heappop(due)[-1]()
+        transaction = tracker.on_request(row, body := json.loads(row["request"]))
         if row["answered"] is not None:
-            times.append((row["answered"], 2, tell))
-    yield from (step for *_, step in sorted(times, key=lambda each: each[:2]))
+            answer = partial(tracker.on_response, row, body, json.loads(row["response"]), transaction)
+            heappush(due, (row["answered"], _RESPONSE, nth, answer))
+        yield from found
+        found.clear()
+    while due:
+        heappop(due)[-1]()
+    yield from found
 
 
 def _judge(tables: Tables) -> Judged:
-    told = narrated(tables)
-    began = _began(tables)
-    theirs = _by_transaction(tables)
-    seen: dict[Key, dict[str, dict[str, Any]]] = {}
-    of: dict[Key, Key | None] = {}
-    for worker, event in (each for each in told if each[1]["event"] in _OF_A_TRANSACTION):
+    began, theirs = _reported(tables)
+    seen, of = SpilledDict[Key, dict[str, dict[str, Any]]](), SpilledDict[Key, Key | None]()
+    for worker, event in (each for each in _narrated(tables) if each[1]["event"] in _OF_A_TRANSACTION):
         mine = worker, event["incarnation"], event["transaction"]
         if (key := of.setdefault(mine, _own(began, worker, event))) is not None:  # its first event is `begin`
             seen.setdefault(key, {})[event["event"]] = event
     says = [
         f"transaction {number} of the requests of worker-{worker}.{incarnation} was begun by no worker"
-        for (worker, incarnation, number), key in of.items()
+        for (worker, incarnation, number), key in of.each()
         if key is None
     ]
-    for key, events in sorted(seen.items()):
-        says += _differences(key, theirs.get(key, {}), events)
+    differ = ((key, each) for key, events in seen.each() for each in _differences(key, theirs.get(key, {}), events))
+    says += [each for _, each in sorted(differ, key=itemgetter(0))]
     reasons = [Reason(kind="indeterminate", says=f"the witnesses differ: {each}") for each in says[:_SHOWN]]
     if len(says) > _SHOWN:
         reasons.append(Reason(kind="indeterminate", says=f"the witnesses differ in {len(says)} places"))
     return Judged(compared={"transactions": len(seen), "requests": tables.snapshot.rows.requests}, reasons=reasons)
 
 
-def _began(tables: Tables) -> dict[tuple[int, int], tuple[list[float], list[int]]]:
-    """Return when each process began its transactions, in order, and their numbers."""
-    found: dict[tuple[int, int], tuple[list[float], list[int]]] = {}
-    for each in sorted(tables.events.of(Began), key=lambda each: (each.t, each.transaction)):
-        times, numbers = found.setdefault((each.worker, each.incarnation), ([], []))
-        times.append(each.t)
-        numbers.append(each.transaction)
-    return found
+def _reported(tables: Tables) -> tuple[_Began, SpilledDict[Key, dict[str, Any]]]:
+    """Return when each process began its transactions, and the events `invoke` and `outcome` of each."""
+    began: _Began = {}
+    ends = SpilledDict[Key, dict[str, Any]]()
+    for each in tables.events:
+        if isinstance(each, Began):
+            times, numbers = began.setdefault((each.worker, each.incarnation), (array("d"), array("q")))
+            numbers.insert(place := bisect_right(times, each.t), each.transaction)
+            times.insert(place, each.t)
+        elif isinstance(each, Invoked | Outcome):
+            ends.setdefault((each.worker, each.incarnation, each.transaction), {})[each.kind] = each
+    return began, ends
 
 
-def _own(began: dict[tuple[int, int], tuple[list[float], list[int]]], worker: int, event: dict[str, Any]) -> Key | None:
+def _own(began: _Began, worker: int, event: dict[str, Any]) -> Key | None:
     """Return the worker's transaction that a transaction of the requests is: the last one that it had begun."""
     times, numbers = began.get((worker, event["incarnation"]), ([], []))
     place = bisect_right(times, event["t"])
     return (worker, event["incarnation"], numbers[place - 1]) if place else None
-
-
-def _by_transaction(tables: Tables) -> dict[Key, dict[str, Any]]:
-    """Return what the workers reported of each transaction: `invoke` and `outcome`, as events."""
-    found: dict[Key, dict[str, Any]] = {}
-    for each in (*tables.events.of(Invoked), *tables.events.of(Outcome)):
-        found.setdefault((each.worker, each.incarnation, each.transaction), {})[each.kind] = each
-    return found
 
 
 def _differences(key: Key, theirs: dict[str, Any], seen: dict[str, dict[str, Any]]) -> Iterator[str]:

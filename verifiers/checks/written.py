@@ -20,15 +20,19 @@ If the brokers have a compression of their own, they write those batches anew th
 only if there is none with its sequence number. Batches of producers without an id are not judged.
 """
 
+import itertools
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
-import pyarrow.parquet as pq
+import pyarrow.compute as pc
 
+from onceproof.harness.base.spilled import SpilledDict
+from onceproof.harness.record import requests
 from onceproof.harness.record.results import Finding
-from onceproof.harness.record.tables import REQUESTS
+from onceproof.harness.record.tables import REQUESTS, parts
 from onceproof.verifiers.evidence import incomplete_partitions
 from onceproof.verifiers.evidence.check import DECODED_REQUESTS, LOG, Check, Judged
 from onceproof.verifiers.evidence.check import REQUESTS as RECORDED
@@ -96,27 +100,31 @@ def wrong(
     `log` has the CRC of each batch of the partitions that are judged, and `as_sent` is whether brokers keep batches as
     they are.
     """
-    mine = [each for each in sent if each.place in log]
-    kept = {each.place for each in mine if log[each.place].get(each.key) == each.crc}
-    for each in mine:
-        there = log[each.place].get(each.key)
-        lost = each.place in kept and there != each.crc if as_sent else there is None
+    kept, differ = set[Partition](), SpilledDict[int, tuple[Sent, int | None]]()
+    for nth, each in enumerate(each for each in sent if each.place in log):
+        if (there := log[each.place].get(each.key)) == each.crc:
+            kept.add(each.place)
+        else:
+            differ[nth] = each, there
+    for _, (each, there) in differ.each():
+        lost = each.place in kept if as_sent else there is None
         if lost:
             yield each, there
 
 
-def _log(tables: Tables) -> dict[Partition, dict[Key, int]]:
+def _log(tables: Tables) -> dict[Partition, SpilledDict[Key, int]]:
     """Return the batches of the leader of each partition that is complete and of which nothing was deleted."""
     whole = {
         (each.topic, each.partition): each.leader
         for each in tables.snapshot.partitions
         if not each.start and (tables.role(each.topic), each.partition) not in incomplete_partitions.incomplete(tables)
     }
-    found: dict[Partition, dict[Key, int]] = {place: {} for place in whole}
+    found = {place: SpilledDict[Key, int]() for place in whole}
     columns = ["topic", "partition", "broker", "producer_id", "producer_epoch", "sequence", "control", "crc"]
-    for row in pq.read_table(tables.folder / "tables" / "batches.parquet", columns=columns).to_pylist():
+    batches = parts(tables.folder / "tables" / "batches.parquet", columns)
+    for row in (row for part in batches for row in part.filter(pc.field("control").is_null()).to_pylist()):
         place = row["topic"], row["partition"]
-        if whole.get(place) == row["broker"] and row["control"] is None:
+        if whole.get(place) == row["broker"]:
             found[place][row["producer_id"], row["producer_epoch"], row["sequence"]] = row["crc"]
     return found
 
@@ -124,13 +132,13 @@ def _log(tables: Tables) -> dict[Partition, dict[Key, int]]:
 def _judge(tables: Tables) -> Judged:
     path = tables.folder / "tables" / "requests.parquet"
     REQUESTS.check([path])
-    requests = pq.read_table(path).to_pylist()
-    sent = list(acknowledged(requests))
+    produced, count = partial(requests.rows, path, pc.field("api") == _PRODUCE), itertools.count()
+    sent = (each for each, _ in zip(acknowledged(produced()), count, strict=False))
     settings = [tables.plan.scenario.cluster.settings, *(each.config for each in tables.pipeline.on_cluster.values())]
     as_sent = all(each.get(_COMPRESSION, _OF_THE_PRODUCER) == _OF_THE_PRODUCER for each in settings)
     differ = list(wrong(sent, _log(tables), as_sent=as_sent))
     if differ:  # speed
-        known = contents(requests)
+        known = contents(produced())
         differ = [
             (each, there)
             for each, there in differ
@@ -141,7 +149,7 @@ def _judge(tables: Tables) -> Judged:
     if differ:
         shown = explained(tables, "lost", samples)
         findings = [Finding(cls="lost", count=len(differ), says=_SAYS, samples=shown)]
-    return Judged(compared={"acknowledged batches": len(sent)}, findings=findings)
+    return Judged(compared={"acknowledged batches": next(count)}, findings=findings)
 
 
 def _sample(sent: Sent, there: int | None) -> Sample:

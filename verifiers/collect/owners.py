@@ -5,24 +5,25 @@ the metadata. An application writes neither. So the number in an output's payloa
 epoch and sequence number of its batch the request that sent it (`TransactionTracker`).
 """
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-import pyarrow.parquet as pq
+import pyarrow.dataset as ds
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
+from onceproof.harness.base.spilled import SpilledDict
 from onceproof.harness.record import provenance
 from onceproof.harness.record.snapshot import PartitionSnapshot
-from onceproof.harness.record.tables import LEDGER
+from onceproof.harness.record.tables import LEDGER, parts
+from onceproof.harness.record.transaction_state import Owner
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.spark.frames import small
 
 _COLUMNS = [
     *("topic", "partition", "broker", "first", "last"),
-    *("producer_id", "producer_epoch", "sequence", "control", "crc"),
+    *("producer_id", "producer_epoch", "sequence", "crc"),
 ]
 
 
@@ -35,8 +36,9 @@ def senders(
     """
     leaders = {each.place: each.leader for each in partitions}
     found: dict[str, list[tuple[int, int, int, int]]] = {}
-    for row in pq.read_table(batches, columns=_COLUMNS).to_pylist():
-        if row["control"] is not None or leaders.get((row["topic"], row["partition"])) != row["broker"]:
+    data = (part.filter(ds.field("control").is_null()) for part in parts(batches, [*_COLUMNS, "control"]))
+    for row in (row for part in data for row in part.to_pylist()):
+        if leaders.get((row["topic"], row["partition"])) != row["broker"]:
             continue
         key = row["producer_id"], row["producer_epoch"], row["topic"], row["partition"], row["sequence"]
         if by_crc := tracker.batches.get(key):
@@ -83,14 +85,17 @@ def of_commits(narrator: TransactionTracker, rows: Iterable[Mapping[str, Any]]) 
     with the same marker are those of one transaction, whose client repeated a request. If the log has fewer of them
     than sent the offset, those are left out that no response has confirmed.
     """
-    keyed = [(_offset_key(narrator, row), row) for row in rows]
-    in_log = Counter(key for key, _ in {(key, row["marker"]) for key, row in keyed})
-    waiting = {key: list(owners) for key, owners in narrator.positions.items()}
+    keyed, markers = SpilledDict[int, tuple[Any, Mapping[str, Any]]](), SpilledDict[Any, set[int | None]]()
+    for nth, row in enumerate(rows):
+        keyed[nth] = (key := _offset_key(narrator, row)), row
+        markers.setdefault(key, set()).add(row["marker"])
+    waiting = SpilledDict[Any, list[Owner]]()
+    waiting.update((key, list(owners)) for key, owners in narrator.positions.each())
     for key, sender in sorted(narrator.unconfirmed, key=lambda each: each[1]):
-        if sender in waiting[key] and len(waiting[key]) > in_log[key]:
+        if sender in waiting[key] and len(waiting[key]) > len(markers.get(key, ())):
             waiting[key].remove(sender)
-    last: dict[tuple[Any, ...], tuple[object, tuple[int | None, ...]]] = {}
-    for key, row in keyed:
+    last = SpilledDict[Any, tuple[object, tuple[int | None, ...]]]()
+    for _, (key, row) in keyed.each():
         owners, (marker, owner) = waiting.get(key, []), last.get(key, (None, (None, None, None)))
         if marker is None or marker != row["marker"]:
             owner = owners.pop(0) if len(owners) > 1 else next(iter(owners), (None, None, None))

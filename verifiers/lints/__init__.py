@@ -18,10 +18,8 @@ wrong moment breaks exactly-once. Whether it does depends on the design that all
     unnamed-topic            Produce to a topic that the scenario does not name, whose records are not judged
 """
 
-from collections.abc import Callable, Iterator, Mapping, Set
+from collections.abc import Callable, Collection, Iterator, Mapping, Set
 from pathlib import Path
-
-import pyarrow.parquet as pq
 
 from onceproof.harness.model.lints import LintName
 from onceproof.harness.model.pipeline import Pipeline
@@ -31,10 +29,11 @@ from onceproof.harness.record.history import Events
 from onceproof.harness.record.refusals import TRANSACTION_APIS
 from onceproof.harness.record.requests import Process, Request
 from onceproof.harness.record.results import Lint
-from onceproof.harness.record.tables import BATCHES
+from onceproof.harness.record.tables import BATCHES, parts
 from onceproof.verifiers.lints import fencing, offsets, records, transactions
 from onceproof.verifiers.lints.design import Design
 
+REQUESTS_IN_MEMORY = 20_000
 # The function of each rule, its source, and what can go wrong.
 _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]] = {
     "no-generation": (
@@ -124,31 +123,30 @@ def of_run(
     processes of a worker apart, and `waived` has the reasons of the lints that the scenario accepts. `ahead` is as in
     `Design`. Raises BadInput when a table is damaged.
     """
-    recorded = requests.read(folder, events)
-    if not recorded:
+    if not (count := requests.count(folder)):
         return None
+
+    def stream(apis: Collection[int] = ()) -> Iterator[Request]:
+        return requests.stream(folder, events, of=apis)
+
+    recorded = list(stream()) if count <= REQUESTS_IN_MEMORY else []
     design = Design(
         requests=[each for each in recorded if each.decoded],
         pipeline=pipeline,
         logged=_logged(folder),
         faults=[] if events is None else list(_faults(events)),
         ahead=ahead,
+        stream=None if recorded else stream,
     )
     left_out = {*_HARMLESS.get(design.pipeline.guarantee, ()), *(["short-timeout"] if faults else [])}
-    if any(each.api in TRANSACTION_APIS and not each.decoded for each in recorded):
+    if any(each.api in TRANSACTION_APIS and not each.decoded for each in recorded or stream(TRANSACTION_APIS)):
         left_out |= {"empty-commit", "short-timeout"}  # they need every request of a transaction
-    return [
-        Lint(
-            name=name,
-            kip=kip,
-            count=len(found),
-            says=says,
-            first={"at": found[0].at, "worker": found[0].worker, "link": found[0].link},
-            waived=(waived or {}).get(name, ""),
-        )
-        for name, (rule, kip, says) in _RULES.items()
-        if name not in left_out and (found := list(rule(design)))
-    ]
+    lints = []
+    for name, (rule, kip, says) in _RULES.items():
+        if name not in left_out and (first := next(found := rule(design), None)):
+            place, why = {"at": first.at, "worker": first.worker, "link": first.link}, (waived or {}).get(name, "")
+            lints.append(Lint(name=name, kip=kip, count=1 + sum(1 for _ in found), says=says, first=place, waived=why))
+    return lints
 
 
 def _logged(folder: Path) -> frozenset[str]:
@@ -157,8 +155,8 @@ def _logged(folder: Path) -> frozenset[str]:
     if not path.exists():
         return frozenset()
     BATCHES.check([path])
-    columns = pq.read_table(path, columns=["topic"], filters=[("transactional", "=", True)])
-    return frozenset(columns["topic"].unique().to_pylist())
+    found = (part["topic"].filter(part["transactional"]) for part in parts(path, ["topic", "transactional"]))
+    return frozenset(topic for part in found for topic in part.unique().to_pylist())
 
 
 def _faults(events: Events) -> Iterator[tuple[float, float]]:

@@ -1,7 +1,7 @@
 """What the requests of a whole run show of an application's design, on which it depends whether one of them is safe."""
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -17,6 +17,7 @@ class Design:
 
     `logged` has the topics whose logs have transactional batches, and `faults` the times from which and until which
     each fault lasted. `ahead` has process and time of the commits that came before their outputs (`causes.ahead`).
+    Of a long run, `requests` is empty, and `stream` reads those of some APIs, or of all, whenever they are needed.
     """
 
     requests: Sequence[Request]
@@ -24,10 +25,13 @@ class Design:
     logged: frozenset[str]
     faults: Sequence[tuple[float, float]]
     ahead: Set[tuple[Process, float]] = frozenset()
+    stream: Callable[[Sequence[int]], Iterator[Request]] | None = None
 
-    def of(self, *apis: int) -> list[Request]:
-        """Return the requests of some APIs, in order."""
-        return [each for each in self.requests if each.api in apis]
+    def of(self, *apis: int) -> Iterable[Request]:
+        """Return the requests of some APIs, or all, in order. They can be gone through once."""
+        if self.stream:
+            return (each for each in self.stream(apis) if each.decoded)
+        return [each for each in self.requests if each.api in apis or not apis]
 
     # Groups
 
@@ -39,8 +43,11 @@ class Design:
     @cached_property
     def joined(self) -> dict[Process, float]:
         """When each process first asked to join a group that assigns partitions."""
-        joins = (each for each in reversed(self.of(*JOINS)) if each.body.get("protocolType") != "connect")
-        return {each.process: each.at for each in joins}
+        found: dict[Process, float] = {}
+        for each in self.of(*JOINS):
+            if each.body.get("protocolType") != "connect":
+                found.setdefault(each.process, each.at)
+        return found
 
     @cached_property
     def transactional_groups(self) -> set[str]:
@@ -51,9 +58,8 @@ class Design:
 
     @cached_property
     def inits(self) -> list[Request]:
-        """The requests that take a transactional id, without those in which a producer raises its own epoch."""
-        inits = self.of(api.INIT_PRODUCER_ID)
-        return [each for each in inits if each.transactional_id and each.body.get("producerId", -1) < 0]
+        """The requests that take a transactional id."""
+        return list(filter(takes_id, self.of(api.INIT_PRODUCER_ID)))
 
     @cached_property
     def partitions_of(self) -> dict[str, set[tuple[str, Partition]]]:
@@ -138,6 +144,12 @@ class Design:
     def of_connect(self, topic: str) -> bool:
         """Return whether a topic has the configuration, status or offsets of Kafka Connect or of a connector."""
         return self.connect and self.internal(topic)
+
+
+def takes_id(request: Request) -> bool:
+    """Return whether a request takes a transactional id. One in which a producer raises its own epoch does not."""
+    named = request.api == api.INIT_PRODUCER_ID and bool(request.transactional_id)
+    return named and request.body.get("producerId", -1) < 0
 
 
 def fetched(request: Request) -> set[str]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from onceproof.harness.record import apis as api
 from onceproof.harness.record.refusals import FENCED
 from onceproof.harness.record.requests import Process, Request
-from onceproof.verifiers.lints.design import Design
+from onceproof.verifiers.lints.design import Design, takes_id
 
 _CONCURRENT_TRANSACTIONS = 51  # the coordinator has fenced the previous producer, and aborts its transaction
 
@@ -58,12 +58,11 @@ def shared_transactional_id(design: Design) -> Iterator[Request]:
 
 def _fenced(design: Design) -> Iterator[tuple[Request, Process]]:
     """Yield each InitProducerId after which another worker was refused for the same id, with that worker's process."""
-    inits = set(design.inits)
     holder: dict[str, Process] = {}
     taken_from: dict[tuple[Process, str], Request] = {}
-    for each in design.requests:
+    for each in design.of():
         name = each.transactional_id
-        if each in inits:
+        if takes_id(each):
             if set(each.errors) <= {_CONCURRENT_TRANSACTIONS}:
                 taken_from.pop((each.process, name), None)
                 if name in holder and holder[name][0] != each.worker:

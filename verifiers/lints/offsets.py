@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from onceproof.harness.record import apis as api
 from onceproof.harness.record.requests import Partition, Process, Request
-from onceproof.verifiers.lints.design import Design
+from onceproof.verifiers.lints.design import Design, takes_id
 
 
 def unstable_offsets(design: Design) -> Iterator[Request]:
@@ -12,7 +12,7 @@ def unstable_offsets(design: Design) -> Iterator[Request]:
 
     A process that fetches stable offsets too starts from those, and uses the others for monitoring.
     """
-    fetches = design.of(api.OFFSET_FETCH)
+    fetches = list(design.of(api.OFFSET_FETCH))
     stable = {(each.process, each.group) for each in fetches if each.body.get("requireStable")}
     exposed = _exposed(design)
     return (each for each in fetches if each.group in exposed and (each.process, each.group) not in stable)
@@ -20,13 +20,12 @@ def unstable_offsets(design: Design) -> Iterator[Request]:
 
 def _exposed(design: Design) -> set[str]:
     """Return the groups in which a process goes on from an offset without having fenced its previous writer first."""
-    inits = set(design.inits)
     taken: dict[tuple[Process, str], float] = {}
     read: dict[tuple[Process, str, Partition], float] = {}
     exposed = set()
     for each in design.of(api.INIT_PRODUCER_ID, api.OFFSET_FETCH, api.TXN_OFFSET_COMMIT):
         name = each.transactional_id
-        if each in inits:
+        if takes_id(each):
             taken[each.process, name] = each.answered or each.at
         elif each.api == api.OFFSET_FETCH:
             read |= {(each.process, each.group, partition): each.at for partition in each.offsets}

@@ -15,7 +15,7 @@ import pyarrow.parquet as pq
 
 from onceproof.faults.late_requests import ACTIONS, LateRequestsSpec
 from onceproof.harness.model import plan
-from onceproof.harness.record import history, results
+from onceproof.harness.record import long_history, results
 from onceproof.harness.record.events import (
     HistoryBegins,
     RequestAnswered,
@@ -82,7 +82,7 @@ class RunEvidence:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.plan, self.results = plan.read(folder / "plan.json"), results.read(folder / "results.json")
-        self.events = history.read(folder / "history.jsonl")
+        self.events = long_history.read(folder / "history.jsonl")
         self.start = self.events[0].at
         self.transactions = timeline.transactions(self.events)
         described = self.events.first(RunDescribed)
