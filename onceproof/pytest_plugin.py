@@ -18,12 +18,15 @@
     def test_my_own(chaos_cluster): ...     # a Kafka cluster behind Toxiproxy; chaos_cluster.bootstrap(lane=1)
 
 `pytest -m chaos` runs them. The plugin adds the marker `chaos`, the fixtures `chaos`, `chaos_cluster` and
-`chaos_clusters`, and the options --chaos-seed, --chaos-kafka, --chaos-runtime, --chaos-keep and --chaos-runs. pytest
-prints the seed after collection if chaos tests are selected; the same seed gives the same plans.
+`chaos_clusters`, and the options --chaos-seed, --chaos-kafka, --chaos-runtime, --chaos-jobs, --chaos-keep and
+--chaos-runs. pytest prints the seed after collection of chaos tests; the same seed gives the same plans.
 
 Chaos tests share clusters and the memory of one machine, so they do not run in parallel. Under pytest-xdist, they need
 `--dist loadgroup`: one process then runs all of them, one after another, while the others run what else is selected. A
 session that selects them with another distribution ends with a usage error.
+
+The plans of one marker with `faults` are run side by side, at the first call of `check` or `run`, if their test takes
+no fixture but `chaos`: no other fixture can then have prepared something for a single plan.
 
 Nothing heavy is imported until a chaos test is set up.
 """
@@ -45,11 +48,13 @@ if TYPE_CHECKING:
     from onceproof.harness.record.exploration import Exploration
     from onceproof.harness.record.results import Results
     from onceproof.run.run import Run
+    from onceproof.suite.plans_of_test import PlansOfTest
     from onceproof.suite.runner import Runner
 
 pytest_plugins = ["onceproof.compat.pytest_names"]
 
 _RELEASE = pytest.StashKey[str | None]()
+_PLANS = pytest.StashKey[dict[str, "PlansOfTest"]]()  # by the id of a test without its parameter
 _SEED = "onceproof_chaos_seed"  # in what a process of pytest-xdist is given
 _SELECTED = "onceproof_chaos_selected"  # in what it hands back
 _MARKER = (
@@ -89,6 +94,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="let runs create and delete their topics and groups on the cluster that `cluster.bootstrap` names",
     )
+    group.addoption(
+        "--chaos-jobs",
+        type=int,
+        metavar="N",
+        help="execute up to N plans of a marker, or runs of an exploration, at a time (default: by the machine)",
+    )
     group.addoption("--chaos-keep", action="store_true", help="leave the clusters up for the next session")
     group.addoption(
         "--chaos-runs", default="runs", metavar="FOLDER", help="parent of the folders of runs (default: runs)"
@@ -98,6 +109,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker `chaos`, and choose the session's seed if none is given."""
     config.addinivalue_line("markers", _MARKER)
+    if config.option.chaos_jobs is not None and config.option.chaos_jobs < 1:
+        raise pytest.UsageError(f"--chaos-jobs: {config.option.chaos_jobs}; allowed: 1 or more")
     if config.option.chaos_seed is None:
         handed = getattr(config, "workerinput", {}).get(_SEED)
         config.option.chaos_seed = secrets.randbelow(1_000_000) if handed is None else handed
@@ -205,10 +218,18 @@ class Chaos:
     """
 
     def __init__(
-        self, clusters: Clusters, scenario: Path | None, *, seed: int, runs: Path, version: str | None
+        self,
+        clusters: Clusters,
+        scenario: Path | None,
+        *,
+        seed: int,
+        runs: Path,
+        version: str | None,
+        jobs: int = 1,
+        plans: PlansOfTest | None = None,
     ) -> None:
         self._clusters, self._scenario, self.seed, self._runs, self._version = clusters, scenario, seed, runs, version
-        self.started = False
+        self.started, self._jobs, self._plans = False, jobs, plans
 
     def start(self, scenario: Scenario | Path | None = None, *, faults: bool = True) -> Run:
         """A run whose steps the test takes itself.
@@ -234,7 +255,7 @@ class Chaos:
         from onceproof.suite.runner import Runner
 
         source = named if isinstance(named, Path) else ""
-        return Runner(folder=self._runs, faults=faults, source=source, shared_clusters=self._clusters)
+        return Runner(folder=self._runs, faults=faults, source=source, shared_clusters=self._clusters, jobs=self._jobs)
 
     def _checked(self, named: Scenario | Path, runner: Runner) -> Scenario:
         """Return the scenario, checked as `onceproof check` does. Raises BadInput when it cannot be run here.
@@ -263,6 +284,11 @@ class Chaos:
         from onceproof.run.spark_turn import spark_turn
 
         with spark_turn():
+            if self._plans and self._scenario and not (scenario or at_rest or self.started):
+                runner = self._runner(self._scenario)
+                if found := self._plans.take(self._scenario, self.seed, runner, self._checked):
+                    self.started, (self.folder, results) = True, found
+                    return results
             run = self.start(scenario)
             self.folder = run.folder
             return run.all(at_rest)
@@ -361,10 +387,27 @@ def chaos(request: pytest.FixtureRequest, chaos_clusters: Clusters) -> Chaos:
     named = marker and (marker.args[0] if marker.args else marker.kwargs.get("app"))
     path = _scenario(config.rootpath, request.path.parent, named) if named else None
     runs = config.rootpath / config.getoption("--chaos-runs")
+    from onceproof.suite.sharing import default_jobs
+
+    jobs, plans = config.option.chaos_jobs or default_jobs(), None
     if path is not None and (plan := getattr(request, "param", None)):
-        path = _under(path, plan, runs)
+        plans, path = _plans_of(request, path) if jobs > 1 else None, _under(path, plan, runs)
     chaos_clusters.release_idle()
-    return Chaos(chaos_clusters, path, seed=config.option.chaos_seed, runs=runs, version=_release(config))
+    seed, version = config.option.chaos_seed, _release(config)
+    return Chaos(chaos_clusters, path, seed=seed, runs=runs, version=version, jobs=jobs, plans=plans)
+
+
+def _plans_of(request: pytest.FixtureRequest, file: Path) -> PlansOfTest | None:
+    """Return the plans with which a test was selected; None if it has other fixtures of its own, or parameters."""
+    from onceproof.suite.plans_of_test import PlansOfTest
+
+    node: Any = request.node
+    own = {name for name, found in node._fixtureinfo.name2fixturedefs.items() if found[-1].scope == "function"}
+    if own | set(node.callspec.params) != {"chaos"}:
+        return None
+    name, selected = f"{node.parent.nodeid}::{node.originalname}[", list[Any](request.session.items)
+    plans = [each.callspec.params["chaos"] for each in selected if each.nodeid.startswith(name)]
+    return request.config.stash.setdefault(_PLANS, {}).setdefault(name, PlansOfTest(file, plans))
 
 
 def _under(file: Path, plan: str, runs: Path) -> Path:
