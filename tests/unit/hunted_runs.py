@@ -10,9 +10,13 @@ import sys
 import tarfile
 from pathlib import Path
 
+import pyarrow.parquet as pq
+
 from tests.unit.mistaken_runs import DOCUMENTS, content
 
 ARCHIVE = Path(__file__).with_suffix(".tar.xz")
+BATCH = ["topic", "partition", "producer_id", "producer_epoch", "records", "timestamp_ms", "transactional"]
+OF_ONE_REPLICA = [("transactional", "=", False), ("broker", "=", "broker1")]
 ERROR = re.compile(r"^\[\S+ \S+\] (?:ERROR|FATAL) .*\n(?:[^\[].*\n){0,2}", re.MULTILINE)
 COORDINATED = re.compile(r"^.* Initialized transactionalId .*\n", re.MULTILINE)
 
@@ -22,6 +26,9 @@ def files(folder):
     states = [each for each in folder.glob("tables/**/*.parquet") if "states" in str(each) and each.is_file()]
     for path in (*(folder / name for name in DOCUMENTS), *states):
         yield path, content(path, folder).replace(command, b'"onceproof run hunt.toml"')
+    plain, path = io.BytesIO(), folder / "tables" / "batches.parquet"
+    pq.write_table(pq.read_table(path, columns=BATCH, filters=OF_ONE_REPLICA), plain, compression="none")
+    yield path, plain.getvalue()
     for path in folder.glob("cluster/broker*.log"):
         errors = "".join(ERROR.findall(path.read_text())[:50] + COORDINATED.findall(path.read_text()))
         yield path, re.sub(r"/\S+/data/", "data/", errors).encode()

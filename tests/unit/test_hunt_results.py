@@ -5,6 +5,7 @@ import shutil
 import tarfile
 from dataclasses import replace
 
+import pyarrow.parquet as pq
 import pytest
 
 from onceproof.cli.main import main
@@ -230,3 +231,9 @@ def test_an_unknown_producer_id_is_new_unless_a_time_out_has_used_up_its_epochs(
     run = RunEvidence(runs / "renewed-id")
     run.states = [replace(each, epoch=min(each.epoch, 7)) for each in run.states]
     assert kinds(run)["a client fails at commit: INVALID_PRODUCER_ID_MAPPING"] == "new"
+
+
+def test_a_gap_in_the_sequence_explains_no_duplicate_without_a_repeated_batch(runs):
+    path = runs / "cut-off" / "tables" / "batches.parquet"
+    pq.write_table(pq.read_table(path, filters=[("producer_epoch", "=", 0)]), path)
+    assert "librdkafka#4953" not in kinds(RunEvidence(runs / "cut-off"))

@@ -11,6 +11,7 @@ from datetime import datetime
 from functools import cached_property
 from pathlib import Path
 
+import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from onceproof.faults.late_requests import ACTIONS, LateRequestsSpec
@@ -108,6 +109,16 @@ class RunEvidence:
             for row in table.sort_by([("log", "ascending"), ("offset", "ascending")]).to_pylist()
             if row["state"] != "Tombstone" and row["timestamp_ms"] is not None
         ]
+
+    def repeats_batch_in_new_epoch(self, suffix: str) -> bool:
+        """Return whether a topic whose name ends so has a batch of the same size and time in two epochs."""
+        if not (path := self.folder / "tables" / "batches.parquet").exists():
+            return False
+        same = ["topic", "partition", "producer_id", "records", "timestamp_ms"]
+        plain = pc.ends_with(pc.field("topic"), suffix) & ~pc.field("transactional")
+        batches = pq.read_table(path, columns=[*same, "producer_epoch"], filters=plain)
+        epochs = batches.group_by(same).aggregate([("producer_epoch", "count_distinct")])
+        return bool(epochs.filter(pc.field("producer_epoch_count_distinct") > 1))
 
     @cached_property
     def late(self) -> list[LateRequest]:

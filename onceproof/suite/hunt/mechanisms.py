@@ -149,9 +149,11 @@ def sent_again_in_new_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     """
     work, gap = run.plan.scenario.workload, r"Out of order sequence number for producer .* in partition \S+"
     of_workers = work.name == "produce" and clients.family(work.client) == "librdkafka"
-    return logged(run, symptom, pattern=f"{gap}-input-", signatures="indeterminate: .* not in the ledger") or (
-        of_workers and logged(run, symptom, pattern=f"{gap}-output-", signatures="duplicate$")
-    )
+    for topic, signatures in {"input": "indeterminate: .* not in the ledger", "output": "duplicate$"}.items():
+        shown = logged(run, symptom, pattern=f"{gap}-{topic}-", signatures=signatures)
+        if shown and (topic == "input" or of_workers) and run.repeats_batch_in_new_epoch(f"-{topic}"):
+            return shown
+    return False
 
 
 def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
