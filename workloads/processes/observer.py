@@ -8,6 +8,7 @@ client. The check for `inconsistent-read` compares what it saw at each offset wi
                                              at (CLOCK_MONOTONIC, seconds)
 """
 
+import os
 import struct
 import subprocess
 import threading
@@ -148,14 +149,14 @@ def console_consumer(config: Mapping[str, Any]) -> subprocess.Popen[bytes]:
 
 
 def _command(config: Mapping[str, Any]) -> list[str]:
+    libs = (each for each in jars.kafka(DEFAULT_KAFKA).glob("*.jar") if "log4j" not in each.name)  # half of its start
     command = [
         "java",
         "-Xmx128m",
         "-XX:+UseSerialGC",
         "-XX:TieredStopAtLevel=1",
-        "-Dlog4j2.level=OFF",
         "-cp",
-        f"{jars.kafka(DEFAULT_KAFKA)}/*:{formatter()}",
+        os.pathsep.join(map(str, [*sorted(libs, key=lambda each: not each.name.startswith("kafka-")), formatter()])),
         "org.apache.kafka.tools.consumer.ConsoleConsumer",
         "--bootstrap-server",
         config["bootstrap"],
