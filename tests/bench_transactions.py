@@ -1,4 +1,4 @@
-"""Measure how a verdict grows with the transactions of a run.
+"""Measure how the history, the verdict and the report grow with the transactions of a run.
 
 python -m tests.bench_transactions 'local[*]' 50_000 500_000
 python -m tests.bench_transactions 'local-cluster[1,2,1024]' 50_000 500_000     with an executor outside of the driver
@@ -12,8 +12,16 @@ from onceproof.bench import baselines, made_run
 
 _JUDGE = """
 import pathlib, sys
+from onceproof.harness.record import history
+from onceproof.report import report
 from onceproof.verifiers.judge import judge
-print(judge(pathlib.Path(sys.argv[1]), master=sys.argv[2]).headline)
+folder = pathlib.Path(sys.argv[1])
+live = history.History(folder / "again.jsonl")
+for event in history.stream(folder / "history.jsonl"):
+    live.append(event.source, event)
+live.forget()
+print(judge(folder, master=sys.argv[2]).headline)
+report.write(folder)
 """
 
 

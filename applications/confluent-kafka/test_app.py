@@ -1,5 +1,7 @@
 """Every input takes effect exactly once, whatever happens to the application: `pytest -m chaos`."""
 
+from collections.abc import Iterator
+from contextlib import chdir
 from pathlib import Path
 from typing import Any
 
@@ -8,10 +10,11 @@ import pytest
 HERE = Path(__file__).parent
 
 
-@pytest.fixture(autouse=True)
-def in_this_folder(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture(autouse=True, scope="module")
+def in_this_folder() -> Iterator[None]:
     """The paths in app.toml are relative to the working folder."""
-    monkeypatch.chdir(HERE)
+    with chdir(HERE):
+        yield
 
 
 @pytest.mark.chaos(app=HERE / "app.toml", faults=["no-faults", "kill-worker@before-commit", "rebalances"])

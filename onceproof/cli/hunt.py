@@ -48,10 +48,13 @@ def command(options: argparse.Namespace) -> int:
     for name, given in (("a scenario", options.scenarios), ("--count", options.count), ("--hours", options.hours)):
         if given:
             raise BadInput(f"{name}: not with --hunt, which draws its scenarios; allowed: --kafka, --minutes")
+    if (getattr(options, "jobs", None) or 1) > 1:
+        raise BadInput(f"--jobs: {options.jobs}; allowed with --hunt: 1")
     machine.check(options)
     hunt, alone, minutes = _hunt(options), machine.alone(options), options.minutes or _MINUTES
     folder = options.resume or options.runs / f"hunt-{hunt.kafka}-{datetime.now(UTC):%Y%m%dT%H%M%S}"
     runner, say = scenarios.runner(options, folder, silent=alone), (lambda _: None) if alone else commands.say
+    runner.jobs = 1  # each draw follows from the runs before it
     runner.check({})
     hunt.write(folder)
     say(f"hunting on Kafka {hunt.kafka}, whose previous release is {hunt.previous}; `--resume {folder}` continues")

@@ -34,7 +34,9 @@ def test_its_broken_twin_is_found(chaos, monkeypatch):
 
 @pytest.mark.parametrize(("broken", "headline"), [("", "unknown: indeterminate"), ("no-seek-back", "invalid: lost")])
 @pytest.mark.containers
-def test_older_classes_name_what_they_cannot_decode(chaos, monkeypatch, broken, headline):
+def test_older_classes_name_what_they_cannot_decode(chaos, chaos_clusters, request, monkeypatch, broken, headline):
+    chaos_clusters.close()  # a cluster keeps its request proxy
+    request.addfinalizer(chaos_clusters.close)
     older = images.wire("4.3.1")
     monkeypatch.setattr(images, "wire", lambda release: older)
     monkeypatch.setenv("BROKEN", broken)

@@ -9,6 +9,7 @@ from confluent_kafka import Producer
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import topology
+from onceproof.harness.cluster.lane_share import LaneShare
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.cluster.request_proxy import Action, Wire
 
@@ -150,3 +151,24 @@ def test_an_error_is_given_before_or_after_the_effect(lane, answer, error, recor
     if fits:  # the client is answered before the proxy tells of it
         until("the proxy to tell its answer", lambda: lane.events("answered"), deadline_s=5)
     assert [each["errors"] for each in lane.events("answered")] == [[answer["error"]]] * fits
+
+
+def test_runs_that_share_a_cluster_have_rules_and_links_of_their_own(chaos_cluster):
+    held, free = (Lane(LaneShare(chaos_cluster, lanes)) for lanes in ((1, 2, 3, 4), (5, 6, 7, 8)))
+    try:
+        held.rule("hold", requests=0)
+        free.rule("delay")
+        assert held.produce() == "_MSG_TIMED_OUT"
+        held.cluster.proxies.break_links(held.links, "cut", fault="0-cut")
+        free.cluster.heal()
+        assert (held.cluster.healthy(), free.cluster.healthy()) == (False, True)
+        held.cluster.take_wire_out()
+        assert free.produce() is None
+        assert [each["link"] in free.links for each in free.events("matched")] == [True]
+        assert (held.records(), free.records()) == (0, 1)
+    finally:
+        for each in (held, free):
+            each.cluster.take_wire_out()
+            each.cluster.heal()
+            each.admin.delete_topics([each.topic])
+    assert chaos_cluster.healthy()

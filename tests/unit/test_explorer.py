@@ -56,6 +56,7 @@ class Paper:
             folder=Path(f"run-{seed}"),
             results=results,
             says="<script>lost",
+            had_neighbours=False,
             requests=copier(),
             met=[
                 CellOutcome(cell=c, fault="", at=0, outcome=o, missing=o.missing)
@@ -222,3 +223,27 @@ def test_what_cannot_be_explored_is_refused_in_one_line(tmp_path, capsys, file, 
     (line,) = capsys.readouterr().err.splitlines()
     assert says in line
     assert not (tmp_path / "runs").exists()
+
+
+class SideBySide(Paper):
+    jobs, overloaded = 3, False
+
+    def run_each(self, groups):
+        for trial in [self.run(cells, seed=seed, shared=True) for seed, cells in groups.items()]:
+            trial.had_neighbours = True
+            if self.overloaded:
+                trial.results.verdict, trial.streaks = "unknown", lambda: None
+            yield trial
+
+
+def test_runs_side_by_side_find_the_same(tmp_path):
+    paper = SideBySide(tmp_path, during([BAD]))
+    assert not_safe(paper.explore()) == {BAD: "unsafe"}
+    assert min(map(len, paper.runs[1:4])) > 10
+
+
+def test_load_leaves_nothing_undecided(tmp_path):
+    paper = SideBySide(tmp_path)
+    paper.overloaded = True
+    state = paper.explore()
+    assert (state.held, not_safe(state), state.unexplained) == (True, {}, [])

@@ -38,6 +38,11 @@ def sent(generation: int = 3, member: str = "m", name: str = "app") -> Request:
     return TXN_OFFSET, {"transactionalId": name, "generationId": generation, "memberId": member}
 
 
+@pytest.fixture(autouse=True, params=[lints.REQUESTS_IN_MEMORY, 0], ids=["in-memory", "streamed"])
+def both_ways(request, monkeypatch):
+    monkeypatch.setattr(lints, "REQUESTS_IN_MEMORY", request.param)
+
+
 def linted(tmp_path: Path, *requests: Request, workload: str = "copy", written: str = "") -> list[str]:
     """The lints of these requests of a worker, one each second; `written` is a topic with transactions."""
     journal, pipeline = Journal(), of_workload(registry.workload(workload), partitions=1).of_run("op-1")

@@ -1,0 +1,158 @@
+"""Which runs are executed at the same time, and what is reported of them; with runs that only wait."""
+
+import threading
+import time
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from onceproof import load_scenario
+from onceproof.harness.base import paths
+from onceproof.harness.cluster.pool import Clusters
+from onceproof.harness.model import plan, scenario
+from onceproof.harness.record.results import Finding, Reason
+from onceproof.run import failed, spark_warmup
+from onceproof.suite import battery, sharing
+from onceproof.suite.runner import Runner
+
+APP = paths.scenarios_dir().parent / "applications" / "confluent-kafka" / "app.toml"
+OF_LANES, OF_NODES = load_scenario("copy-rebalances"), load_scenario("copy-broker-killed")
+
+
+class Machine:
+    """`verdict` gets the seed of a run, and the seeds of those that it has met. `met` has both, for each run."""
+
+    def __init__(self, folder):
+        self.folder, self.verdict, self.group = folder, lambda *_: "valid", "op-1-group"
+        self.met, self.running, self.lock, self.interrupted = [], {}, threading.Lock(), []
+        (folder / "run" / "tables").mkdir(parents=True)
+
+    def new_run(self, loaded, seed, _cluster, progress):
+        met, planned = set(), plan.make(loaded, seed)
+        with self.lock:
+            for other, its in self.running.items():
+                its.add(seed)
+                met.add(other)
+            self.running[seed] = met
+            self.met.append((seed, met))
+
+        def record(**_):
+            time.sleep(0.5 if seed == 2 else 0.2)
+            with self.lock:
+                del self.running[seed]
+
+        def judge(*_):
+            word = self.verdict(seed, met)
+            results = failed.results(planned, Reason(kind="stalled", says=""), command="", versions={}, mode="full")
+            findings = [Finding(cls="lost", count=1, says="")] * (word == "invalid")
+            return replace(results, verdict=word, as_expected=word == "valid", findings=findings)
+
+        tracker = SimpleNamespace(profile=SimpleNamespace(groups={0: [self.group]}), all_transactional_ids=[])
+        return SimpleNamespace(
+            plan=planned,
+            folder=self.folder / "run",
+            progress=progress,
+            record=record,
+            judge=judge,
+            all=lambda: judge(record()),
+            interrupt=lambda: self.interrupted.append(seed),
+            workers=SimpleNamespace(tracker=tracker),
+            names=SimpleNamespace(prefix="op-1", groups=[]),
+            context=SimpleNamespace(created=SimpleNamespace(seen_topics=[])),
+            new_ports=[],
+        )
+
+    def run(self, *scenarios, jobs=2, then=lambda: None, **options):
+        ended, wanted = [], [(each, seed) for seed, each in enumerate(scenarios, 1)]
+        Runner(folder=self.folder, jobs=jobs).each(wanted, lambda each: (ended.append(each.results), then()), **options)
+        assert [each.seed for each in ended] == list(range(1, len(ended) + 1))
+        return [each.verdict for each in ended]
+
+    @property
+    def alone(self):
+        return [seed for seed, met in self.met if not met]
+
+
+@pytest.fixture
+def machine(tmp_path, monkeypatch):
+    made = Machine(tmp_path)
+    monkeypatch.setattr(Runner, "new_run", made.new_run)
+    monkeypatch.setattr(Clusters, "borrow", lambda _, spec: SimpleNamespace(spec=spec, used_up=False))
+    monkeypatch.setattr(spark_warmup, "start_spark", lambda *_: lambda: None)
+    monkeypatch.setattr(sharing, "clusters_max", lambda _: 1)
+    return made
+
+
+@pytest.mark.parametrize("overlap", ["none", "start"])
+def test_only_runs_that_hit_nodes_are_alone(machine, overlap):
+    assert machine.run(OF_NODES, OF_LANES, OF_NODES, OF_LANES, OF_LANES, overlap=overlap) == ["valid"] * 5
+    assert machine.alone == [1, 3]
+
+
+def test_with_room_they_have_clusters_of_their_own(machine, monkeypatch):
+    monkeypatch.setattr(sharing, "clusters_max", lambda _: 2)
+    assert machine.run(OF_NODES, OF_NODES, OF_NODES, jobs=3) == ["valid"] * 3
+    assert machine.met[0] == (1, {2})
+
+
+def test_one_job_at_a_time(machine):
+    machine.run(OF_LANES, OF_LANES, jobs=1)
+    assert machine.alone == [1, 2]
+
+
+@pytest.mark.parametrize(
+    ("app", "beside", "alone", "reported"),
+    [
+        (False, "unknown", "valid", "valid"),
+        (False, "unknown", "unknown", "unknown"),
+        (False, "invalid", "valid", "invalid"),
+        (True, "invalid", "invalid", "invalid"),
+        (True, "invalid", "valid", "unknown"),
+    ],
+)
+def test_a_run_that_is_not_valid_is_repeated_alone(machine, app, beside, alone, reported):
+    machine.verdict = lambda seed, met: "valid" if seed != 2 else beside if met else alone
+    assert machine.run(*[load_scenario(APP) if app else OF_LANES] * 3) == ["valid", reported, "valid"]
+    assert machine.alone == [1] * app + [2]
+
+
+def test_a_machine_that_is_too_slow_goes_on_with_one_run_at_a_time(machine):
+    machine.verdict = lambda _, met: "unknown" if met else "valid"
+    assert machine.run(*[OF_LANES] * 6) == ["valid"] * 6
+    assert len(machine.met) <= 9
+
+
+def test_an_application_with_a_fixed_name_stays_alone(machine):
+    machine.group = "orders"
+    machine.run(*[load_scenario(APP)] * 3)
+    assert machine.alone == [1, 2, 3]
+
+
+def test_a_file_stop_leaves_no_gap_in_the_results(machine):
+    ended = machine.run(OF_LANES, OF_NODES, *[OF_LANES] * 9, then=(machine.folder / "stop").touch)
+    assert 3 <= len(ended) == len(machine.met) < 11
+
+
+def test_an_interruption_ends_the_other_runs(machine):
+    def interrupt():
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        machine.run(OF_LANES, OF_LANES, then=interrupt)
+    assert (machine.interrupted, machine.running) == ([2], {})
+
+
+@pytest.mark.parametrize(
+    ("name", "key", "need"),
+    [
+        *((each, "", "lanes") for each in ("no-faults", "zombie@produced", "cut@begun", "delete-records", "outage")),
+        *((each, "", "cluster") for each in ("kill-leader", "roll-brokers", "power-failure", "aged")),
+        ("no-faults", 'names = "fixed"', "machine"),
+        ("no-faults", 'ready = "tcp: 8080"', "machine"),
+        ("no-faults", 'schema_registry = "http://127.0.0.1:8081"', "machine"),
+    ],
+)
+def test_what_a_plan_needs(tmp_path, name, key, need):
+    (file := tmp_path / "app.toml").write_text(battery.text(APP, name).replace("[app]\n", f"[app]\n{key}\n"))
+    assert sharing.need(scenario.load(file), 1) == need
