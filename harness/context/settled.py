@@ -24,6 +24,13 @@ def lags(context: FaultContext, only: str | None = None) -> dict[Partition, int]
     A partition without a committed offset counts from its log start offset. A partition counts only if a consumer would
     still receive a record of it, since a topic that is written in transactions ends with markers.
     """
+    behind = uncommitted(context, only)
+    remains = remaining(context.cluster.connection(topology.OBSERVER_LANE), behind) if behind else set()
+    return {each: end - position for each, (position, end) in behind.items() if each in remains}
+
+
+def uncommitted(context: FaultContext, only: str | None = None) -> dict[Partition, tuple[int, int]]:
+    """Return the committed offset and the end of each partition in which they differ, if only by markers."""
     admin, pipeline = context.cluster.admin, context.names.pipeline
     behind: dict[Partition, tuple[int, int]] = {}
     for stage in pipeline.stages:
@@ -34,8 +41,7 @@ def lags(context: FaultContext, only: str | None = None) -> dict[Partition, int]
         committed = admin.group_offsets(group)
         positions = {each: max(starts[each], committed.get(each, (0, ""))[0]) for each in partitions}
         behind |= {each: (positions[each], ends[each]) for each in partitions if positions[each] < ends[each]}
-    remains = remaining(context.cluster.connection(topology.OBSERVER_LANE), behind) if behind else set()
-    return {each: end - position for each, (position, end) in behind.items() if each in remains}
+    return behind
 
 
 def _read_by(context: FaultContext, stage: Stage) -> list[Partition]:

@@ -18,7 +18,7 @@ from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import lags
+from onceproof.harness.context.settled import lags, uncommitted
 from onceproof.harness.model.numbering import STRIDE
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.examination import OffsetRange
@@ -32,6 +32,7 @@ from onceproof.verifiers.spark.frames import rows
 _DEADLINE_S = 120.0
 _HUNG_DEADLINE_S = 10.0  # for an application that has already missed a deadline
 _RESTS_S = 6.0
+_LARGE, _LARGE_EVERY_S = 500, 0.6
 _FIRST_COMMIT_S = 65.0  # Kafka Connect commits once a minute
 
 
@@ -85,16 +86,26 @@ class _GroupLag:
     def __init__(self, context: FaultContext, folder: Path, master: str) -> None:
         self._context, self._folder, self._master = context, folder, master
         self._lags: dict[Partition, int] = {}
+        self._behind: dict[Partition, tuple[int, int]] = {}
         self._since = time.monotonic()
 
     def remaining(self) -> str:
-        found = lags(self._context)
+        found = self._shrinking() or lags(self._context)
         if not found and self._context.plan.scenario.app is not None:
             # What it has committed last may have added to a topic whose end was asked for before.
             found = lags(self._context)
         if found != self._lags:
             self._lags, self._since = found, time.monotonic()
         return f"a lag of {sum(found.values()):,} over {counted(len(found), 'partition')}" if found else ""
+
+    def _shrinking(self) -> dict[Partition, int]:
+        """Return a large lag that has moved, after a pause: `lags` starts a consumer, which slows the workers down."""
+        if sum(self._lags.values()) < _LARGE:
+            return {}
+        time.sleep(_LARGE_EVERY_S)
+        before, self._behind = self._behind, uncommitted(self._context)
+        found = {each: end - position for each, (position, end) in self._behind.items()}
+        return found if self._behind != before and sum(found.values()) >= _LARGE else {}
 
     def check(self) -> None:
         """Raise the failure of the workers, or NotCommitted if only commits are missing, and none has come for long."""

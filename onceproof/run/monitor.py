@@ -96,8 +96,9 @@ class Monitor:
         """Tell of each partition that has another leader or other in-sync replicas than before."""
         admin, names = self._context.cluster.admin, self._context.names
         self._context.created.record_ids(admin)  # of those that an application has made
-        there = admin.topics()  # `__transaction_state` is made for the first transaction
-        internal = [each for each in own_internal_topics(self._context) if each in there]
+        internal = list(own_internal_topics(self._context))
+        if not all((each, 0) in self._replicas for each in internal):  # each is made when it is first needed
+            internal = sorted(admin.topics().intersection(internal))
         for role in (*names.topics, *internal):
             topic = role if role in internal else names.topic(role)
             for partition, state in admin.partitions(topic).items():
