@@ -5,11 +5,12 @@ it: `onceproof serve` reads the run's folder.
 """
 
 import base64
-import gzip
 import json
+import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.dataset as ds
@@ -25,6 +26,7 @@ from onceproof.report.timeline import FaultSpan, Json, Transaction, ms
 
 BYTES_MAX = 2_000_000
 ROWS_MAX = 400_000  # of records; more do not fit, however well they compress
+_GZIP, _END_BYTES = 31, 200
 _FACTS_MAX, _STATES_MAX = 200_000, 100_000
 
 
@@ -49,25 +51,23 @@ def of(
         "ticks": list(timeline.ticks(events)),
         "curves": curves.of(events, totals or told),
         "words": {"no_output": trace.NO_OUTPUT, "no_input": trace.NO_INPUT, "not_covered": trace.NOT_COVERED},
-        "left_out": [],
     }
-    parts = list(_of_tables(folder, events))
-    whole: Json = dict(data)
-    for _, part in parts:
-        whole |= part or {}
-    if all(part is not None for _, part in parts) and len(text := _packed(whole)) <= BYTES_MAX:
-        return text
-    for name, part in parts:
-        if part is None or len(_packed({**data, **part})) > BYTES_MAX:
-            data["left_out"].append(name)
-        else:
-            data |= part
-    return _packed(data)
+    packer, left_out = zlib.compressobj(4, wbits=_GZIP), []
+    packed = packer.compress(b"{" + _members(data))
+    for name, part in _of_tables(folder, events):
+        if part is not None:
+            more = (tried := packer.copy()).compress(_members(part))
+            if len(packed) + len(more) + len(tried.copy().flush()) <= (BYTES_MAX - _END_BYTES) * 3 // 4:
+                packer, packed = tried, packed + more
+                continue
+        left_out.append(name)
+    end = _members({"left_out": left_out})[:-1] + b"}"
+    return base64.b64encode(packed + packer.compress(end) + packer.flush()).decode()
 
 
-def _packed(data: Json) -> str:
-    raw = json.dumps(data, separators=(",", ":"), ensure_ascii=True).encode()
-    return base64.b64encode(gzip.compress(raw, 4, mtime=0)).decode()
+def _members(data: Json) -> bytes:
+    """Return the members of a JSON object, each followed by a comma."""
+    return json.dumps(data, separators=(",", ":"), ensure_ascii=True)[1:-1].encode() + b","
 
 
 def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
@@ -120,13 +120,11 @@ def _sent(folder: Folder) -> Json:
     rows = _table(folder, "ledger/sent-*.parquet", ["number", "partition", "offset", "acknowledged", "grouping"])
     names = _keys(folder)
     hashes = pc.unique(rows["grouping"]).to_pylist()
-    keys = {each: index for index, each in enumerate(each for each in hashes if each in names)}
+    keys = [each for each in hashes if each in names]
     return {
-        "number": rows["number"].to_pylist(),
-        "partition": rows["partition"].to_pylist(),
-        "offset": rows["offset"].to_pylist(),
-        "acknowledged": [int(each) for each in rows["acknowledged"].to_pylist()],
-        "key": [keys.get(each) for each in rows["grouping"].to_pylist()],
+        **{name: _listed(rows[name]) for name in ("number", "partition", "offset")},
+        "acknowledged": _listed(rows["acknowledged"].cast(pa.int8())),
+        "key": _listed(pc.index_in(rows["grouping"], pa.array(keys, rows["grouping"].type))),
         "keys": [names[each] for each in keys],
     }
 
@@ -146,17 +144,28 @@ def _outputs(folder: Folder) -> Json:
     `place` and `made` are indices of `places`, such as "output/3", and `makers`, the transactions of the outputs. Rows
     outside Kafka have no offset; their place is the name of their sink, and `rows` says what they are.
     """
-    rows = list(folder.ordered("tables/outputs.parquet", None, ("topic", "partition", "offset", "number", "told_1")))
-    places, makers, tables = dict[tuple[str, int | None], int](), dict[int | None, int](), trace.said_of_rows(folder)
+    rows = folder.sorted("tables/outputs.parquet", None, ("topic", "partition", "offset", "number", "told_1"))
+    tables, topic = trace.said_of_rows(folder), rows["topic"].cast(pa.string())
+    outside = pc.is_in(topic, pa.array(tables, pa.string()))
+    place = pc.if_else(outside, topic, pc.binary_join_element_wise(topic, rows["partition"].cast(pa.string()), "/"))
+    places, makers = pc.unique(place), pc.unique(rows["told_1"])
     return {
-        "number": [number for *_, number, _ in rows],
-        "place": [places.setdefault((topic, None if topic in tables else at), len(places)) for topic, at, *_ in rows],
-        "offset": [None if topic in tables else offset for topic, _, offset, *_ in rows],
-        "made": [makers.setdefault(row[-1], len(makers)) for row in rows],
-        "places": [topic if partition is None else f"{topic}/{partition}" for topic, partition in places],
+        "number": _listed(rows["number"]),
+        "place": _listed(pc.index_in(place, places)),
+        "offset": _listed(pc.if_else(outside, None, rows["offset"])),
+        "made": _listed(pc.index_in(rows["told_1"], makers)),
+        "places": places.to_pylist(),
         "rows": tables,
-        "makers": [trace.made_by({"told_1": each}) for each in makers],
+        "makers": [trace.made_by({"told_1": each}) for each in makers.to_pylist()],
     }
+
+
+def _listed(column: pa.ChunkedArray) -> list[int | None]:
+    """Return a column of integers as a list, which NumPy makes ten times as fast as PyArrow."""
+    found: list[int | None] = column.fill_null(0).to_numpy().tolist()
+    for index in np.flatnonzero(column.is_null().to_numpy()).tolist():
+        found[index] = None
+    return found
 
 
 def _found(folder: Folder) -> list[Json]:

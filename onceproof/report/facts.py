@@ -10,10 +10,10 @@ record in them without the tables.
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from itertools import groupby
-from operator import itemgetter
 from typing import Any
 
+import numpy as np
+import pyarrow.compute as pc
 import pyarrow.dataset as ds
 
 from onceproof.harness.record.events import Invoked, Outcome, PositionReset, RecordsDeleted, TopicRecreated
@@ -148,21 +148,21 @@ def _read(folder: Folder) -> Iterator[Fact]:
 def _observed(folder: Folder, place: Place | None) -> Iterator[Fact]:
     """Yield what the observers read during the run; offsets that one poll returned are one fact."""
     condition = None if place is None else _at(folder, place) & (ds.field("offset") == place[2])
-    read = folder.ordered("ledger/*/observed-*.parquet", condition, ("topic", "partition", "offset", "at"))
-    polls = groupby(
-        (((topic, partition, at, offset - nth), offset) for nth, (topic, partition, offset, at) in enumerate(read)),
-        itemgetter(0),
-    )
-    for (topic, partition, at, _), poll in polls:
-        offsets = [offset for _, offset in poll]
+    read = folder.sorted("ledger/*/observed-*.parquet", condition, ("topic", "partition", "offset", "at"))
+    offsets = read["offset"].to_numpy()
+    new = np.diff(offsets) != 1
+    for column in (read[name] for name in ("topic", "partition", "at")):
+        new |= pc.not_equal(column[1:], column[:-1]).to_numpy()
+    ends = np.flatnonzero(np.append(new, True)[: len(read)])
+    for row, count in zip(read.take(ends).to_pylist(), np.diff(ends, prepend=-1).tolist(), strict=True):
         yield Fact(
-            topic=folder.role(topic),
-            partition=partition,
-            first=offsets[0],
-            last=offsets[-1],
+            topic=folder.role(row["topic"]),
+            partition=row["partition"],
+            first=row["offset"] - count + 1,
+            last=row["offset"],
             witness="observer",
             says="read it under read_committed",
-            at=at - folder.start,
+            at=row["at"] - folder.start,
         )
 
 

@@ -46,11 +46,13 @@ class Folder:
 
     def ordered(self, pattern: str, condition: Any, columns: Sequence[str]) -> Iterator[tuple[Any, ...]]:
         """Yield the values of some columns, in the order of these columns; for many rows it is faster than `rows`."""
-        if tables := self.tables(pattern, condition, columns):
-            whole = pa.concat_tables(tables, promote_options="permissive").sort_by(
-                [(name, "ascending") for name in columns]
-            )
-            yield from zip(*(column.to_pylist() for column in whole.columns), strict=True)
+        yield from zip(*(each.to_pylist() for each in self.sorted(pattern, condition, columns).columns), strict=True)
+
+    def sorted(self, pattern: str, condition: Any, columns: Sequence[str]) -> pa.Table:
+        """Return the same as one table."""
+        nothing = pa.table(dict.fromkeys(columns, pa.array([], pa.int64())))
+        whole = pa.concat_tables(self.tables(pattern, condition, columns) or [nothing], promote_options="permissive")
+        return whole.sort_by([(name, "ascending") for name in columns])
 
     def topic(self, role: str) -> str:
         """Return the name on the cluster of a topic, from the workload's own name of it."""
