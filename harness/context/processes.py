@@ -114,6 +114,10 @@ class Processes:
         self.began_ms = self.replay.began_ms if self.replay else time.time_ns() // 1_000_000
         self.children["generator"].send("begin", began_ms=self.began_ms)
 
+    def pace_load(self, *, slowed: bool) -> None:
+        """Slow down the inputs beyond those that the scenario asks for, or give them their rate back."""
+        self.children["generator"].send("pace", slowed=slowed)
+
     def hold_load(self, fault: str, partitions: Mapping[str, int]) -> dict[str, int]:
         """Stop the load until `resume_load`, and return the number of the next input of each source.
 

@@ -47,6 +47,7 @@ from onceproof.run import failed, quiesce, ready, reference, wire
 from onceproof.run.ageing import Ageing
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
+from onceproof.run.pacing import Pacing
 from onceproof.run.room import Room, keep, new_folder
 from onceproof.run.source import source_of
 from onceproof.run.spark_turn import ONE_RUN
@@ -108,6 +109,7 @@ class Run:
         self._nemesis = Nemesis(self.context)
         self._monitor = Monitor(self.context, self.progress)
         self._ageing = Ageing(self.context)
+        self.history.listen(Pacing(self.context))
         self._exits: Watch | None = None
         self._started_wall = time.time()
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns

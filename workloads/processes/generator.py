@@ -5,6 +5,8 @@ the harness sends when the last fault is healed. Then it sends a tail of `tail_s
 idle pipeline. It sends `records_max` at most. Each file of the ledger is written in full and then renamed. A generator
 that is killed leaves no partial file and no end mark (`finished`), and the run is then `unknown`.
 
+Between `records` and `stop`, the command `pace` slows it down to a tenth of its rate, and lets it go on again.
+
 These figures are of the first source; the others keep pace with it. With `preload`, the process writes the sources
 that are preloaded, and ends.
 
@@ -44,7 +46,7 @@ _PART_BYTES = 8 << 20
 _PRELOADED_AT_ONCE = 1_000
 _PRELOADED_MS = 1  # the timestamp of a preloaded input without one: a join by event time sees it before any other
 _PART_RECORDS = 50_000
-_TICK_S = 0.02
+_TICK_S, _SLOWED = 0.02, 0.1
 _BEGIN_DEADLINE_S = 300
 _OF_ANY_SIZE = {"queue.buffering.max.kbytes": 32_768, "queue.buffering.max.messages": 50_000}  # bound the memory
 _FLUSH_DEADLINE_S = 150
@@ -210,13 +212,15 @@ class Generator:
         for each in baits:
             each.start()
         started, began_ms = time.monotonic(), self._child.began_ms
-        reported = 0.0
+        reported, now = 0.0, started
         end = most
         while first.sent < min(end, most) and not first.ended:
             while self._child.holds:
                 self._hold(self._child.holds.pop(0))
             self._change()
-            now = time.monotonic()
+            before, now = now, time.monotonic()
+            if self._child.slowed and first.sent >= least and end == most:
+                started += (now - before) * (1 - _SLOWED)
             # More than a second behind (a stalled cluster): catch up in steps, so that commands are still processed.
             first.send_until(min(int((now - started) * first.rate) + 1, end, most, first.sent + first.rate), began_ms)
             for other in self._streams[1:]:
