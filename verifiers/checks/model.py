@@ -129,7 +129,8 @@ def _groups(tables: Tables, sink: Sink) -> DataFrame:
     outputs = steps.keyed(tables, sink, columns=_columns(tables).names, key_type=key_type)
     if not by_key:  # a weaker guarantee makes suspects that are no findings
         whose = suspects.fitting(tables) if tables.pipeline.guarantee == "exactly-once" else causes.standing(tables)
-        outputs = outputs.join(whose.select(*PLACE), PLACE, "left_semi")
+        if whose is not tables.outputs:  # speed
+            outputs = outputs.join(whose.select(*PLACE), PLACE, "left_semi")
     actual = steps.stepped(tables, sink, outputs)
     if reference is None:
         expected, actual = _of_model(tables, sink, actual)

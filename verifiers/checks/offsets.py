@@ -55,7 +55,7 @@ from onceproof.verifiers.evidence.check import (
 from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position, source
 from onceproof.verifiers.evidence.membership import BUCKET
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
-from onceproof.verifiers.spark.frames import rows
+from onceproof.verifiers.spark.frames import is_empty, rows
 
 CLAIM = "committed offsets and visible outputs cover the same inputs, for each transaction and at rest"
 _CLASS = "offset-divergence"
@@ -129,7 +129,7 @@ def _apart(tables: Tables) -> list[Finding]:
         wrong = _mismatched(tables, pieces, tables.gathered(setters)).select(*_PART)
         if tables.input_topic not in stage.reads:  # those of the input are suspects
             wrong = wrong.unionAll(_uncovered(tables, stage).select(*_PART))
-        if wrong.isEmpty():  # speed: what follows finds nothing then
+        if is_empty(wrong):  # speed: what follows finds nothing then
             continue
         found += finding(tables, _CLASS, _SAYS, _each(stage.outputs, wrong), partial(_output, tables))
     return found

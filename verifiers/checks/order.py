@@ -20,6 +20,7 @@ from onceproof.verifiers.evidence import suspects
 from onceproof.verifiers.evidence.check import IDENTITY, IN_ORDER, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
 from onceproof.verifiers.evidence.tables import Tables, over_earlier
+from onceproof.verifiers.spark.frames import is_empty
 
 CLAIM = "in each output partition, the outputs of one source partition are in the order of their inputs"
 _LANE = ["topic", "partition", "source_partition"]
@@ -29,7 +30,7 @@ def _judge(tables: Tables) -> Judged:
     compared = tables.sizes("outputs")
     ordered = [each.name for each in tables.pipeline.sinks if each.ordered]
     mixed = _mixed(suspects.contiguous_ranges(tables).where(F.col("topic").isin(ordered)))
-    if mixed.isEmpty():  # speed: what follows finds nothing then
+    if is_empty(mixed):  # speed: what follows finds nothing then
         return Judged(compared=compared)
     before = F.lag("source_offset").over(Window.partitionBy(*_LANE).orderBy("offset"))
     there = suspects.fitting(tables).join(F.broadcast(mixed), _LANE, "left_semi")  # speed: all others are in order

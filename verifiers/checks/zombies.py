@@ -48,12 +48,12 @@ def _unassigned(tables: Tables) -> list[Reason]:
     """Return a reason if workers committed offsets of a partition that no worker was assigned, by the history."""
     if tables.pipeline.wiring.assignment != "group":
         return []
-    committed = {row["partition"] for row in rows(tables.commits.select("partition").distinct())}
-    owners = tables.commits.where("worker IS NOT NULL").select("partition", *zombie_writes.OWNER).distinct()
+    owners = set(map(tuple, rows(tables.commits.select("partition", *zombie_writes.OWNER).distinct())))
+    committed = {partition for partition, *_ in owners}
     told = {(partition, *owner) for partition, each in zombie_writes.assignments(tables).items() for _, owner in each}
     if missing := sorted(committed - zombie_writes.assignments(tables).keys()):
         says = f"no worker reported that the group assigned it partition {', '.join(map(str, missing))} of the input"
-    elif silent := sorted({(row["partition"], row["worker"], row["incarnation"]) for row in rows(owners)} - told):
+    elif silent := sorted({each for each in owners if each[1] is not None} - told):
         names = ", ".join(f"worker-{worker}.{incarnation} (partition {of})" for of, worker, incarnation in silent)
         says = f"{names} committed offsets without having reported an assignment of the partition"
     else:

@@ -19,7 +19,7 @@ from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.harness.record.tables import LEDGER, parts
 from onceproof.harness.record.transaction_state import Owner
 from onceproof.harness.record.transaction_tracker import TransactionTracker
-from onceproof.verifiers.spark.frames import small
+from onceproof.verifiers.spark.frames import is_empty, small
 
 _COLUMNS = [
     *("topic", "partition", "broker", "first", "last"),
@@ -58,7 +58,7 @@ def places(spark: SparkSession, ledger: Path, inputs: Callable[[], DataFrame]) -
     packed = provenance.packed_place_sql("partition", "offset")
     placed = sent.where("offset IS NOT NULL").selectExpr("number", f"{packed} AS told_0")
     unplaced = sent.where("offset IS NULL").select("number")
-    if unplaced.isEmpty():  # speed
+    if is_empty(unplaced):  # speed
         return placed
     first = inputs().join(F.broadcast(unplaced), "number", "left_semi").groupBy("number")
     return placed.unionAll(first.agg(F.expr(f"min({packed}) AS told_0")))

@@ -22,6 +22,7 @@ from onceproof.harness.record.provenance import parts_sql
 from onceproof.harness.record.tables import INPUTS, OUTPUTS, Table
 from onceproof.verifiers.collect import parquet
 from onceproof.verifiers.spark import jvm
+from onceproof.verifiers.spark.frames import summed
 
 # The digest of the whole record, which is the digest that the observer keeps; `digest` may cover a part of the record,
 # if the workload compares only that. (This is SQL since a Column would belong to the first Spark session of a process.)
@@ -58,8 +59,8 @@ class Shape:
             made += [f"min({value}) AS {least}", f"max({value}) AS {greatest}"]
         for suffix, row in self.hashed.items():
             made += halves(row, suffix)
-        keys = (F.expr(f"{value} AS {name}") for name, (_, value) in self.keys.items())
-        return rows.groupBy(*by, *keys).agg(*map(F.expr, [*made, *more]))
+        keys = (f"{value} AS {name}" for name, (_, value) in self.keys.items())
+        return summed(rows, [*by, *keys], [*made, *more])
 
     def of_summary(self, summary: DataFrame, *by: str) -> DataFrame:
         """Return the same from the rows of a summary."""

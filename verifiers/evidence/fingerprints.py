@@ -21,7 +21,7 @@ from onceproof.verifiers.collect.summaries import ALL_OF_IT as ALL_OF_IT
 from onceproof.verifiers.collect.summaries import output_row as output_row
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import Tables
-from onceproof.verifiers.spark.frames import rows, small
+from onceproof.verifiers.spark.frames import rows, small, summed
 
 SPAN = 64  # the number of offsets in a row of `sightings`, one bit each
 # What replicas must agree on. A batch whose bytes do not have its CRC is a different one.
@@ -164,13 +164,13 @@ def sightings(tables: Tables) -> DataFrame | None:
     """
     if tables.observed is None:
         return None
-    made = aggregates(
+    made = (
         f"bit_or(shiftleft(1L, cast(offset % {SPAN} AS int))) AS seen",
         "count(*) AS records",
         *fingerprint("offset, digest")[1:],
     )
-    lane = "topic", "partition", F.expr(f"offset div {SPAN} AS span"), "at"
-    return tables.reduced(tables.observed.groupBy(*lane).agg(*made))
+    lane = "topic", "partition", f"offset div {SPAN} AS span", "at"
+    return tables.reduced(summed(tables.observed, lane, made))
 
 
 def fingerprint(row: str, suffix: str = "") -> list[str]:

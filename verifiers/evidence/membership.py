@@ -23,6 +23,7 @@ from onceproof.verifiers.evidence import suspects, transaction_logs, visibility
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.fingerprints import contiguous_ranges
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
+from onceproof.verifiers.spark.frames import is_empty
 
 BUCKET = 256  # offsets; ranges of offsets are joined by equal buckets
 
@@ -74,7 +75,7 @@ def _pieces(tables: Tables, outputs: DataFrame, ranges: DataFrame) -> DataFrame:
     ranges = ranges.select(*lane, "shift", "records", "first", "last")
     pieces = ranges.where("records = last - first + 1").drop("records")
     holed = ranges.where("records != last - first + 1").select(*lane, "shift")
-    if not holed.isEmpty():  # speed: what follows adds nothing then
+    if not is_empty(holed):  # speed: what follows adds nothing then
         # Batches of other producers may lie in the holes of such a range, so its outputs are pieces themselves.
         alike = reduce(Column.__and__, (F.col(f"s.{name}").eqNullSafe(F.col(f"h.{name}")) for name in [*lane, "shift"]))
         shifted = outputs.selectExpr(*lane, "offset", "offset - source_offset AS shift")

@@ -19,7 +19,7 @@ from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark import views
-from onceproof.verifiers.spark.frames import rows
+from onceproof.verifiers.spark.frames import rows, summed
 
 _PAYLOAD = [*KEY, "digest", "partition"]
 _NONE = -1  # the offset of an input that the ledger does not have, or of an output without a header
@@ -162,12 +162,8 @@ def _due(tables: Tables) -> dict[tuple[str, int], fingerprints.Fingerprint] | No
         return found
     made = fingerprints.fingerprint(fingerprints.output_row("input.partition", "input.offset"))
     highest = "coalesce(max(input.offset), -1L) AS highest"
-    for each in rows(
-        expected(tables)
-        .where("input.offset IS NOT NULL OR input.least > 0")  # speed: other inputs need not have an output
-        .groupBy("topic", "partition", F.col("input.partition").alias("source"))
-        .agg(*fingerprints.aggregates(*made, highest))
-    ):
+    due = expected(tables).where("input.offset IS NOT NULL OR input.least > 0")  # speed: others need not have an output
+    for each in rows(summed(due, ["topic", "partition", "input.partition AS source"], [*made, highest])):
         if each["highest"] >= tables.positions.get(each["source"], 0):
             return None
         place = each["topic"], each["partition"]

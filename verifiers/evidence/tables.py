@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import pyarrow.parquet as pq
+from pyspark import StorageLevel
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
@@ -39,7 +40,7 @@ from onceproof.harness.record.tables import (
 from onceproof.verifiers.collect.summaries import Shape, observed
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
-from onceproof.verifiers.spark.frames import among, rows, small, unless_empty
+from onceproof.verifiers.spark.frames import among, checkpoint, rows, small, unless_empty
 from onceproof.verifiers.spark.session import SMALL, adapt, in_one_process
 
 _OUTPUTS_OF_A_RANGE = 100  # at least, as a rule: those of a transaction in a partition
@@ -58,6 +59,11 @@ def over_earlier(lane: Sequence[str], order: str) -> str:
 def work(sizes: Mapping[str, int]) -> int:
     """Return the number of records that take a verdict as long as tables with these numbers of rows."""
     return sum(count * (1 if name in ("inputs", "outputs") else _OF_A_BATCH) for name, count in sizes.items())
+
+
+def _of_leaders(batches: DataFrame, partitions: Iterable[PartitionSnapshot]) -> DataFrame:
+    leaders = [f"{each.name}/{each.leader}" for each in partitions]
+    return batches.where(among("concat_ws('/', topic, partition, broker)", leaders))
 
 
 class Tables(Facts):
@@ -189,8 +195,15 @@ class Tables(Facts):
 
     def leader_batches(self, partitions: Iterable[PartitionSnapshot]) -> DataFrame:
         """Return `batches` of the leaders of these partitions."""
-        leaders = [f"{each.name}/{each.leader}" for each in partitions]
-        return self.batches.where(among("concat_ws('/', topic, partition, broker)", leaders))
+        return _of_leaders(self._leaders, partitions)
+
+    @property
+    @cached
+    def _leaders(self) -> DataFrame:
+        """Return what has the batches of all leaders: few of them are read once, for all checks."""
+        if self.many_transactions:  # speed
+            return self.batches
+        return self.gathered(_of_leaders(self.batches, (*self.snapshot.partitions, *(self.snapshot.internal or ()))))
 
     @property
     @cached
@@ -318,19 +331,19 @@ class Tables(Facts):
         kept = self.gathered(frame)
         if self.many_transactions or not self._is_large(frame) or not in_one_process(self.spark):  # speed
             return kept
-        return kept if kept.count() > SMALL else kept.coalesce(1).localCheckpoint(eager=False)  # speed
+        return kept if kept.count() > SMALL else checkpoint(kept.coalesce(1))  # speed
 
     def gathered(self, frame: DataFrame) -> DataFrame:
-        """Keep a frame in memory that is smaller than the outputs.
+        """Keep a frame in memory that is smaller than the outputs; that of many transactions on disk.
 
         One that is made of few rows becomes a single partition, so that grouping, ordering and joining it take one task
         and no exchange, and a checkpoint, so that queries on it do not plan its origin again. Executors of other
         processes may be lost with their part of a checkpoint, which cannot be computed again.
         """
         if self._is_large(frame):  # speed
-            return frame.persist()
+            return frame.persist(StorageLevel.DISK_ONLY) if self.many_transactions else frame.persist()  # speed
         whole = frame.coalesce(1)
-        return whole.localCheckpoint(eager=False) if in_one_process(self.spark) else whole.persist()  # speed
+        return checkpoint(whole) if in_one_process(self.spark) else whole.persist()  # speed
 
     def unless_empty(self, frame: DataFrame) -> DataFrame | None:
         """Return the frame, kept in memory as by `gathered`; None if it has no rows."""

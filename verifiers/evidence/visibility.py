@@ -15,7 +15,7 @@ from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.check import COORDINATOR_LOG
 from onceproof.verifiers.evidence.fingerprints import SPAN
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
-from onceproof.verifiers.spark.frames import small
+from onceproof.verifiers.spark.frames import is_empty, small
 
 # Batches and manifests are joined by buckets of this many offsets, so that a join on a range is one on equal buckets.
 _BUCKET = 4096
@@ -102,14 +102,14 @@ def _near_hidden(tables: Tables, hidden: DataFrame) -> bool:
         "topic", "partition", "first", "last", _buckets("first", "last")
     )
     near = contiguous_ranges.join(tables.hash_join_side(spans), ["topic", "partition", "bucket"])
-    return not near.where("h_first <= last AND first <= h_last").isEmpty()  # speed: the answer may be yes too often
+    return not is_empty(near.where("h_first <= last AND first <= h_last"))  # speed: the answer may be yes too often
 
 
 def _never_committed(tables: Tables) -> list[DataFrame]:
     """Return visible outputs of transactions whose worker never called commit."""
     wrong = given_up(tables)
     ranges = fingerprints.output_ranges(tables)
-    if ranges.join(tables.hash_join_side(wrong), TRANSACTION, "left_semi").isEmpty():  # speed
+    if is_empty(ranges.join(tables.hash_join_side(wrong), TRANSACTION, "left_semi")):  # speed
         return []
     return [tables.outputs.join(F.broadcast(wrong), TRANSACTION, "left_semi")]
 

@@ -16,7 +16,7 @@ from onceproof.harness.record.events import Assigned, Began, Invoked
 from onceproof.harness.record.snapshot import OFFSETS
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
-from onceproof.verifiers.spark.frames import rows, small
+from onceproof.verifiers.spark.frames import is_empty, rows, small
 
 OWNER = ["worker", "incarnation"]
 
@@ -54,6 +54,8 @@ def _by_epoch_of_offsets(tables: Tables) -> DataFrame | None:
     )
     earlier = over_earlier(("log", "producer_id"), "offset")
     late = everything.selectExpr("*", f"max(producer_epoch) {earlier} AS highest").where("producer_epoch < highest")
+    if is_empty(late):  # speed: what follows finds nothing then
+        return None
     return tables.unless_empty(tables.commits.where("fate = 'visible'").join(late.select(*epochs), epochs, "left_semi"))
 
 

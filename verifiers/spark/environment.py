@@ -32,5 +32,6 @@ def of_jvm(*, elsewhere: bool) -> dict[str, str]:
         "SPARK_HOME": str(jars.pyspark()),
         "SPARK_ENV_LOADED": "1",  # else spark-env.sh is executed, which may set any variable
         "PYSPARK_PIN_THREAD": "false",  # else each thread leaves a connection open when it ends
+        "MALLOC_ARENA_MAX": "2",  # else each thread keeps the native memory that it has once needed
         "TZ": "UTC",  # JDBC drivers read times in the zone of the JVM, not in that of the session
     }

@@ -32,7 +32,9 @@ def each_row(frame: DataFrame) -> Iterator[Row]:
 
     PySpark's own `collect` leaves its socket to the garbage collector, which then issues a warning.
     """
-    port, secret, _ = frame._jdf.collectToPython()  # the job is done when this returns; its result is then read
+    queries = _queries(frame)
+    # The job is done when this returns; its result is then read.
+    port, secret, _ = queries.collectToPython(frame._jdf) if queries else frame._jdf.collectToPython()
     answer, connection = local_connect_and_auth(port, secret)
     batches: Any = BatchedSerializer(CPickleSerializer())  # type: ignore[no-untyped-call]
     with closing(connection), closing(answer):
@@ -57,9 +59,34 @@ def columns(frame: DataFrame) -> list[list[Any]]:
     return [list(chain.from_iterable(part.column(i).to_pylist() for part in parts)) for i in range(len(frame.columns))]
 
 
+def _queries(frame: DataFrame) -> Any:
+    """Return the class `Queries`; None in a session of the user's, which does not have it."""
+    return vars(frame.sparkSession._jvm).get("Queries")
+
+
+def checkpoint(frame: DataFrame) -> DataFrame:
+    """Compute a frame, and return it without its origin. Executors must be in the driver's process."""
+    queries = _queries(frame)
+    return DataFrame(queries.keep(frame._jdf), frame.sparkSession) if queries else frame.localCheckpoint()
+
+
+def summed(frame: DataFrame, keys: Iterable[str], aggregates: Iterable[str]) -> DataFrame:
+    """Return aggregates that cannot overflow, by keys. Each of both is one line of Spark SQL."""
+    if not (queries := _queries(frame)):
+        return frame.groupBy(*map(F.expr, keys)).agg(*map(F.expr, aggregates))
+    sums = "\n".join(aggregates).replace("count(*)", "sum(1L)")  # a count tests for overflow in any case
+    return DataFrame(queries.aggregate(frame._jdf, "\n".join(keys), sums), frame.sparkSession)
+
+
+def is_empty(frame: DataFrame) -> bool:
+    """Return whether a frame has no rows. Of a `checkpoint` that is known without a job."""
+    queries = _queries(frame)
+    return bool(queries.isEmpty(frame._jdf)) if queries else frame.isEmpty()
+
+
 def unless_empty(kept: DataFrame) -> DataFrame | None:
     """Return a frame that is kept in memory; None, and it is kept no longer, if it has no rows."""
-    if not kept.isEmpty():
+    if not is_empty(kept):
         return kept
     kept.unpersist()
     return None

@@ -156,6 +156,7 @@ def _remember(jvm: Any) -> None:
     for name in ("col", "expr", "lit"):
         setattr(jvm.functions, name, getattr(jvm.functions, name))
     jvm.PythonUtils.toSeq = jvm.PythonUtils.toSeq
+    jvm.Queries = jvm.onceproof.tables.Queries
 
 
 def lives(spark: SparkSession) -> bool:

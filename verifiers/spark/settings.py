@@ -72,6 +72,7 @@ def _everywhere(few: bool) -> dict[str, str]:
         "spark.api.mode": "classic",
         "spark.submit.deployMode": "client",
         "spark.ui.enabled": "false",
+        "spark.log.level": "WARN",
         "spark.ui.showConsoleProgress": "false",
         # Spark keeps each query with its plan for its user interface, even if the user interface is disabled; a session
         # that gives many verdicts would fill the heap.
