@@ -8,9 +8,9 @@ import base64
 import json
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 from pathlib import Path
 
-import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.dataset as ds
@@ -53,21 +53,32 @@ def of(
         "words": {"no_output": trace.NO_OUTPUT, "no_input": trace.NO_INPUT, "not_covered": trace.NOT_COVERED},
     }
     packer, left_out = zlib.compressobj(4, wbits=_GZIP), []
-    packed = packer.compress(b"{" + _members(data))
+    packed = packer.compress(b"{" + b"".join(_members(data)))
+    room = (BYTES_MAX - _END_BYTES) * 3 // 4  # before Base64
     for name, part in _of_tables(folder, events):
-        if part is not None:
-            more = (tried := packer.copy()).compress(_members(part))
-            if len(packed) + len(more) + len(tried.copy().flush()) <= (BYTES_MAX - _END_BYTES) * 3 // 4:
-                packer, packed = tried, packed + more
-                continue
-        left_out.append(name)
-    end = _members({"left_out": left_out})[:-1] + b"}"
+        tried, more = packer.copy(), packed
+        for piece in _members(part or {}, b","):
+            if len(more := more + tried.compress(piece)) > room:
+                break
+        if part is None or len(more) + len(tried.copy().flush()) > room:
+            left_out.append(name)
+        else:
+            packer, packed = tried, more
+    end = b"".join(_members({"left_out": left_out}, b",")) + b"}"
     return base64.b64encode(packed + packer.compress(end) + packer.flush()).decode()
 
 
-def _members(data: Json) -> bytes:
-    """Return the members of a JSON object, each followed by a comma."""
-    return json.dumps(data, separators=(",", ":"), ensure_ascii=True)[1:-1].encode() + b","
+def _members(data: Json, before: bytes = b"") -> Iterator[bytes]:
+    """Yield the members of a JSON object in pieces. PyArrow writes a column of integers, without an object for each."""
+    for nth, (key, value) in enumerate(data.items()):
+        yield (b"," if nth else before) + json.dumps(str(key)).encode() + b":"
+        if isinstance(value, dict):
+            yield from chain([b"{"], _members(value), [b"}"])
+        elif isinstance(value, pa.ChunkedArray):
+            texts = value.cast(pa.string()).fill_null("null").combine_chunks()
+            yield f"[{pc.binary_join(pa.ListArray.from_arrays([0, len(texts)], texts), ',')[0]}]".encode()
+        else:
+            yield json.dumps(value, separators=(",", ":")).encode()
 
 
 def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
@@ -122,9 +133,9 @@ def _sent(folder: Folder) -> Json:
     hashes = pc.unique(rows["grouping"]).to_pylist()
     keys = [each for each in hashes if each in names]
     return {
-        **{name: _listed(rows[name]) for name in ("number", "partition", "offset")},
-        "acknowledged": _listed(rows["acknowledged"].cast(pa.int8())),
-        "key": _listed(pc.index_in(rows["grouping"], pa.array(keys, rows["grouping"].type))),
+        **{name: rows[name] for name in ("number", "partition", "offset")},
+        "acknowledged": rows["acknowledged"].cast(pa.int8()),
+        "key": pc.index_in(rows["grouping"], pa.array(keys, rows["grouping"].type)),
         "keys": [names[each] for each in keys],
     }
 
@@ -150,22 +161,14 @@ def _outputs(folder: Folder) -> Json:
     place = pc.if_else(outside, topic, pc.binary_join_element_wise(topic, rows["partition"].cast(pa.string()), "/"))
     places, makers = pc.unique(place), pc.unique(rows["told_1"])
     return {
-        "number": _listed(rows["number"]),
-        "place": _listed(pc.index_in(place, places)),
-        "offset": _listed(pc.if_else(outside, None, rows["offset"])),
-        "made": _listed(pc.index_in(rows["told_1"], makers)),
+        "number": rows["number"],
+        "place": pc.index_in(place, places),
+        "offset": pc.if_else(outside, None, rows["offset"]),
+        "made": pc.index_in(rows["told_1"], makers),
         "places": places.to_pylist(),
         "rows": tables,
         "makers": [trace.made_by({"told_1": each}) for each in makers.to_pylist()],
     }
-
-
-def _listed(column: pa.ChunkedArray) -> list[int | None]:
-    """Return a column of integers as a list, which NumPy makes ten times as fast as PyArrow."""
-    found: list[int | None] = column.fill_null(0).to_numpy().tolist()
-    for index in np.flatnonzero(column.is_null().to_numpy()).tolist():
-        found[index] = None
-    return found
 
 
 def _found(folder: Folder) -> list[Json]:

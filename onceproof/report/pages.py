@@ -1,5 +1,6 @@
 """The templates, styles and scripts of the pages that onceproof writes or serves."""
 
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -8,6 +9,7 @@ import jinja2
 FOLDER = Path(__file__).parent / "page"
 
 
+@cache
 def environment(*, autoescape: bool = True, **options: Any) -> jinja2.Environment:
     """Return the environment of the templates, in which a missing value is an error; `options` are Jinja's own."""
     loader = jinja2.FileSystemLoader(FOLDER)

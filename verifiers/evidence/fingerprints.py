@@ -71,12 +71,9 @@ def logs(tables: Tables) -> dict[tuple[str, int, str], Log]:
     )
     length = "greatest(0, least(end, last + 1) - greatest(start, first))"
     fates = (f"sum(CASE WHEN fate = '{fate}' THEN {length} ELSE 0 END) AS {fate}" for fate in FATES)
-    found = rows(
-        tables.batches.join(F.broadcast(pinned), ["topic", "partition"])  # speed: `replicas` filters the batches again
-        .where("last >= start AND first < high")  # speed: as above
-        .groupBy("topic", "partition", "broker")
-        .agg(*aggregates(*fates, *fingerprint(BATCH)))
-    )
+    placed = tables.batches.join(F.broadcast(pinned), ["topic", "partition"])  # speed: `replicas` filters them again
+    judged = placed.where("last >= start AND first < high")  # speed: as above
+    found = rows(summed(judged, ["topic", "partition", "broker"], [*fates, *fingerprint(BATCH)]))
     return {
         (r["topic"], r["partition"], r["broker"]): Log(offsets={fate: r[fate] for fate in FATES}, batches=read(r))
         for r in found
