@@ -8,7 +8,8 @@ from itertools import islice
 from typing import TypeVar, cast
 
 IN_MEMORY = 4_000
-K, V = TypeVar("K"), TypeVar("V")
+K = TypeVar("K")
+V = TypeVar("V")
 
 
 def temporary(owner: object, table: str) -> sqlite3.Connection:

@@ -119,7 +119,7 @@ class ComposeServices(Services):
 
     def running(self) -> int:
         mine = self._engine.containers.list(all=True, filters={"label": f"{LABEL}={self._address.name}"})
-        return sum(container.status == "running" and not container.name.endswith("-wire-1") for container in mine)
+        return sum(container.status == "running" and not str(container.name).endswith("-wire-1") for container in mine)
 
     def exit_code(self, node: str) -> int:
         return int(self.container(node).attrs["State"]["ExitCode"])

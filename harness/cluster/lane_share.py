@@ -15,6 +15,7 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.protocols import Cluster, OnEvent
+from onceproof.harness.cluster.request_proxy import Wire
 from onceproof.harness.cluster.started_cluster import StartedCluster
 from onceproof.harness.model.system import OF_LANES
 
@@ -31,7 +32,8 @@ class LaneShare(Cluster):
         self.spec, self.system = whole.spec, replace(whole.system, capabilities=OF_LANES)
         self.version, self.runtime, self.cleanup_s = whole.version, whole.runtime, whole.cleanup_s
         self.address, self.folder, self.brokers = whole.address, whole.folder, whole.brokers
-        self.proxies, self.wire = whole.proxies.renamed(self._names), None
+        self.proxies = whole.proxies.renamed(self._names)
+        self.wire: Wire | None = None
 
     @property
     def used_up(self) -> bool:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent import futures
 from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
@@ -34,8 +34,9 @@ from onceproof.suite.pending_verdict import PendingVerdict
 if TYPE_CHECKING:
     from onceproof.suite.runner import Job, Runner
 
-_LOOK_AHEAD = 64
-_EVERY_S, _END_DEADLINE_S = 0.1, 90.0
+_LOOK_AHEAD = 200
+_OVERTAKEN = 3  # times the number of runs at a time
+_EVERY_S, _END_DEADLINE_S = 0.2, 90.0
 
 
 @dataclass(eq=False)
@@ -48,6 +49,10 @@ class _Job:
     first: FinishedRun | None = None
     report: Callable[[], None] | None = None
 
+    @cached_property
+    def cluster_key(self) -> str:
+        return self.scenario.cluster.key
+
 
 @dataclass(eq=False)
 class _Site:
@@ -55,6 +60,9 @@ class _Site:
 
     pool: Clusters
     cluster: Cluster | None = None
+
+    def serves(self, job: _Job) -> bool:
+        return self.cluster is not None and not self.cluster.used_up and self.cluster.spec.key == job.cluster_key
 
 
 @dataclass(eq=False)
@@ -109,7 +117,7 @@ class SideBySide:
                 self._unreported.append(self._waiting[-1])
             if not (self._waiting or self._running):
                 return
-            if self._skip_one() or self._start_one(pending):
+            if (self._waiting and self._skipped(self._waiting[0])) or self._start_one(pending):
                 continue
             if self._running:
                 futures.wait([each.result for each in self._running], _EVERY_S, futures.FIRST_COMPLETED)
@@ -145,6 +153,8 @@ class SideBySide:
             self._close_other_sites()
 
     def _close_other_sites(self) -> None:
+        for site in self._sites:
+            site.cluster = None
         with ExitStack() as steps:
             for site in self._sites[1:]:
                 steps.callback(site.pool.close)
@@ -160,14 +170,19 @@ class SideBySide:
         while self._unreported and (last := self._unreported[-1]) in self._waiting and last.first is None:
             self._waiting.remove(self._unreported.pop())
 
-    def _skip_one(self) -> bool:
-        skip = self._skip
-        job = next((each for each in self._waiting if skip and each.first is None and skip(each.scenario)), None)
-        if job is not None:
-            self._waiting.remove(job)
-            self.begun += 1
-            self._report(job, lambda: None)
-        return job is not None
+    def _skipped(self, job: _Job) -> bool:
+        if job.first or not (self._skip and self._skip(job.scenario)):
+            return False
+        self._waiting.remove(job)
+        self.begun += 1
+        self._report(job, lambda: None)
+        return True
+
+    def _candidates(self) -> list[_Job]:
+        """Return the jobs that may start beside others. None overtakes many, or replaces the cluster that they need."""
+        near = [each for each in islice(self._unreported, _OVERTAKEN * self._runner.jobs) if each in self._waiting]
+        wanted = list(dict.fromkeys(each.cluster_key for each in near))[: len(self._sites)]
+        return [each for each in near if each.cluster_key in wanted and self._shares(each)]
 
     def _shares(self, job: _Job) -> bool:
         """Return whether a job may have neighbours. They save no time where one run in four is repeated."""
@@ -178,8 +193,8 @@ class SideBySide:
     def _start_one(self, pending: PendingVerdict) -> bool:
         """Start the first job that has room, unless it would stay the only one. Return whether anything was done."""
         if not self._running:
-            two = len(list(islice(filter(self._shares, self._waiting), 2))) == 2
-            if not self._shares(self._waiting[0]) or not (two or self._is_endless):
+            jobs = self._candidates()
+            if self._waiting[0] not in jobs or not (len(jobs) > 1 or self._is_endless):
                 return False
             if pending.waits:
                 pending.start()
@@ -187,10 +202,11 @@ class SideBySide:
                 return True
         if len(self._on_clusters()) >= self._runner.jobs or any(each.first for each in self._waiting):
             return False
-        for job in filter(self._shares, self._waiting):
-            for site in self._sites:
+        for job in self._candidates():
+            for site in sorted(self._sites, key=lambda each: (not each.serves(job), each.cluster is not None)):
                 if lanes := self._free_lanes(site, job):
-                    self._start(job, site, lanes, pending)
+                    if not self._skipped(job):
+                        self._start(job, site, lanes, pending)
                     return True
         return False
 
@@ -199,7 +215,7 @@ class SideBySide:
 
     def _free_lanes(self, site: _Site, job: _Job) -> Sequence[int]:
         taken = {lane for each in self._on_clusters(site) for lane in each.lanes}
-        if taken and site.cluster and (site.cluster.used_up or site.cluster.spec.key != job.scenario.cluster.key):
+        if taken and not site.serves(job):
             return ()
         wanted = job.scenario.workload.workers if job.need == "lanes" else len(WORKER_LANES)
         free = [each for each in WORKER_LANES if each not in taken]

@@ -1,14 +1,19 @@
 """Runs of an application on the lanes of one cluster: none meets the faults of another, or is blamed for its loss."""
 
+import os
+import signal
+import threading
+
 import pytest
 
+from onceproof import load_scenario
 from onceproof.harness.base import paths
 from onceproof.harness.model import scenario
-from onceproof.harness.record import requests
-from onceproof.suite import battery
+from onceproof.harness.record import requests, results
+from onceproof.suite import battery, sharing
 from onceproof.suite.runner import Runner
 
-pytestmark = pytest.mark.chaos
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
 EXAMPLE = paths.scenarios_dir().parent / "applications" / "confluent-kafka"
 
 
@@ -33,3 +38,22 @@ def test_only_the_plan_that_exposes_a_mistake_is_invalid(chaos_clusters, tmp_pat
     sent = requests.read(ended[-1].run.folder, None)
     assert {each.link.partition("->")[0] for each in sent} == {"lane1", "lane2"}
     assert {each.group for each in sent} == {"", ended[-1].run.names.group}
+
+
+def test_ctrl_c_ends_all_runs_and_leaves_the_cluster_healthy(chaos_clusters, tmp_path):
+    cluster = chaos_clusters.borrow((loaded := load_scenario("copy-rebalances")).cluster)
+    threading.Timer(6, os.kill, (os.getpid(), signal.SIGINT)).start()
+    with pytest.raises(KeyboardInterrupt):
+        Runner(folder=tmp_path, jobs=2, shared_clusters=chaos_clusters).each([(loaded, 1), (loaded, 2)], pytest.fail)
+    assert [results.read(each).headline for each in tmp_path.glob("copy-*/results.json")] == [
+        "unknown: interrupted"
+    ] * 2
+    assert cluster.healthy()
+
+
+def test_a_run_that_hits_a_node_gets_a_second_cluster(chaos_clusters, tmp_path, monkeypatch):
+    monkeypatch.setattr(sharing, "clusters_max", lambda _: 2)
+    ended, jobs = [], [(load_scenario(each), 1) for each in ("copy-rebalances", "copy-broker-killed")]
+    Runner(folder=tmp_path, jobs=2, shared_clusters=chaos_clusters).each(jobs, ended.append, searching=True)
+    assert [each.results.headline for each in ended] == ["valid"] * 2
+    assert [each.run.cluster.folder.exists() for each in ended] == [True, False]

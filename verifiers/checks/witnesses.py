@@ -15,7 +15,7 @@ is not compared.
 import json
 from array import array
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, MutableSequence
+from collections.abc import Iterator, MutableSequence
 from functools import partial
 from heapq import heappop, heappush
 from operator import itemgetter
@@ -55,7 +55,7 @@ def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
         read=lambda worker: pipeline.reads(pipeline.stage_of(worker)),
         emit=lambda worker, event: found.append((worker, event)),
     )
-    due: list[tuple[float, int, int, Callable[[], None]]] = sorted(
+    due: list[tuple[float, int, int, partial[None]]] = sorted(
         (each.at, _START, nth, partial(tracker.started, each.worker, each.incarnation or 1))
         for nth, each in enumerate(tables.events.of(Started))
         if each.source.startswith("worker-")
