@@ -172,7 +172,7 @@ def phantom_of_an_input_of_somebody_else(run: RunData) -> Expected:
     return {"phantom": {place_of(run.insert_output(more, row["offset"], counted=True))}}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input stands in the log a second time, which the ledger does not know; both
     came out."""
@@ -180,7 +180,7 @@ def ledger_mode_input_stored_twice(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
 def ledger_mode_input_of_somebody_else(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input stands in the log of which the ledger knows nothing; it came out."""
     return input_of_somebody_else(run)
@@ -194,7 +194,7 @@ def ledger_mode_input_stored_twice_and_copied_thrice(run: RunData) -> Expected:
     return {"duplicate": {place_of(again), place_of(more)}}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice_and_copied_as_the_second(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the same input again, and its only output names the offset that the ledger does
     not have."""
@@ -202,7 +202,7 @@ def ledger_mode_input_stored_twice_and_copied_as_the_second(run: RunData) -> Exp
     return {}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
 def ledger_mode_input_stored_twice_and_copied_elsewhere(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the same, and that output is in another partition, where the record that it
     names may belong."""
@@ -219,7 +219,7 @@ def _copied_as_the_second(run: RunData) -> Row:
     return again
 
 
-@mutant(ZOMBIE, "ledger", unknown="2 outputs name offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
 def ledger_mode_info_stored_twice(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input that was never acknowledged has two outputs, which name two offsets.
     The log may have it at both."""
@@ -254,7 +254,7 @@ def ledger_mode_offset_not_told_beside_a_changed_output(run: RunData) -> Expecte
     }
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
 def ledger_mode_stored_again_changed(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input may stand in the log a second time with another value, and came out
     as both."""

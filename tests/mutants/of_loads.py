@@ -60,7 +60,7 @@ def input_behind_poison_skipped(run: RunData) -> Expected:
     return lose(run, after)
 
 
-@mutant(APP_EACH)
+@mutant(APP_EACH, alone=True)  # it may have as many outputs as any ordinary input of its pack
 def poison_passed_on_twice(run: RunData) -> Expected:
     """A poison record is in the output twice."""
     row = _poison(run, b"twice")

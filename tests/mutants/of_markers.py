@@ -305,7 +305,9 @@ def overtaken_marker_that_only_its_own_coordinator_repeats(run: RunData) -> Expe
     _one_coordinator(run)
     old = _overtaken(run)
     run._shift("stock", 2, old + 1, 1)
-    run.batches += [{**each, "first": old + 1, "last": old + 1} for each in at(run, "stock", 2, old)]
+    for each in at(run, "stock", 2, old):
+        each["last"] = old  # the shift has let it grow
+        run.batches.append({**each, "first": old + 1, "last": old + 1})
     return {"zombie-write": {("stock", 2, old)}}
 
 

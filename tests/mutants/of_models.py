@@ -234,7 +234,7 @@ def tombstone_of_no_input(run: RunData) -> Expected:
     return {}
 
 
-@mutant(APP_BY_KEY, unknown="inputs are at or above the committed offset")
+@mutant(APP_BY_KEY, unknown="at or above the committed offset, so")
 def last_input_not_processed(run: RunData) -> Expected:
     """Nothing is asserted: the last input of a partition is neither committed nor in a total."""
     last = {row["partition"]: row for row in sorted(run.outputs, key=place_of)}
