@@ -185,7 +185,7 @@ def rows(path: Path, wanted: Any = None) -> Iterator[dict[str, Any]]:
 
     A run writes them in that order, and then only some are in memory at a time.
     """
-    times = (at for part in parts(path, ["at"]) for at in part["at"].to_pylist())
+    times = (at for part in parts(path, ["at"]) for at in part["at"].drop_null().to_pylist())
     ordered = all(before <= after for before, after in pairwise(times))
     for part in parts(path) if ordered else [pq.read_table(path).sort_by("at")]:
         yield from (part if wanted is None else part.filter(wanted)).to_pylist()

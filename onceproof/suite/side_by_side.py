@@ -6,8 +6,6 @@ order of the jobs. Only runs have threads; all else happens in the caller's.
 A run that had neighbours and is not as expected is executed again alone: their load may have caused that.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -16,7 +14,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from itertools import islice
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.progress import Progress
@@ -31,12 +29,23 @@ from onceproof.suite import sharing
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.pending_verdict import PendingVerdict
 
-if TYPE_CHECKING:
-    from onceproof.suite.runner import Job, Runner
-
 _LOOK_AHEAD = 200
 _OVERTAKEN = 3  # times the number of runs at a time
 _EVERY_S, _END_DEADLINE_S = 0.2, 90.0
+
+
+class _Runner(Protocol):
+    """What is used of `Runner`."""
+
+    jobs: int
+    shared_clusters: Clusters | None
+
+    @property
+    def progress(self) -> Progress: ...
+    @property
+    def clusters(self) -> Clusters: ...
+    def may_share(self, scenario: Scenario) -> bool: ...
+    def prepare(self, scenario: Scenario, seed: int, *, cluster: Callable[[], Cluster], progress: Progress) -> Run: ...
 
 
 @dataclass(eq=False)
@@ -83,7 +92,7 @@ class SideBySide:
 
     def __init__(
         self,
-        runner: Runner,
+        runner: _Runner,
         done: Callable[[FinishedRun], None],
         *,
         skip: Callable[[Scenario], bool] | None,
@@ -99,7 +108,9 @@ class SideBySide:
         self._ended = self._repeated = self.begun = 0
         self._is_endless = False
 
-    def alone(self, jobs: Iterable[Job], pending: PendingVerdict, stopped: Callable[[int], bool]) -> Iterator[Job]:
+    def alone(
+        self, jobs: Iterable[tuple[Scenario, int]], pending: PendingVerdict, stopped: Callable[[int], bool]
+    ) -> Iterator[tuple[Scenario, int]]:
         """Execute jobs, and yield each that is to run alone when no other runs. It needs `done` or `not_started`.
 
         `stopped` is asked, with the number of jobs that have begun, whether no further one is to begin.
@@ -128,7 +139,7 @@ class SideBySide:
                 yield job.scenario, job.seed
 
     @property
-    def waiting(self) -> list[Job]:
+    def waiting(self) -> list[tuple[Scenario, int]]:
         """The next jobs."""
         return [(each.scenario, each.seed) for each in self._waiting]
 

@@ -17,7 +17,7 @@ from pyspark.sql import SparkSession
 from onceproof.cli import commands, main
 from onceproof.harness.judge import vacuity
 from onceproof.harness.model import plan
-from onceproof.harness.record import documents, history, results
+from onceproof.harness.record import documents, history, history_file, results
 from onceproof.harness.record.history import Events
 from onceproof.report import report, timeline
 from tests.unit.broken import Broken, Change, Key, broken, drop, edit, ended, no_file, put, relined
@@ -256,7 +256,7 @@ def test_a_seal_that_does_not_fit_is_damage(
 def test_documents_that_are_too_large_are_refused(
     judged: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(history, "_BYTES_MAX", 1_000)
+    monkeypatch.setattr(history_file, "_BYTES_MAX", 1_000)
     status, told = ended(capsys, "verify", judged)
     assert (status, "history.jsonl: " in told, "allowed: at most 1000" in told) == (commands.BAD_INPUT, True, True)
     monkeypatch.setattr(documents, "_BYTES_MAX", 100)

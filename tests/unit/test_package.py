@@ -192,7 +192,9 @@ def test_the_plugin_adds_only_what_has_its_prefix_or_was_released(site: Path, pr
     fixtures = [line.split()[0] for line in added["--fixtures"] if " -- " in line]
     assert sorted(fixtures) == ["chaos", "chaos_cluster", "chaos_clusters", "cluster", "onceproof_clusters"]
     options = [line.split("=")[0].split()[0] for line in added["--help"] if line.startswith("  --")]
-    assert options == [f"--chaos-{each}" for each in ("seed", "kafka", "runtime", "allow-writes", "keep", "runs")]
+    assert options == [
+        f"--chaos-{each}" for each in ("seed", "kafka", "runtime", "allow-writes", "jobs", "keep", "runs")
+    ]
 
 
 def test_a_project_without_chaos_tests_sees_nothing_of_it(site: Path, project: Path) -> None:

@@ -22,18 +22,18 @@ from tests import fresh
     ],
 )
 def test_tasks_and_heap(monkeypatch, cores, gigabytes, master, resolved, heap_mb):
-    monkeypatch.setattr(size, "_cores", lambda: cores)
-    monkeypatch.setattr(size, "_memory_mb", lambda: gigabytes << 10)
+    monkeypatch.setattr(size, "cores", lambda: cores)
+    monkeypatch.setattr(size, "memory_mb", lambda: gigabytes << 10)
     assert (size.resolved(master), size.heap_mb(master)) == (resolved, heap_mb)
 
 
 def test_the_limits_of_a_container(monkeypatch, tmp_path):
     monkeypatch.setattr(size, "_CGROUP", tmp_path)
-    unlimited = size._cores(), size._memory_mb()
+    unlimited = size.cores(), size.memory_mb()
     for cpu, memory, expected in (("max 100000", "max", unlimited), ("50000 100000", str(1 << 30), (1, 1024))):
         (tmp_path / "cpu.max").write_text(cpu + "\n")
         (tmp_path / "memory.max").write_text(memory + "\n")
-        assert (size._cores(), size._memory_mb()) == expected
+        assert (size.cores(), size.memory_mb()) == expected
 
 
 def test_an_archive_that_is_cut_off_is_not_used(tmp_path, monkeypatch):
