@@ -1,6 +1,7 @@
 package onceproof.tables;
 
 import java.io.Serializable;
+import java.lang.reflect.Method;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.Map;
@@ -51,9 +52,22 @@ public final class Queries {
             RDD<InternalRow> rows = PackedRows.unpack(packed, frame.schema().length());
             long count = count(rows);
             COUNTS.put(rows, count);
-            Dataset<Row> kept = Dataset.ofRows(frame.sparkSession(), LogicalRDD$.MODULE$.fromDataset(rows, frame, false));
+            Dataset<Row> kept = Dataset.ofRows(frame.sparkSession(), planOf(rows, frame));
             return count == 0 ? kept.limit(0) : kept;
         });
+    }
+
+    /** The plan that a checkpoint has. The number of flags differs between Spark's releases; all are off for a batch. */
+    private static LogicalPlan planOf(RDD<InternalRow> rows, Dataset<Row> frame) {
+        Method from = Arrays.stream(LogicalRDD$.class.getMethods())
+            .filter(each -> each.getName().equals("fromDataset")).findAny().orElseThrow();
+        Object[] arguments = Arrays.copyOf(new Object[] {rows, frame}, from.getParameterCount());
+        Arrays.fill(arguments, 2, arguments.length, false);
+        try {
+            return (LogicalPlan) from.invoke(LogicalRDD$.MODULE$, arguments);
+        } catch (ReflectiveOperationException error) {
+            throw new IllegalStateException(error);
+        }
     }
 
     public static boolean isEmpty(Dataset<Row> frame) {
