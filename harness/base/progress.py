@@ -76,3 +76,15 @@ class Progress(AbstractContextManager["Progress"]):
             spent = time.monotonic() - self._phase_started
             self.seconds[self._phase] = round(self.seconds.get(self._phase, 0.0) + spent, 1)
             self._phase = ""
+
+
+class NamedProgress(Progress):
+    """The progress of one of several runs. It has no status line, and `whole` prints its lines behind its name."""
+
+    def __init__(self, whole: Progress, name: str) -> None:
+        super().__init__(console=Console(quiet=True, force_terminal=False))
+        self._whole, self._name = whole, name
+
+    def say(self, text: str) -> None:
+        """Print one line."""
+        self._whole.say(f"{self._name}: {text}")

@@ -17,7 +17,7 @@ from itertools import islice
 from typing import Protocol
 
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.base.progress import Progress
+from onceproof.harness.base.progress import NamedProgress, Progress
 from onceproof.harness.cluster.lane_share import WORKER_LANES, LaneShare
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.cluster.protocols import Cluster
@@ -241,8 +241,9 @@ class SideBySide:
             whole = site.cluster
             return LaneShare(whole, lanes) if job.need == "lanes" and isinstance(whole, StartedCluster) else whole
 
+        progress = NamedProgress(self._runner.progress, f"{job.scenario.name}, seed {job.seed}")
         try:
-            run = self._runner.prepare(job.scenario, job.seed, cluster=cluster, progress=Progress(quiet=True))
+            run = self._runner.prepare(job.scenario, job.seed, cluster=cluster, progress=progress)
         except HarnessError:  # alone it is tried again, and reported
             job.need = "machine"
             return
@@ -251,7 +252,6 @@ class SideBySide:
         self.begun += 1
         for each in self._running:
             each.had_neighbours |= len(self._running) > 1
-        self._runner.progress.say(f"{job.scenario.name}, seed {job.seed}: begins; {len(self._on_clusters())} running")
         threading.Thread(target=_execute, args=(running, pending), name=run.folder.name, daemon=True).start()
 
     def _reap(self) -> None:
