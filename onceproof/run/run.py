@@ -142,7 +142,8 @@ class Run:
         def steps() -> None:
             self._record(None)
             if hidden:
-                self._collect_hidden()
+                with self._with_spark():
+                    self._collect_hidden()
 
         with closing(self):
             return self._guarded(steps)
@@ -347,15 +348,17 @@ class Run:
         return results
 
     def _collect_hidden(self) -> None:
-        """Read the hidden records for a finding that asks for them; the finding is valid without them."""
+        """Read the hidden records for a finding that asks for them; the finding is valid without them.
+
+        It must not wait for Spark's turn: the thread of a check calls it while `verify` has that.
+        """
         if not self._on_cluster or (self.folder / "tables" / "hidden.parquet").exists():
             return
         try:
             from onceproof.verifiers.collect.collect import write_hidden
 
             source = source_of(self.context, self.folder)
-            with self._with_spark():
-                write_hidden(self.names.pipeline, source, self.folder, master=self._master)
+            write_hidden(self.names.pipeline, source, self.folder, master=self._master)
         except Exception as error:
             self.progress.say(self._redact(f"the hidden records were not read: {type(error).__name__}: {error}")[:300])
 

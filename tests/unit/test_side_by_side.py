@@ -2,6 +2,7 @@
 
 import threading
 import time
+from contextlib import closing
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -13,6 +14,7 @@ from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import plan, scenario
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.run import failed, spark_warmup
+from onceproof.run.run import Run
 from onceproof.suite import battery, sharing
 from onceproof.suite.runner import Runner
 
@@ -156,3 +158,19 @@ def test_an_interruption_ends_the_other_runs(machine):
 def test_what_a_plan_needs(tmp_path, name, key, need):
     (file := tmp_path / "app.toml").write_text(battery.text(APP, name).replace("[app]\n", f"[app]\n{key}\n"))
     assert sharing.need(scenario.load(file), 1) == need
+
+
+def test_a_check_reads_hidden_records_while_its_verdict_has_spark(tmp_path, monkeypatch):
+    read = []
+
+    def judge(*_, look, **__):
+        (check := threading.Thread(target=look, daemon=True)).start()
+        check.join(5)
+        return list(read)
+
+    monkeypatch.setattr("onceproof.verifiers.judge.judge", judge)
+    monkeypatch.setattr("onceproof.verifiers.collect.collect.write_hidden", lambda *_, **__: read.append("hidden"))
+    monkeypatch.setattr("onceproof.run.run.source_of", lambda *_: None)
+    run = Run(OF_LANES, seed=1, cluster=SimpleNamespace(folder=tmp_path), runs=tmp_path)
+    with closing(run.history):
+        assert run.verify() == ["hidden"]
