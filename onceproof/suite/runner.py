@@ -159,6 +159,7 @@ class Runner:
         except BaseException:
             with suppress(BrokenExecutor):  # Ctrl-C also ends a process that judges
                 self._finish(pending)
+            beside.name_unreported()
             raise
         self._finish(pending, listed if searching else ())
 

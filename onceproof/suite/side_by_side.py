@@ -50,7 +50,7 @@ class _Runner(Protocol):
 
 @dataclass(eq=False)
 class _Job:
-    """`first` is its run beside others, if that is to be confirmed. `report` passes its result on, once it has one."""
+    """`first` is its run in a thread, once that has ended. `report` passes its result on, once it has one."""
 
     scenario: Scenario
     seed: int
@@ -163,6 +163,11 @@ class SideBySide:
         finally:
             self._close_other_sites()
 
+    def name_unreported(self) -> None:
+        """Name the runs that have ended, and whose results still waited for an earlier one's."""
+        for ended in filter(None, (job.first for job in self._unreported)):
+            self._runner.progress.say(f"ended, but not in the summary: {ended.run.folder}: {ended.results.headline}")
+
     def _close_other_sites(self) -> None:
         for site in self._sites:
             site.cluster = None
@@ -258,12 +263,13 @@ class SideBySide:
         for each in [each for each in self._running if each.result.done()]:
             self._running.remove(each)
             job, finished = each.job, replace(each.result.result(), had_neighbours=each.had_neighbours)
+            job.first = finished
             self._ended += 1
             if finished.results.as_expected or not (self._confirm and each.had_neighbours):
                 self._report(job, partial(self._done, finished))
                 continue
             self._runner.progress.say(f"{each.run.folder}: {finished.results.headline}; it is run again alone")
-            job.first, job.need = finished, "machine"
+            job.need = "machine"
             self._waiting.insert(0, job)
             self._repeated += 1
 

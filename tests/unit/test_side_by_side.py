@@ -10,6 +10,7 @@ import pytest
 
 from onceproof import load_scenario
 from onceproof.harness.base import paths
+from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster.pool import Clusters
 from onceproof.harness.model import plan, scenario
 from onceproof.harness.record.results import Finding, Reason
@@ -143,6 +144,19 @@ def test_an_interruption_ends_the_other_runs(machine):
     with pytest.raises(KeyboardInterrupt):
         machine.run(OF_LANES, OF_LANES, then=interrupt)
     assert (machine.interrupted, machine.running) == ([2], {})
+
+
+def test_an_interruption_names_a_finding_that_waited_for_its_turn(machine, monkeypatch):
+    def verdict(seed, _met):
+        if seed == 2:
+            raise KeyboardInterrupt
+        return "invalid" if seed == 3 else "valid"
+
+    said, machine.verdict = [], verdict
+    monkeypatch.setattr(Progress, "say", lambda _, text: said.append(text))
+    with pytest.raises(KeyboardInterrupt):
+        machine.run(OF_LANES, OF_NODES, OF_LANES)
+    assert said[-1] == f"ended, but not in the summary: {machine.folder / 'run'}: invalid: lost"
 
 
 @pytest.mark.parametrize(
