@@ -99,8 +99,10 @@ def steps(
 
 
 def ranges(narrator: TransactionTracker, batches: Path, pinned: Entries) -> dict[str, list[tuple[int, int, int, int]]]:
-    """Call `owners.senders`."""
-    return owners.senders(narrator, batches, map(partition_of, pinned))
+    """Call `owners.senders` for each topic."""
+    partitions = list(map(partition_of, pinned))
+    topics = dict.fromkeys(each.topic for each in partitions)
+    return {topic: found for topic in topics if (found := list(owners.senders(narrator, batches, partitions, topic)))}
 
 
 def read_inputs(spark: SparkSession, bootstrap: str | Connection, context: FaultContext, pinned: Entries) -> DataFrame:

@@ -136,9 +136,9 @@ def _fill(
         if source.tracker:
             counts["batches"] = work.pop("batches")()
             places = owners.places(spark, folder / "ledger", inputs)
-            senders = owners.senders(source.tracker, folder / "tables" / "batches.parquet", partitions)
+            senders = partial(owners.senders, source.tracker, folder / "tables" / "batches.parquet", partitions)
             outputs = {
-                name: owners.named(spark, frame, senders.get(pipeline.location(name), []), places)
+                name: owners.named(spark, frame, senders(pipeline.location(name)), places)
                 for name, frame in outputs.items()
             }
         if full:

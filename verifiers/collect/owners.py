@@ -28,15 +28,15 @@ _COLUMNS = [
 
 
 def senders(
-    tracker: TransactionTracker, batches: Path, partitions: Iterable[PartitionSnapshot]
-) -> dict[str, list[tuple[int, int, int, int]]]:
-    """Return topic (on the cluster) → partition, first and last offset, and `told_1`, of batches with a known sender.
+    tracker: TransactionTracker, batches: Path, partitions: Iterable[PartitionSnapshot], topic: str
+) -> Iterator[tuple[int, int, int, int]]:
+    """Yield partition, first and last offset, and `told_1`, of each batch of a topic that has a known sender.
 
-    `batches` is the table of the run's batches.
+    `batches` is the table of the run's batches, and `topic` a name on the cluster.
     """
     leaders = {each.place: each.leader for each in partitions}
-    found: dict[str, list[tuple[int, int, int, int]]] = {}
-    data = (part.filter(ds.field("control").is_null()) for part in parts(batches, [*_COLUMNS, "control"]))
+    wanted = ds.field("control").is_null() & (ds.field("topic") == topic)
+    data = (part.filter(wanted) for part in parts(batches, [*_COLUMNS, "control"]))
     for row in (row for part in data for row in part.to_pylist()):
         if leaders.get((row["topic"], row["partition"])) != row["broker"]:
             continue
@@ -44,8 +44,7 @@ def senders(
         if by_crc := tracker.batches.get(key):
             # A broker that compresses batches anew, or sets their times, changes their CRC.
             packed = provenance.packed_owner(*by_crc.get(row["crc"], next(iter(by_crc.values()))))
-            found.setdefault(row["topic"], []).append((row["partition"], row["first"], row["last"], packed))
-    return found
+            yield row["partition"], row["first"], row["last"], packed
 
 
 def places(spark: SparkSession, ledger: Path, inputs: Callable[[], DataFrame]) -> DataFrame:
@@ -65,7 +64,7 @@ def places(spark: SparkSession, ledger: Path, inputs: Callable[[], DataFrame]) -
 
 
 def named(
-    spark: SparkSession, outputs: DataFrame, batches: list[tuple[int, int, int, int]], places: DataFrame
+    spark: SparkSession, outputs: DataFrame, batches: Iterable[tuple[int, int, int, int]], places: DataFrame
 ) -> DataFrame:
     """Return the outputs of a topic with `told_0` and `told_1` as if they had the provenance header.
 
