@@ -1,5 +1,6 @@
-"""The TCP ports on which programs of this machine have chosen to listen (proc_net(5))."""
+"""The TCP ports on which programs of this machine listen (proc_net(5))."""
 
+import socket
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,3 +17,13 @@ def chosen_ports() -> set[int]:
             ports = (int(row[1].rpartition(":")[2], 16) for row in rows if row[3] == _LISTEN)
             found |= {each for each in ports if not low <= each <= high}
     return found
+
+
+def refusal(address: str) -> str:
+    """Return why HOST:PORT accepts no connection within a second; empty if it accepts one."""
+    host, _, port = address.partition(":")
+    try:
+        socket.create_connection((host, int(port)), timeout=1).close()
+    except OSError as error:
+        return str(error)
+    return ""

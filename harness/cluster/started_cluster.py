@@ -4,7 +4,6 @@
 
 import json
 import re
-import socket
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -17,6 +16,7 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.listening import refusal
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster import disks, formatted, topology
 from onceproof.harness.cluster.addresses import Address
@@ -35,7 +35,6 @@ _UP_DEADLINE_S = 90
 _SLOW_START_S = 30  # until then the logs are not read for progress, which takes time from the nodes
 _LOGGER = re.compile(rb"\(([\w.$]+)\)$", re.MULTILINE)  # at the end of a line of a node's log
 _STACK = ("\tat ", "\t... ")  # how lines of Java's stack traces begin
-_CONNECT_S = 1.0
 # What a scenario's own list of listeners may lack, since those of release 0.2.0 did not have it.
 _OPTIONAL_LISTENERS = {f"LANE{lane}": 9200 + lane for lane in topology.SPARE_LANES} | {"DIRECT": 9220}
 _RUNTIMES: dict[str, Callable[[ClusterSpec, Address, Path], Services]] = {
@@ -77,7 +76,7 @@ class StartedCluster(Cluster, Nodes, Database):
     def reading(self) -> Connection:
         """Return the connection to the brokers themselves if they accept it, which a firewall may prevent."""
         direct = self._services.direct() if self.spec.usual_listeners else []
-        if direct and all(map(_accepts, direct)):
+        if direct and not any(map(refusal, direct)):
             return Connection(bootstrap=",".join(direct))
         return self.connection(topology.OBSERVER_LANE)
 
@@ -278,13 +277,6 @@ class StartedCluster(Cluster, Nodes, Database):
     def make_room(self) -> None:
         for broker in self.log_dirs():
             disks.make_room(self.folder / "data" / broker)
-
-
-def _accepts(address: str) -> bool:
-    host, _, port = address.partition(":")
-    with suppress(OSError), socket.create_connection((host, int(port)), timeout=_CONNECT_S):
-        return True
-    return False
 
 
 def _with_all_listeners(settings: Mapping[str, object]) -> dict[str, str]:

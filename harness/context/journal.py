@@ -18,17 +18,13 @@ from pathlib import Path
 from pickle import dumps, loads
 from typing import Any
 
-import pyarrow as pa
-import pyarrow.parquet as pq
-
 from onceproof.harness.base import spilled
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import topology
 from onceproof.harness.record import apis
-from onceproof.harness.record.tables import REQUESTS
+from onceproof.harness.record.tables import REQUESTS, write_rows
 
 _ASKED_MAX = 3
-_ROWS_AT_ONCE = 8_192
 _REPORTED = ("request", "response")
 # What the request proxy reports of a request that waits at a phase of its transaction.
 AT_PHASES = ("stopped", "went-on")
@@ -72,13 +68,9 @@ class Journal:
         """
         if self._error:
             raise HarnessError(f"the requests could not be kept in a temporary file (TMPDIR): {self._error}")
-        count = 0
-        with self._lock, pq.ParquetWriter(target, REQUESTS.arrow) as table:
+        with self._lock:
             rows = self._rows.execute("SELECT request, answered, response FROM requests ORDER BY at, rowid")
-            while part := rows.fetchmany(_ROWS_AT_ONCE):
-                table.write_table(pa.Table.from_pylist([_row(names, *each) for each in part], REQUESTS.arrow))
-                count += len(part)
-        return count
+            return write_rows((_row(names, *each) for each in rows), REQUESTS, target)
 
 
 def is_answered(request: Mapping[str, Any]) -> bool:

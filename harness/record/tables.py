@@ -13,7 +13,7 @@ an input is its partition index (`harness/model/pipeline.py`).
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import cached_property
-from itertools import chain
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +27,7 @@ from onceproof.harness.record import documents
 SCHEMA_VERSION = 9
 READ_AS_THEY_ARE = (7, 8, SCHEMA_VERSION)  # each version has further columns, which are null in older tables
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
+_ROWS_WRITTEN_AT_ONCE = 8_192
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
 _CONTENTS = "array<struct<offset:bigint,key:binary,digest:bigint>>"
 _ARROW = {
@@ -202,3 +203,13 @@ def parts(path: Path, columns: list[str] | None = None) -> Iterator[pa.Table]:
         with pq.ParquetFile(each) as file:
             for batch in file.iter_batches(4096, columns=columns, use_threads=False):
                 yield pa.Table.from_batches([batch])
+
+
+def write_rows(rows: Iterable[Mapping[str, Any]], table: Table, target: Path) -> int:
+    """Write rows as a Parquet file, some thousands at a time; return their number."""
+    count, left = 0, iter(rows)
+    with pq.ParquetWriter(target, table.arrow) as writer:
+        while some := list(islice(left, _ROWS_WRITTEN_AT_ONCE)):
+            writer.write_table(pa.Table.from_pylist(some, table.arrow))
+            count += len(some)
+    return count

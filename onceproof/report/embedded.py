@@ -96,7 +96,7 @@ def _of_tables(path: Path, events: Events) -> Iterator[tuple[str, Json | None]]:
         if each in folder.pipeline.sources or (each.first_index and each.name in folder.pipeline.read_topics)
     )
     rows, indexes = folder.snapshot.rows, [[each.name, each.first_index] for each in read]
-    yield "the names of the inputs", {"ids": {}, "indexes": indexes}
+    yield "the names of the inputs", {"indexes": indexes}
     yield "the transactional ids", {"ids": _ids(folder)} if rows.states < _STATES_MAX else None
     if rows.batches + rows.commits + len(folder.events) < _FACTS_MAX:
         told = facts.of(folder, observed=rows.outputs < ROWS_MAX)

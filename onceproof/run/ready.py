@@ -2,7 +2,6 @@
 
 import json
 import re
-import socket
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -11,6 +10,7 @@ from pathlib import Path
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
+from onceproof.harness.base.listening import refusal
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin import Admin, AdminError
 from onceproof.harness.context import aged_topics
@@ -204,7 +204,7 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
             awaited, missing = f"to print a line that matches {what!r}", partial(_not_printed, context, worker, what)
         else:
             port = int(what) + worker
-            awaited, missing = f"to accept connections on port {port}", partial(_refusal, port)
+            awaited, missing = f"to accept connections on port {port}", partial(refusal, f"127.0.0.1:{port}")
         try:
             awaited, deadline_s = f"worker-{worker} {awaited}", partial(_start_deadline_s, context)
             until_none(awaited, missing, deadline_s=deadline_s, abort=context.workers.failures.check_started)
@@ -223,14 +223,6 @@ def _not_printed(context: FaultContext, worker: int, pattern: str) -> str:
         pattern, context.workers.incarnations.process(worker).log.read_text(errors="replace"), re.MULTILINE
     )
     return "" if found else "no such line"
-
-
-def _refusal(port: int) -> str:
-    try:
-        socket.create_connection(("127.0.0.1", port), timeout=1).close()
-    except OSError as error:
-        return str(error)
-    return ""
 
 
 def _not_ready(context: FaultContext, error: DeadlineError) -> WorkloadError:

@@ -7,9 +7,8 @@ from typing import Any
 from pyspark.sql import DataFrame, SparkSession
 
 from onceproof.harness.model.pipeline import Sink
-from onceproof.harness.record.tables import CALLS, Table
+from onceproof.harness.record.tables import CALLS, Table, write_rows
 from onceproof.verifiers.collect import file_rows
-from onceproof.verifiers.collect.parquet import write_rows
 from onceproof.verifiers.collect.source import RunSource
 
 _ROWS = Table("rows", {"offset": "bigint", "key": "binary", "value": "binary", "header": "binary"})

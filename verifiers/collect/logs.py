@@ -11,7 +11,7 @@ from pyspark.sql import SparkSession
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record.snapshot import AS_WRITTEN, COORDINATORS, OFFSETS, InternalSnapshot, PartitionSnapshot
-from onceproof.harness.record.tables import AT_REST, COMMITS
+from onceproof.harness.record.tables import AT_REST, COMMITS, write_rows
 from onceproof.verifiers.collect import (
     commits,
     copied_logs,
@@ -22,7 +22,7 @@ from onceproof.verifiers.collect import (
     segments,
     states,
 )
-from onceproof.verifiers.collect.parquet import write, write_rows
+from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
 

@@ -1,23 +1,19 @@
-"""Write tables as Parquet files: frames by Spark's tasks, and rows that the driver reads.
+"""Write frames as Parquet files.
 
 Spark's writer passes each value through several layers. So in one process `TableWriter.java` writes a column at a time,
 and summarises the rows in the same pass. Executors elsewhere use Spark's writer.
 """
 
 import shutil
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import islice
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-import pyarrow as pa
 import pyarrow.parquet as pq
 from pyspark.sql import DataFrame
 
-from onceproof.harness.record.tables import Table
 from onceproof.verifiers.spark.session import in_one_process
 
-_ROWS_AT_ONCE = 20_000
 _WHOLE = "_SUCCESS"
 _FLAT = ("bigint", "int", "smallint", "boolean", "string", "binary")
 # Version 2 pages store offsets and numbers as differences, in so few bytes that compression gains nothing. A dictionary
@@ -56,13 +52,3 @@ def whole(target: Path) -> bool:
 def direct(frame: DataFrame) -> bool:
     """Return whether `TableWriter.java` can write a frame, in a fraction of the time of Spark's own writer."""
     return in_one_process(frame.sparkSession) and all(kind in _FLAT for _, kind in frame.dtypes)
-
-
-def write_rows(rows: Iterable[Mapping[str, Any]], table: Table, target: Path) -> int:
-    """Write rows as a Parquet file, some thousands at a time; return their number."""
-    count, left = 0, iter(rows)
-    with pq.ParquetWriter(target, table.arrow) as writer:
-        while some := list(islice(left, _ROWS_AT_ONCE)):
-            writer.write_table(pa.Table.from_pylist(some, table.arrow))
-            count += len(some)
-    return count

@@ -85,6 +85,7 @@ NAMES: dict[str, dict[str, str]] = {
     "verifiers.collect.internal": _from("compat.transaction_log", "records"),
     "verifiers.collect.logs": _from("compat.collector", "readable", "steps"),
     "verifiers.collect.owners": _from("compat.collector", "ranges"),
+    "verifiers.collect.parquet": _from("harness.record.tables", "write_rows"),
     "verifiers.collect.records": _from("compat.collector", "read_inputs", "read_outputs", "positions", "stored"),
     "verifiers.collect.schemas": {"collect": "compat.collector:collect_schemas"},
     "verifiers.collect.segments": _from("compat.collector", "read_with_ends"),
