@@ -139,7 +139,7 @@ class WorkloadSpec(Strict):
       version of `librdkafka` is the number of the confluent-kafka release that contains it. Without a version, it is
       the one that comes with onceproof.
     - `workers`: the number of worker processes; a workload with an intermediate topic needs at least two.
-    - `records`: the minimum number of inputs. The generator continues at its rate until the last fault is healed. A run
+    - `records`: the minimum number of inputs. The generator continues until the last fault is healed. A run
       with fewer acknowledged inputs is vacuous. Beyond this number it slows down while an application lags.
     - `records_per_s`: the number of inputs that the generator sends per second.
     - `record_bytes`: the size of an input's value, in bytes.
