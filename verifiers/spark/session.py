@@ -149,7 +149,7 @@ def _remember(jvm: Any) -> None:
 
     The JVM searches all of its jars for some of these names.
     """
-    for name in ("functions", "PythonUtils", "PythonSQLUtils"):
+    for name in ("functions", "PythonUtils", "PythonSQLUtils", "java", "org", "py4j", "onceproof"):
         setattr(jvm, name, getattr(jvm, name))
     for name in ("sql.functions", "sql.classic.SparkSession", "storage.StorageLevel", "sql.expressions.Window"):
         setattr(jvm, f"org.apache.spark.{name}", getattr(jvm, f"org.apache.spark.{name}"))

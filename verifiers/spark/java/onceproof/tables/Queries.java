@@ -24,6 +24,7 @@ import org.apache.spark.sql.execution.LogicalRDD$;
 import org.apache.spark.sql.execution.SQLExecution;
 import org.apache.spark.sql.execution.datasources.LogicalRelation;
 import org.apache.spark.sql.internal.SQLConf;
+import org.apache.spark.util.CallSite;
 
 import scala.collection.Iterator;
 import scala.jdk.javaapi.CollectionConverters;
@@ -112,6 +113,7 @@ public final class Queries {
             conf.setConfString("spark.sql.constraintPropagation.enabled", "false");
             context.setLocalProperty(FACTORY, "NO_CODEGEN"); // for the tasks
         }
+        context.setCallSite(new CallSite("onceproof", "")); // otherwise each RDD parses a stack trace for its name
         try {
             return frame.sparkSession().withActive(() ->
                 SQLConf.withExistingConf(conf, () -> SQLExecution.withSQLConfPropagated(frame.sparkSession(), action::get)));
