@@ -42,7 +42,7 @@ class Progress(AbstractContextManager["Progress"]):
 
     def say(self, text: str) -> None:
         """Print one line, preceded by the seconds since the start, without the control characters of the text."""
-        self._console.print(f"{time.monotonic() - self._started:6.1f} s  {shown(text)}", markup=False)
+        self._console.print(f"{time.monotonic() - self._started:6.1f} s  {shown(text)}", markup=False, soft_wrap=True)
 
     def live(self, text: str) -> None:
         """Show current figures in the status line; without a terminal, do nothing."""
