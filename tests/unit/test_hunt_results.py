@@ -201,7 +201,9 @@ def test_only_the_folders_of_examples_and_of_new_results_stay(runs):
     for name in ("late-end", "cut-off"):
         shutil.copytree(runs / name, runs / f"{name}-again")
     names = ["late-end", "cut-off", "cut-off-again", "late-end-again", "upgrade"]
+    (runs / "latest").symlink_to("upgrade")
     search.remove_folders(hunt := hunted(runs, *names), runs)
+    assert not (runs / "latest").is_symlink()
     assert [each for each in names if (runs / each).exists()] == names[:3]
     assert [each.folder for each in hunt.runs] == [*names[:3], "", ""]
 

@@ -125,3 +125,5 @@ def remove_folders(hunt: Hunt, folder: Path) -> None:
         if run.folder and explained and run.folder not in examples:
             shutil.rmtree(folder / run.folder, ignore_errors=True)
             run.folder = ""
+    if not (folder / "latest").exists():  # the link may have led to one of them
+        (folder / "latest").unlink(missing_ok=True)
