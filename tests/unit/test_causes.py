@@ -133,6 +133,28 @@ def test_a_transaction_is_committed_after_a_failed_send(tmp_path):
     assert cause.name == "commit-after-failed-send" and "5 records" in cause.says and "MESSAGE_TOO_LARGE" in cause.says
 
 
+@pytest.mark.parametrize(("asked", "cause"), [(True, "write-not-awaited"), (False, None)])
+def test_a_commit_that_the_application_never_sent_is_not_its_mistake(tmp_path, asked, cause):
+    run = begun()
+    run.produce(range(10, 15))
+    run.produce(range(15, 20), error=TOO_LARGE, answered=False)
+    run.transaction((), offset=20)
+    if not asked:
+        run.requests.pop()
+    run.end(0)
+    run.start(0)
+    run.transaction(range(20, 30), offset=30)
+    assert name(run.cause(tmp_path, "lost", range(15, 20))) == cause
+
+
+def test_an_abort_of_an_acknowledged_commit_needs_no_rewind(tmp_path):
+    run = begun()
+    run.transaction(range(10, 20), offset=20)
+    run.batches[-1]["fate"] = "aborted"
+    run.transaction(range(20, 30), offset=30)
+    assert run.cause(tmp_path, "lost", range(10, 20)) is None
+
+
 def test_a_failed_send_that_was_repeated_is_no_cause(tmp_path):
     run = begun()
     run.produce(range(11, 20), error=TOO_LARGE)

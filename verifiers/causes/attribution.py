@@ -17,7 +17,7 @@ from onceproof.harness.judge import power_failures
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
 from onceproof.verifiers.causes import ahead, symptoms
-from onceproof.verifiers.causes.clients import Commit
+from onceproof.verifiers.causes.clients import Batch, Commit
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.mistakes import (
     commit_ahead,
@@ -194,8 +194,16 @@ def _symptoms(run: Run, finding: Finding) -> tuple[Sequence[tuple[Symptom, int]]
     return [(each, each.inputs) for each in dict.fromkeys([*sampled, *candidates])], True
 
 
+def _requests(symptom: Symptom) -> Sequence[Batch | Commit | None]:
+    if isinstance(symptom, Surplus):
+        return symptom.copies
+    return [symptom.commit] if isinstance(symptom, Gap) else [symptom.batch, symptom.commit]
+
+
 def _episodes(run: Run, symptom: Symptom) -> Iterator[tuple[Mistake, Episode]]:
     """Yield each mistake that explains a symptom, with its episode."""
+    if any(each and each.transaction and each.transaction.overruled for each in _requests(symptom)):
+        return
     for mistake in MISTAKES:
         if isinstance(symptom, Surplus):
             episode = (mistake.surplus if symptom.copies else mistake.rows)(run, symptom)

@@ -21,12 +21,15 @@ from onceproof.verifiers.evidence.facts import Facts
 class ClientTransaction(transactions.Transaction):
     """A transaction with what was sent in it. `offsets` has those that were refused too.
 
-    `committed` is what the log shows (`log.py`); without a batch in the log, what the coordinator answered.
+    `committed` is what the log shows (`log.py`); without a batch in the log, what the coordinator answered. It is
+    `overruled` if a batch is visible although no commit was sent, or hidden although one was acknowledged. A late
+    EndTxn or marker does that, and it is no mistake of the application.
     """
 
     batches: list["Batch"] = field(default_factory=list)
     offsets: dict[int, int] = field(default_factory=dict)
     committed: bool = False
+    overruled: bool = False
 
 
 @dataclass(eq=False, kw_only=True, slots=True)

@@ -101,7 +101,7 @@ class RequestEffects:
                 batch = self._batches[number]
                 appended.add((*place, batch.crc))
                 if batch.transaction:
-                    batch.transaction.committed = row["fate"] == "visible"
+                    _note_fate(batch.transaction, visible=row["fate"] == "visible")
         for number, batch in enumerate(self._batches):
             if batch.appended and batch.offset is not None:  # a call of a service
                 self._ranges.setdefault((batch.topic, 0), []).append((batch.offset, batch.offset, number))
@@ -125,6 +125,11 @@ class RequestEffects:
 
     def _table(self, name: str) -> Path:
         return self._facts.folder / "tables" / f"{name}.parquet"
+
+
+def _note_fate(transaction: ClientTransaction, *, visible: bool) -> None:
+    transaction.committed, commits = visible, transaction.commits
+    transaction.overruled |= not commits if visible else any(each.error == 0 for each in commits)
 
 
 def rows(table: pa.Table) -> Iterator[dict[str, Any]]:
