@@ -1,5 +1,6 @@
 """The models of a scenario's tables that other modules use, too: cluster, workload, faults and random faults."""
 
+import json
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, Literal, get_args
 
@@ -95,7 +96,8 @@ class ClusterSpec(Strict):
     @property
     def key(self) -> str:
         """What is equal for tables that one cluster can serve. A run ages the epochs of its own ids itself."""
-        return self.model_copy(update={"aged": tuple(each for each in self.aged if each != "epochs")}).model_dump_json()
+        aged = sorted(set(self.aged) - {"epochs"})
+        return json.dumps(self.model_dump(mode="json") | {"aged": aged}, sort_keys=True)
 
     @property
     def usual_listeners(self) -> bool:
