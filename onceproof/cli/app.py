@@ -53,6 +53,7 @@ def print_level(results: Results) -> None:
         return
     commands.say(f"level {results.level}")
     commands.table(("class", "how far it was judged"), sorted(results.classes.items()))
+    commands.say("`proved` means that this run would have shown every anomaly of that class.")
     if results.level in _MISSING:
         commands.say(_MISSING[results.level])
     for said in (results.findings, results.reasons):
