@@ -369,7 +369,7 @@ def test_what_an_application_wrote_is_named_by_its_requests(tmp_path: Path, monk
     named: list[Any] = []
     read: list[None] = []
     monkeypatch.setattr(records, "inputs", lambda *_: read.append(None))
-    monkeypatch.setattr(owners, "named", lambda *about: named.append(about[2]))
+    monkeypatch.setattr(owners, "named", lambda *about: named.append(list(about[2])))
     monkeypatch.setattr(owners, "places", lambda *_: None)
     still = StillRun()
     still.with_logs(tmp_path / "data")
