@@ -33,7 +33,7 @@ def add(subcommands: Any) -> None:
         nargs="?",
         const=Path("runs"),
         metavar="FOLDER",
-        help="list the runs in this folder, or in runs/, with their verdicts; with --page: include their times",
+        help="without WORD: list the runs in this folder (runs/) with their verdicts; with --page: include their times",
     )
     listing.set_defaults(command=list_all)
     runs = subcommands.add_parser("runs", help="list the runs of a folder with their verdicts")
