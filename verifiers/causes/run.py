@@ -56,7 +56,7 @@ class Run:
 
     @cached_property
     def aborted(self) -> list[ClientTransaction]:
-        """The transactions that were not committed, in the order of their beginnings."""
+        """The transactions that were neither committed nor overruled, in the order of their beginnings."""
         return [each for each in self.clients.transactions if not (each.committed or each.overruled)]
 
     @cached_property
