@@ -54,8 +54,11 @@ def read(spark: SparkSession, url: str, table: str) -> DataFrame:
         frame = _load(spark, url, f"(SELECT 0 AS {_PARTITION}, * FROM {found.sql}) AS source")
     kinds = dict(frame.drop(_PARTITION).dtypes)
     key = "NULL" if "key" not in kinds else "key" if kinds["key"] == "binary" else "cast(key AS string)"
-    value = _object(kinds, {name for name, kind in types.items() if kind in _DOCUMENTS}).cast("binary").alias("value")
-    return frame.select(_PARTITION, F.expr(key).cast("binary").alias("key"), value).selectExpr(
+    value = _object(kinds, {name for name, kind in types.items() if kind in _DOCUMENTS})
+    parts = [F.expr(key).cast("binary"), value.cast("binary")]
+    if not types:  # Spark reads only the columns that a query needs, so key and value must need that first one
+        parts = [F.concat(F.expr(f"cast(space(cast({_PARTITION} AS int)) AS binary)"), each) for each in parts]
+    return frame.select(_PARTITION, parts[0].alias("key"), parts[1].alias("value")).selectExpr(
         f"cast({_PARTITION} AS int) AS partition",
         "cast(row_number() OVER (ORDER BY value) - 1 AS bigint) AS offset",
         "key",
