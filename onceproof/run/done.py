@@ -125,7 +125,11 @@ class _GroupLag:
             )
         if not (tracker.profile.usual_interval_s or self._loaded_s() > _FIRST_COMMIT_S) or not pipeline.identified:
             return
-        if self.last_written():
+        try:
+            written = self.last_written()
+        except Exception:  # as in `until`, such as for a table that does not exist yet
+            written = False
+        if written:
             raise NotCommitted(
                 f"the application has written the outputs of its last inputs, but does not commit them: group {group} "
                 f"has stayed {counted(sum(self._lags.values()), 'record')} behind on "
@@ -134,11 +138,8 @@ class _GroupLag:
         self._since = time.monotonic()
 
     def last_written(self) -> bool:
-        """Return whether the last input of each partition has its outputs."""
-        try:
-            return self._sentinel.reached()
-        except Exception:  # as in `until`, such as for a table that does not exist yet
-            return False
+        """Return whether the last input of each partition has its outputs. Raises if they cannot be read."""
+        return self._sentinel.reached()
 
     @cached_property
     def _sentinel(self) -> "Sentinel":

@@ -68,7 +68,8 @@ class Quiet:
 def wait(context: FaultContext, quiet: Quiet, last_written: Callable[[], bool], *, deadline_s: Seconds) -> None:
     """Wait for the outputs of an application whose group has no lag. Raises DeadlineError if they go on growing.
 
-    `last_written` returns whether the last input of each partition has its outputs, which takes a query.
+    `last_written` returns whether the last input of each partition has its outputs, which takes a query. If it raises,
+    it is asked again.
     """
     pipeline, events = context.names.pipeline, context.history.events()
     if pipeline.commits_in_transactions and pipeline.judged == pipeline.compared:
@@ -76,6 +77,7 @@ def wait(context: FaultContext, quiet: Quiet, last_written: Callable[[], bool], 
     inputs, pause_s = _ordinary_inputs(pipeline, events), longest_pause_s(events)
     stored = _may_be_stored(context)
     last_missing_s, complete = _LAST_MISSING_S if stored else _TOO_FEW_S, dict[str, bool]()
+    unread: dict[str, str] = {}  # sizes → why the last query has failed
 
     def remaining() -> str:
         quiet_s = quiet.quiet_s()
@@ -86,12 +88,17 @@ def wait(context: FaultContext, quiet: Quiet, last_written: Callable[[], bool], 
             return ""
         if quiet_s < (margin_s or _ENOUGH_S) + 2 * pause_s:
             return sizes
-        if pipeline.identified and sizes not in complete:
-            complete[sizes] = last_written()
+        if pipeline.identified and (sizes not in complete or unread.pop(sizes, "")):
+            try:
+                complete[sizes] = last_written()
+            except Exception as error:  # quoted below if it lasts
+                complete[sizes], unread[sizes] = False, " ".join(f"{type(error).__name__}: {error}".split())[:400]
         return "" if complete.get(sizes, True) or quiet_s >= last_missing_s else sizes
 
     until_none("the outputs to come to rest", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
-    if stored and not complete.get(quiet.says, True):
+    if stored and (why := unread.get(quiet.says)):
+        context.note(Stalled(reason=f"the outputs cannot be read {last_missing_s:g} s after lag 0: {why}"))
+    elif stored and not complete.get(quiet.says, True):
         later = 'if the application keeps inputs and writes them later, say by = "sentinel" in [done]'
         context.note(Stalled(reason=f"the last inputs have no outputs {last_missing_s:g} s after lag 0; {later}"))
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from onceproof.harness.record.events import ClusterSample, FaultBegins, Finished
+from onceproof.harness.record.events import ClusterSample, FaultBegins, Finished, Stalled
 from onceproof.harness.record.history import Events
 from onceproof.run import rest
 from tests.unit.still_cluster import StillContext
@@ -54,3 +54,27 @@ def test_a_relay_with_duplicates_is_not_stopped_at_the_right_number(app, sizes, 
     quiet = rest.Quiet(still.context, 0.0, tmp_path, "local[*]")
     rest.wait(still.context, quiet, lambda: True, deadline_s=30)
     assert quiet.sizes == {"a": last}
+
+
+@pytest.mark.parametrize(
+    ("answers", "reasons"),
+    [
+        ([True], []),
+        ([False], ["the last inputs have no outputs 1 s after lag 0"]),
+        ([], ["the outputs cannot be read 1 s after lag 0: OSError: database is locked"]),
+    ],
+)
+def test_a_query_that_fails_does_not_mean_that_outputs_are_missing(answers, reasons, monkeypatch, tmp_path):
+    still = StillContext(app={"command": ["true", "{state}"], "transactional": False}, outputs={"a": BY_KEY})
+    monkeypatch.setattr(rest.written, "size", lambda *_: 100)
+    monkeypatch.setattr(rest, "_ENOUGH_S", 0.0)
+    monkeypatch.setattr(rest, "_LAST_MISSING_S", 1.0)
+    queries = iter([None, *answers])
+
+    def last_written():
+        if (answer := next(queries, None)) is None:
+            raise OSError("database is locked")
+        return answer
+
+    rest.wait(still.context, rest.Quiet(still.context, 0.0, tmp_path, "local[*]"), last_written, deadline_s=30)
+    assert [each.reason.split(";")[0] for each in still.noted if isinstance(each, Stalled)] == reasons
