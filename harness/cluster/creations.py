@@ -10,14 +10,17 @@ not recorded is deleted only if a run has generated its name.
 
 import json
 import re
+import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from onceproof.harness.base.deadlines import Deadline
 from onceproof.harness.cluster.admin import Admin, AdminError
 
 _NONE = "none"  # no topic has this id
 _GENERATED = re.compile(r"op-[0-9a-f]{8}-[0-9]+-")
+_EMPTY_DEADLINE_S = 50.0  # a member that was killed while it joined counts until its session ends, by default for 45 s
 
 
 class Creations:
@@ -69,7 +72,7 @@ class Creations:
         for group in sorted(groups & admin.groups()):
             try:
                 with _unless("GroupIdNotFound"):  # it has lost its offsets with the topics
-                    admin.delete_group(group, with_members=bool(_GENERATED.match(group)))
+                    _delete_group(admin, group)
                     deleted.append(f"group {group}")
             except AdminError:
                 busy.append(group)
@@ -77,6 +80,20 @@ class Creations:
         if busy:
             self.add({}, busy)
         return deleted, left + [f"group {each}" for each in busy]
+
+
+def _delete_group(admin: Admin, group: str) -> None:
+    """Delete a group; if a run has generated its name, with its members. Raises AdminError with the last refusal.
+
+    A group that loses its members in a rebalance is not empty until that rebalance ends.
+    """
+    generated, deadline = bool(_GENERATED.match(group)), Deadline(_EMPTY_DEADLINE_S)
+    while generated and deadline.left_s() > 0:
+        with _unless("GroupNotEmpty"):
+            admin.delete_group(group)
+            return
+        time.sleep(0.5)
+    admin.delete_group(group, with_members=generated)
 
 
 @contextmanager

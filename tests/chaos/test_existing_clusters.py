@@ -20,6 +20,7 @@ import onceproof
 from onceproof.cli import main
 from onceproof.harness.base import host, paths
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.cluster.creations import Creations
 from onceproof.harness.codecs import registry_client
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
@@ -357,3 +358,16 @@ def test_a_battery_on_four_brokers_and_what_a_killed_one_leaves(tmp_path, tmp_pa
         assert status == 0 and "- roll-brokers: it acts on a node" in page, page
         until("the cluster to be as before", lambda: state(cluster) == before, deadline_s=10)
     assert with_passwords(tmp_path, paths.clusters_dir()) == []
+
+
+@LONG
+def test_a_group_is_deleted_whose_member_was_killed_in_its_first_rebalance(theirs, tmp_path):
+    group, creations = "op-1a2b3c4d-7-group", Creations(tmp_path)
+    creations.add({}, [group])
+    settings = {"bootstrap.servers": theirs.bootstrap("INSIDE"), "group.id": group}
+    joins = f"import confluent_kafka as k; c = k.Consumer({settings}); c.subscribe(['op-foreign']); c.poll(60)"
+    with subprocess.Popen([sys.executable, "-c", joins]) as member:
+        until("a member", lambda: theirs.admin.members(group), deadline_s=30, every_s=0.02)
+        member.kill()
+    assert creations.delete(theirs.admin) == ([f"group {group}"], [])
+    assert not creations and group not in theirs.admin.groups()
