@@ -47,7 +47,9 @@ def test_a_pool_that_commits_past_an_unfinished_write(chaos, kind):
 
 @pytest.mark.parametrize("kind", ["topic", "postgresql"])
 def test_a_loop_that_leaves_its_batch_at_a_shutdown(chaos, kind):
-    assert named(chaos.run(consumer("leaves-batch", kind, held("SIGTERM")))) == {"commit-ahead-of-outputs": {"lost"}}
+    guarantee = "at-least-once" if kind == "topic" else "exactly-once"  # it may be killed after a part of its batch
+    results = chaos.run(consumer("leaves-batch", kind, held("SIGTERM"), guarantee=guarantee))
+    assert named(results) == {"commit-ahead-of-outputs": {"lost"}}
 
 
 def test_a_slow_relay_is_waited_for(chaos):
