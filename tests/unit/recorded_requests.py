@@ -92,8 +92,8 @@ class RecordedRequests:
     def fetch_offset(self, worker):
         self.request(worker, OFFSET_FETCH, {}, {"topics": [{"name": "input", "partitions": [{"partitionIndex": 0}]}]})
 
-    def produce(self, inputs, worker=0, error=0, transactional=True, answered=True):
-        inputs, crc = list(inputs), len(self.requests)
+    def produce(self, inputs, worker=0, error=0, transactional=True, answered=True, crc=None):
+        inputs, crc = list(inputs), crc or len(self.requests)
         first = self.batches[-1]["last"] + 1 if self.batches else 0
         producer = self.producer(worker) if transactional else {"transactionalId": None}
         batch = {**producer, "topic": "output", "partition": 0, "records": len(inputs), "crc": crc}

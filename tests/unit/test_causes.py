@@ -276,10 +276,11 @@ def test_outputs_without_a_transaction_before_and_after_their_offset(tmp_path, c
     assert name(run.cause(tmp_path, "duplicate", range(10))) == cause
 
 
-def test_a_retry_of_a_living_process_is_not_a_kill(tmp_path):
+@pytest.mark.parametrize("crc", [None, 77], ids=["new-batch", "same-batch"])
+def test_a_retry_of_a_living_process_is_not_a_kill(tmp_path, crc):
     run = RecordedRequests(transactional=False)
-    run.produce(range(10), transactional=False, answered=False)
-    run.produce(range(10), transactional=False)
+    run.produce(range(10), transactional=False, answered=False, crc=crc)
+    run.produce(range(10), transactional=False, crc=crc)
     run.end(0)
     assert name(run.cause(tmp_path, "duplicate", range(10))) == "retry-after-lost-answer"
 

@@ -85,9 +85,14 @@ class RequestEffects:
         return ranges[index][2] if index >= 0 and offset <= ranges[index][1] else UNKNOWN
 
     def _find_batches(self) -> None:
-        """Find the batches in the leaders' logs: at the acknowledged offset, or without one by their CRC."""
+        """Find the batches in the leaders' logs: at the acknowledged offset, or without one by their CRC.
+
+        Neither is unique: an offset is used again after a truncation, and a retry has the same CRC.
+        """
         acknowledged = {(each.topic, each.partition, each.offset): n for n, each in enumerate(self._batches)}
-        by_crc = {(each.topic, each.partition, each.crc): n for n, each in enumerate(self._batches)}
+        by_crc: dict[tuple[str, int, int | None], dict[int | None, int]] = {}  # then by the acknowledged offset
+        for n, each in enumerate(self._batches):
+            by_crc.setdefault((each.topic, each.partition, each.crc), {})[each.offset] = n
         leaders = {(*each.place, each.leader) for each in self._facts.snapshot.partitions}
         appended = set()
         columns = ["topic", "partition", "broker", "first", "last", "crc", "control", "fate"]
@@ -95,7 +100,9 @@ class RequestEffects:
             place = row["topic"], row["partition"]
             if row["control"] or (*place, row["broker"]) not in leaders:
                 continue
-            number = by_crc.get((*place, row["crc"]), acknowledged.get((*place, row["first"])))
+            number = acknowledged.get((*place, row["first"]))
+            if attempts := by_crc.get((*place, row["crc"])):
+                number = attempts.get(row["first"], attempts.get(None, max(attempts.values())))
             if number is not None:
                 self._ranges.setdefault(place, []).append((row["first"], row["last"], number))
                 batch = self._batches[number]
