@@ -42,6 +42,8 @@ _NEVER = str((1 << 63) - 1)  # the default of both settings that make a broker f
 _DEADLINE_S = 20.0
 _BACK_DEADLINE_S = 60.0
 _RECONNECT_S = 3.0
+_RENEW_S = 3.0
+_States = dict[Partition, tuple[PartitionState, int]]
 
 
 class PowerFailureSpec(BrokerSpec):
@@ -79,6 +81,9 @@ class PowerFailure:
         with ThreadPoolExecutor(len(nodes)) as threads:
             roles = [fault.spec.target, *(f"broker-{each}" for each in failed[1:])]
             list(threads.map(partial(strike_node, context, fault), nodes, repeat(context.nodes.kill), roles))
+        if len(failed) < len(numbers):
+            with suppress(DeadlineError):  # the earlier description is then the best that is known
+                [states] = until("the ISRs at the failure", lambda: [_renewed(admin, states)], deadline_s=_RENEW_S)
         lost = [each for node in nodes for each in _cut(context, fault, node, states)]
         harmed = {(each.topic, each.partition) for each in lost}
         unprotected = [
@@ -115,14 +120,20 @@ def promised(state: PartitionState, failed: Sequence[int], *, least: int, eligib
     return eligible and len(state.isr) < least and len(failed) < least and bool(survivors)
 
 
-def _described(admin: Admin) -> tuple[dict[Partition, tuple[PartitionState, int]], bool]:
+def _described(admin: Admin) -> tuple[_States, bool]:
     """Return the partitions that nothing flushes, each with its `min.insync.replicas`, and whether KIP-966 is on."""
-    found: dict[Partition, tuple[PartitionState, int]] = {}
+    found: _States = {}
     for topic in sorted(admin.topics()):
         if all(admin.topic_setting(topic, name) == _NEVER for name in ("flush.messages", "flush.ms")):
             least = int(admin.topic_setting(topic, "min.insync.replicas"))
             found |= {(topic, number): (state, least) for number, state in admin.partitions(topic).items()}
     return found, admin.features().get("eligible.leader.replicas.version", 0) > 0
+
+
+def _renewed(admin: Admin, states: _States) -> _States:
+    """Describe the partitions again. A leader may shrink its ISR until the moment at which it is killed."""
+    now = {topic: admin.partitions(topic) for topic in {topic for topic, _ in states}}
+    return {(topic, number): (now[topic][number], least) for (topic, number), (_, least) in states.items()}
 
 
 def _cut(

@@ -11,7 +11,9 @@ import pytest
 from confluent_kafka import Producer
 
 import onceproof
+from onceproof.faults import power_failure
 from onceproof.harness.base import paths
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import page_cache, topology
 from onceproof.harness.model import ageing, scenario
 from onceproof.harness.record.events import Aged, PowerLost
@@ -57,6 +59,23 @@ def test_the_last_replica_standing(chaos, version, result):
     results = chaos.check(changed(paths.scenarios_dir() / "bugs/last-replica-standing.toml", version=version))
     assert results.result == result
     assert all("KIP-966" in each.cause.says for each in results.findings)
+
+
+def test_an_isr_that_shrinks_just_before_the_power_fails_has_no_promise(chaos, monkeypatch):
+    described = power_failure._described
+
+    def outdated(admin):
+        before = described(admin)
+        [place] = (each for each in before[0] if each[0].endswith("-input"))
+        assert len(before[0][place][0].isr) == 3
+        until("an ISR of one", lambda: len(admin.partitions(place[0])[0].isr) == 1, deadline_s=18)
+        return before
+
+    monkeypatch.setattr(power_failure, "_described", outdated)
+    raw = scenario.tables(paths.scenarios_dir() / "bugs/last-replica-standing.toml")
+    raw["faults"][0]["lasts_s"], raw["faults"][1]["at_s"], raw["cluster"]["version"] = 16, 3, "3.9.2"
+    results = chaos.run(scenario.parse(raw, where="test"))
+    assert {each.cause and each.cause.name for each in results.findings} == {"power-failure"}, chaos.explain(results)
 
 
 @pytest.mark.parametrize("path", YOUNG, ids=lambda path: path.stem)
