@@ -16,12 +16,14 @@ bound which inputs `reset-skip` and `reset-reprocess` may explain. The deletion 
 """
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field as Key
 
 from onceproof.harness.base.deadlines import until
-from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.errors import DeadlineError, HarnessError
+from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.pipeline import Pipeline
@@ -71,12 +73,22 @@ class DeleteRecords:
         group = next((group for group, read in context.names.read if read == topic), None)
         if group is None:
             raise HarnessError(f"delete-records: no group reads the topic {fault.spec.topic}")
-        stable = until(
-            f"committed offsets of the group {group}",
-            lambda: {tp: offset for tp, (offset, _) in admin.group_offsets(group).items() if tp[0] == topic},
-            deadline_s=context.patient(_OFFSETS_DEADLINE_S),
-        )
         partitions = context.names.pipeline.partitions(fault.spec.topic)
+
+        def committed() -> dict[Partition, int]:
+            return {tp: offset for tp, (offset, _) in admin.group_offsets(group).items() if tp[0] == topic}
+
+        def deletable() -> dict[Partition, int]:
+            found, first = committed(), admin.offsets(partitions, "earliest", "read_uncommitted")
+            least = 2 if fault.spec.to == "behind" else 1
+            return found if any(offset - first[each] >= least for each, offset in found.items()) else {}
+
+        deadline_s = context.patient(_OFFSETS_DEADLINE_S)
+        stable = until(f"committed offsets of the group {group}", committed, deadline_s=deadline_s)
+        if fault.spec.to != "past":  # an earlier deletion, or retention, may have left nothing below them
+            with suppress(DeadlineError):  # `missing` reports it
+                what, abort = "records below a committed offset", context.check_aborted
+                stable = until(what, deletable, deadline_s=_OFFSETS_DEADLINE_S, abort=abort)
         starts = admin.offsets(partitions, "earliest", "read_uncommitted")
         ends = admin.offsets(partitions, "latest", "read_uncommitted")
         before = {
