@@ -8,7 +8,8 @@
 
 The load goes to the new partitions at once, so keys move, as they do with Kafka's own producer. A consumer learns of
 the partitions from its next metadata request. With `auto.offset.reset=latest` it then skips what they already have, and
-`lost` must be found.
+`lost` must be found. A consumer that happens to ask before the first record arrives has nothing to skip, so use the
+fault twice if it asks every few seconds.
 
 Clients ask for metadata every five minutes by default. Java's also does when it loses a connection, and librdkafka when
 its group rebalances. So if the group has not assigned the partitions after `lasts_s`, the workers' connections to the
