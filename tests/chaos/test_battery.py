@@ -20,9 +20,9 @@ def test_a_finding_of_a_plan_whose_topics_are_gone(tmp_path, monkeypatch):
     assert main.main(["battery", "app.toml", "--seed", "1", *(f"--only={plan}" for plan in plans)]) == 1
     page = (tmp_path / "runs/battery/battery.md").read_text()
     assert all(f"| {plan} | {verdict}" in page for plan, verdict in plans.items()), page
-    beside_another, alone = sorted(tmp_path.glob("runs/battery/*-refuse-writes-*/results.json"))
-    for results in (beside_another, alone):
-        [lost] = (each for each in json.loads(results.read_text())["findings"] if each["cls"] == "lost")
-        assert {"collect", "verify"} <= json.loads(results.with_name("phases.json").read_text()).keys()
-        assert results.with_name("report.html").exists()
-        assert all("hidden" in sample for sample in lost["samples"])
+    runs = tmp_path.glob("runs/battery/*-refuse-writes-*/results.json")  # two, if the first ran beside another plan
+    [results] = (each for each in runs if f"({each.parent.name}/report.html)" in page)
+    [lost] = (each for each in json.loads(results.read_text())["findings"] if each["cls"] == "lost")
+    assert {"collect", "verify"} <= json.loads(results.with_name("phases.json").read_text()).keys()
+    assert results.with_name("report.html").exists()
+    assert all("hidden" in sample for sample in lost["samples"])
