@@ -11,6 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import Seconds, until_none
+from onceproof.harness.base.errors import in_a_line
 from onceproof.harness.context import written
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.databases import OF_THE_RUN
@@ -92,7 +93,7 @@ def wait(context: FaultContext, quiet: Quiet, last_written: Callable[[], bool], 
             try:
                 complete[sizes] = last_written()
             except Exception as error:  # quoted below if it lasts
-                complete[sizes], unread[sizes] = False, " ".join(f"{type(error).__name__}: {error}".split())[:400]
+                complete[sizes], unread[sizes] = False, in_a_line(error)
         return "" if complete.get(sizes, True) or quiet_s >= last_missing_s else sizes
 
     until_none("the outputs to come to rest", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
