@@ -8,8 +8,8 @@
 
 The load goes to the new partitions at once, so keys move, as they do with Kafka's own producer. A consumer learns of
 the partitions from its next metadata request. With `auto.offset.reset=latest` it then skips what they already have, and
-`lost` must be found. A consumer that happens to ask before the first record arrives has nothing to skip, so use the
-fault twice if it asks every few seconds.
+`lost` must be found. So that no consumer is ahead of the load, the brokers' responses to the workers are delayed by a
+second until a new partition has a record.
 
 Clients ask for metadata every five minutes by default. Java's also does when it loses a connection, and librdkafka when
 its group rebalances. So if the group has not assigned the partitions after `lasts_s`, the workers' connections to the
@@ -17,8 +17,8 @@ brokers that do not coordinate it are closed, and if that does not help, one wor
 Partitions are not taken away.
 """
 
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from threading import Lock
 from typing import Annotated, ClassVar
@@ -35,10 +35,12 @@ from onceproof.harness.model import topic_changes
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
-from onceproof.harness.record.events import LoadHeld, PartitionsAdded
+from onceproof.harness.record.events import LoadHeld, PartitionsAdded, ToxiproxyRestarted
 from onceproof.harness.record.history import Events
 
 _DEADLINE_S = 30.0
+_DELAY_MS = 1_000  # a consumer needs several responses before it asks for a new partition's end offset
+_FIRST_RECORD_S = 5.0
 _REBALANCE_S = 6.0
 _METADATA_MAX_AGE_S = 300.0
 _ONE_AT_A_TIME = Lock()
@@ -69,7 +71,7 @@ class AddPartitions:
     def inject(self, context: FaultContext, fault: PlannedFault[AddPartitionsSpec]) -> Undo:
         """Add the partitions and direct the load to them. Raises DeadlineError when they get no leaders within 30 s."""
         names, name = context.names, fault.spec.topic
-        with _ONE_AT_A_TIME:
+        with _ONE_AT_A_TIME, _workers_delayed(context, fault.id):
             before = names.pipeline.endpoints[name].partitions
             count = before + fault.spec.partitions
             context.cluster.patient_admin.add_partitions(names.topic(name), count)
@@ -79,12 +81,14 @@ class AddPartitions:
             context.note(added)
             context.workers.processes.hold_load(fault.id, {name: count})
             context.workers.processes.resume_load(fault.id)
+            with suppress(DeadlineError):  # `hold` waits longer, without the delay
+                _await_load(context, added, _FIRST_RECORD_S)
         return lambda: None
 
     def hold(self, context: FaultContext, fault: PlannedFault[AddPartitionsSpec], _undo: Undo) -> None:
         """Wait until the new partitions have records, and are assigned. Raises DeadlineError when they are not."""
         added, abort = context.history.events().the(PartitionsAdded, fault=fault.id), context.check_aborted
-        until("load on a new partition", lambda: any(_ends(context, added).values()), deadline_s=_DEADLINE_S)
+        _await_load(context, added, _DEADLINE_S)
         context.aborted.wait(fault.spec.lasts_s)
         assigned = partial(until_none, "the new partitions", partial(_unassigned, context, added), abort=abort)
         if _unassigned(context, added):
@@ -104,6 +108,22 @@ class AddPartitions:
         if events.first(PartitionsAdded, fault=fault.id) is None:
             return "no partition was added"
         return None if events.first(LoadHeld, fault=fault.id) else "the load did not go to the new partitions"
+
+
+@contextmanager
+def _workers_delayed(context: FaultContext, fault: str) -> Iterator[None]:
+    brokers = context.cluster.brokers if "links" in context.cluster.system.capabilities else ()
+    links = topology.all_worker_links(context.plan.scenario.workload.workers, brokers)
+    try:
+        context.cluster.proxies.delay_responses(links, _DELAY_MS, fault=fault)
+        yield
+    finally:
+        if not context.cluster.proxies.restore_links(links, fault=fault, close=False):
+            context.note(ToxiproxyRestarted(fault=fault))
+
+
+def _await_load(context: FaultContext, added: PartitionsAdded, deadline_s: float) -> None:
+    until("load on a new partition", lambda: any(_ends(context, added).values()), deadline_s=deadline_s)
 
 
 def _places(context: FaultContext, added: PartitionsAdded) -> list[Partition]:

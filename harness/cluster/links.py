@@ -42,6 +42,7 @@ from onceproof.harness.cluster import topology
 Mode = Literal["cut", "blackhole", "stall", "responses-lost"]
 _API_TIMEOUT_S = 5.0
 _DROPS_AFTER_S = 5.0
+_AUXILIARY = "auxiliary_"  # begins the name of a toxic that only orders the steps of a fault
 _NO_DELAY = {"latency": 0, "jitter": 0}
 # Removals of twelve seconds were seen. Toxiproxy can also hang for good (Toxiproxy issue 558).
 _LINK_TIMEOUT_S = 13.0  # for all toxics of a link
@@ -91,6 +92,10 @@ def _send(method: str, url: str, **kwargs: Any) -> requests.Response:
 def _in_effect(proxy: Mapping[str, Any]) -> list[Mapping[str, Any]]:
     """Return the toxics of a proxy, as Toxiproxy's API describes it, that do something."""
     return [each for each in proxy["toxics"] if (each["type"], each["attributes"]) != ("latency", _NO_DELAY)]
+
+
+def _is_broken(proxy: Mapping[str, Any]) -> bool:
+    return not proxy["enabled"] or any(not each["name"].startswith(_AUXILIARY) for each in _in_effect(proxy))
 
 
 toxiproxy.proxy.APIConsumer = _Endpoint
@@ -179,6 +184,12 @@ class Proxies:
         for name in names:
             self._strike(name, fault, self._toxics(toxic, attributes, _BOTH))
 
+    def delay_responses(self, names: Iterable[str], delay_ms: int, *, fault: str) -> None:
+        """Delay the responses on these links. They do not count as `broken`, so another fault can still break them."""
+        delay = {"latency": delay_ms, "jitter": 0}
+        for name in names:
+            self._strike(name, fault, self._toxics("latency", delay, ("downstream",), _AUXILIARY))
+
     def heal_links(self, names: Iterable[str], *, fault: str, close: bool) -> None:
         """Undo what a fault did to these links. This call is idempotent.
 
@@ -221,11 +232,11 @@ class Proxies:
             for name in self._damage:
                 self._apply(name)
 
-    def _toxics(self, kind: str, attributes: Mapping[str, int], streams: Iterable[str]) -> _Damage:
+    def _toxics(self, kind: str, attributes: Mapping[str, int], streams: Iterable[str], prefix: str = "") -> _Damage:
         return _Damage(
             toxics=[
                 {
-                    "name": f"{kind}_{stream}_{next(self._number)}",
+                    "name": f"{prefix}{kind}_{stream}_{next(self._number)}",
                     "type": kind,
                     "stream": stream,
                     "attributes": dict(attributes),
@@ -271,7 +282,7 @@ class Proxies:
         with self._here():
             raw = _Endpoint.get("/proxies").json()
         found = ((name, raw.get(self._real(name))) for name in names)
-        return [name for name, proxy in found if not proxy or not proxy["enabled"] or _in_effect(proxy)]
+        return [name for name, proxy in found if not proxy or _is_broken(proxy)]
 
     def close_connections(self, names: Iterable[str]) -> None:
         """Close the open connections of these links, so that no byte of a dead client can still arrive."""

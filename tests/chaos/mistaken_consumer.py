@@ -134,7 +134,7 @@ def main():
             "auto.commit.interval.ms": 1000,
             "auto.offset.reset": "latest" if MISTAKE == "reset-to-latest" else "earliest",
             "isolation.level": "read_uncommitted" if MISTAKE == "read-uncommitted" else "read_committed",
-            "topic.metadata.refresh.interval.ms": 3000,
+            "topic.metadata.refresh.interval.ms": 200 if MISTAKE == "reset-to-latest" else 3000,  # races the load
             "fetch.wait.max.ms": 50,
         }
     )

@@ -52,7 +52,7 @@ OF_CONSUMERS = {
     "retry-after-lost-answer": ("postgresql", [failing("answer-lost")], {}, {"duplicate"}),
     "read-uncommitted": ("topic", [], {"load": {"aborted": 0.05}}, {"aborted-read"}),
     "gaps-in-offsets": ("topic", [], {"load": {"aborted": 0.05}, "guarantee": "at-least-once"}, {"stalled"}),
-    "reset-to-latest": ("topic", [{"name": "add-partitions", "lasts_s": 1.0}] * 2, {}, {"lost"}),
+    "reset-to-latest": ("topic", [{"name": "add-partitions"}], {}, {"lost"}),
     "stuck-at-record": ("topic", [{"name": "odd-records", "kind": "tombstone"}], {}, {"workload-error"}),
     "batch-dropped-at-record": ("topic", [{"name": "odd-records", "kind": "poison"}], {}, {"lost"}),
 }

@@ -43,6 +43,18 @@ def test_a_fault_outlives_one_at_the_same_link(cluster: Cluster, mode: Mode, clo
 
 
 @pytest.mark.chaos
+def test_delayed_responses_leave_a_link_to_other_faults(cluster):
+    cluster.proxies.delay_responses(LINKS, 1_000, fault="0-add-partitions")
+    assert not cluster.proxies.healthy()
+    assert cluster.proxies.broken(LINKS) == []
+    cluster.proxies.degrade_links(LINKS, "latency", LATENCY, fault="1-degrade")
+    cluster.proxies.restore_links(LINKS, fault="0-add-partitions", close=False)
+    assert cluster.proxies.broken(LINKS) == LINKS
+    cluster.proxies.restore_links(LINKS, fault="1-degrade", close=False)
+    assert cluster.proxies.healthy()
+
+
+@pytest.mark.chaos
 def test_a_restart_of_toxiproxy_heals_a_fault_and_leaves_the_others(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
