@@ -11,6 +11,9 @@ all of them, as Kafka Streams does with its repartition topics. Neither may lose
 the records between the committed offset and the end of the log. A consumer that fetches from its committed offset then
 gets OFFSET_OUT_OF_RANGE and follows auto.offset.reset, and `reset-skip` must be found.
 
+Only records that are still in the log count. `behind` and `up-to` wait up to 30 s for such records, and a run in which
+the fault deletes nothing is vacuous.
+
 The history records the committed offsets before the deletion, and the low watermarks that the brokers returned. They
 bound which inputs `reset-skip` and `reset-reprocess` may explain. The deletion is not undone.
 """

@@ -206,7 +206,8 @@ class AppSpec(Strict):
     - `position`: with `[outputs]`, what it claims of the offsets that its group commits: each is in the transaction of
       the outputs that were made from the same input (`in-transaction`); or in some transaction, as of an application
       with several steps (`transactional`); or anywhere (`group`). `none` is for one that keeps its place in its input
-      elsewhere, such as in a checkpoint; then `[done]` says when it has processed its inputs.
+      elsewhere, such as in a checkpoint; then `[done]` says when it has processed its inputs. Without transactions,
+      the default is `group`.
     """
 
     model_config = Strict.model_config | {"serialize_by_alias": True}
