@@ -231,7 +231,7 @@ class Chaos:
         self._clusters, self._scenario, self.seed, self._runs, self._version = clusters, scenario, seed, runs, version
         self.started, self._jobs, self._plans = False, jobs, plans
 
-    def start(self, scenario: Scenario | Path | None = None, *, faults: bool = True) -> Run:
+    def start(self, scenario: Scenario | Path | str | None = None, *, faults: bool = True) -> Run:
         """A run whose steps the test takes itself.
 
         Close it (`with contextlib.closing(run)`). Without `faults`, its verdict must be `unknown: vacuous`. What
@@ -243,6 +243,8 @@ class Chaos:
         named = scenario or self._scenario
         if named is None:
             raise pytest.UsageError("no scenario: name one in @pytest.mark.chaos(...) or pass it to the call")
+        if isinstance(named, str):
+            named = Path(named)
         runner = self._runner(named, faults=faults)
         try:
             loaded = self._checked(named, runner)
@@ -279,7 +281,9 @@ class Chaos:
             raise BadInput(f"{where}: {error}") from None
         return loaded
 
-    def run(self, scenario: Scenario | Path | None = None, at_rest: Callable[[Run], Any] | None = None) -> Results:
+    def run(
+        self, scenario: Scenario | Path | str | None = None, at_rest: Callable[[Run], Any] | None = None
+    ) -> Results:
         """Run to the verdict. `at_rest` is called before the topics are collected."""
         from onceproof.run.spark_turn import spark_turn
 
@@ -293,7 +297,7 @@ class Chaos:
             self.folder = run.folder
             return run.all(at_rest)
 
-    def check(self, scenario: Scenario | Path | None = None) -> Results:
+    def check(self, scenario: Scenario | Path | str | None = None) -> Results:
         """Run to the verdict, and fail with the findings and the path of the report if it is not as expected."""
         results = self.run(scenario)
         if not results.as_expected:

@@ -76,6 +76,14 @@ def test_a_marker_alone_runs_nothing(tmp_path: Path) -> None:
         assert done.stdout.count(f"{says}\n") == 1
 
 
+def test_a_scenario_file_may_be_named_by_a_string(tmp_path):
+    (tmp_path / "test_it.py").write_text(_TESTS.replace('("bad.toml")', "").replace("check()", 'check("bad.toml")'))
+    (tmp_path / "bad.toml").write_text(work("recrods = 5"))
+    done = _pytest(tmp_path)
+    assert done.returncode == pytest.ExitCode.TESTS_FAILED
+    assert "recrods" in done.stdout
+
+
 def test_an_unknown_key_is_one_line(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(_TESTS)
     (tmp_path / "conftest.py").write_text(_NEWEST)
