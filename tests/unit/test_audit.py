@@ -293,7 +293,10 @@ def test_compacted_states_are_before_the_window(tmp_path: Path) -> None:
     done = audit.audit(
         copies.of_directories([directory(tmp_path / "b1", out=committed(3), states=kept)], session, stopped=True)
     )
-    assert done.verdict == "valid" and done.limits[0].says.startswith("2 transactions ended before the window")
+    assert done.limits[0].says.startswith("2 transactions ended before the window")
+    # These records have no timestamps, so nothing shows to which marker the remaining decision belongs.
+    [reason] = done.reasons
+    assert done.verdict == "unknown" and "no timestamps match markers and states" in reason.says
 
 
 @pytest.mark.parametrize("only_the_first", [True, False])

@@ -296,7 +296,7 @@ def test_what_the_offsets_of_an_application_can_show(position: str, seldom: set[
 @pytest.mark.long
 def test_the_results_say_of_each_class_how_far_it_was_judged(spark: SparkSession, tmp_path: Path) -> None:
     told = [judge(DescribedRun(level).write(tmp_path / str(level))).classes for level in (0, 1, 2)]
-    assert all(len(each) == 17 for each in told)
+    assert all(len(each) == 18 for each in told)
     assert [each["lost"] for each in told] == ["by presence", "proved", "proved"]
     assert [each["phantom"] for each in told] == ["not judged", "proved", "proved"]
     assert [each["corrupted"] for each in told] == ["not judged", "by presence", "proved"]

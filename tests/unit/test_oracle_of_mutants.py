@@ -39,7 +39,7 @@ _SAYS = {
     "open": "is still open in op-pack-{about}",
     "nobody-watched": "vacuous: the live observer saw nothing of op-pack-{about}",
     "not-consumed": "inputs {:} have no output",
-    "not-committed": "inputs are at or above the committed offset",
+    "not-committed": "at or above the committed offset, so",
     "strangers": "records of op-pack-{about} are not in the ledger",
     "foreign": "{about} outputs name offsets of the input topic that the ledger does not have",
     "nobody-assigned": "no worker reported that the group assigned it partition {partition}",
@@ -50,6 +50,7 @@ _SAYS = {
     "position": "the last one in its log is",
     "group-not-stable": "below the high watermark",
 }
+_SINGULAR = {"are": "is", "is": "is", "have": "has", "has": "has", "were": "was", "was": "was"}
 # The text of this mutant is of the output that is missing; the place is that of the partition that the reader missed.
 _OF_THE_PARTITION = "the table of a partition is incomplete: op-pack-"
 
@@ -111,7 +112,12 @@ def _fits(reason: Reason, wanted: str) -> bool:
     topic, _, partition = reason.about.rpartition("/")
     text = _SAYS[reason.rule].replace("{:}", "\0")
     parts = text.format(about=reason.about, topic=topic, partition=partition).split("\0")
-    return all(part.strip() in wanted or wanted in part for part in parts)
+    wanted = _singular(wanted)
+    return all(part.strip() in wanted or wanted in part for part in map(_singular, parts))
+
+
+def _singular(text):
+    return " ".join(_SINGULAR.get(word, word.removesuffix("s")) for word in text.split(" "))
 
 
 def _fates(run: RunData) -> list[tuple[str, int, int]]:

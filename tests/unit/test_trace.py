@@ -66,7 +66,7 @@ def found(folder: Path, mutant: str, cls: str) -> list[tuple[str, str]]:
 def test_an_input_that_was_lost(tmp_path: Path) -> None:
     steps = found(tmp_path, "lost-in-the-middle", "lost")
     assert ("outputs", "no output of it is visible under read_committed") in steps
-    assert any(witness == "group" and says.endswith("covers it") for witness, says in steps)
+    assert any(witness == "group" and says.endswith("counts as processed") for witness, says in steps)
 
 
 @pytest.mark.long
