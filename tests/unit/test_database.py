@@ -9,7 +9,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.databases import address
 from onceproof.harness.record import own_errors, payload
 from onceproof.harness.record.provenance import packed_owner, provenance
-from onceproof.verifiers.collect import database
+from onceproof.verifiers.collect import database, row_json
 from onceproof.verifiers.spark.frames import rows
 from onceproof.workloads.clients import ClientError
 from onceproof.workloads.clients.database import DatabaseWriter
@@ -45,7 +45,7 @@ def read(spark: SparkSession, folder: Path) -> list[tuple[int, ...]]:
 )
 def test_a_number_without_a_scale_has_no_zeros_at_its_end(spark: SparkSession, written: str, plain: str) -> None:
     number = spark.sql(f"SELECT cast('{written}' AS decimal(38, 18)) AS total")
-    assert rows(number.select(database._plain("total"))) == [(plain,)]
+    assert rows(number.select(row_json.plain(number["total"]))) == [(plain,)]
 
 
 def test_rows_and_positions_are_in_one_transaction(spark: SparkSession, tmp_path: Path) -> None:

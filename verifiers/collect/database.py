@@ -7,25 +7,16 @@ A row of an application becomes a record: its value is a JSON object with a fiel
 `key`, if there is one, is the key. Rows have no order, so `offset` only numbers them, in the order of their values. A
 PostgreSQL column `numeric` without a scale, of which Spark makes a decimal with 18 places, has no zeros at its end.
 A column `json` or `jsonb` is nested in the object, and a `timestamp` without a zone is taken to be in UTC.
+`sqlite_rows` has the rules for SQLite.
 """
 
-import json
-from collections.abc import Mapping, Set
-from itertools import groupby
-
-from pyspark.sql import Column, DataFrame, SparkSession
+from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.payload import NUMBER_DIGITS
-from onceproof.verifiers.collect import jdbc
+from onceproof.verifiers.collect import jdbc, row_json, sqlite_rows
 from onceproof.verifiers.spark.frames import rows
 
-_PARTITION = "onceproof_partition"
-_UNSCALED = "decimal(38,18)"
-_MICROSECONDS = {
-    "timestampFormat": "yyyy-MM-dd'T'HH:mm:ss.SSSSSSXXX",
-    "timestampNTZFormat": "yyyy-MM-dd'T'HH:mm:ss.SSSSSS",
-}
 _DOCUMENTS = ("json", "jsonb", "_json", "_jsonb")  # the name of the type of an array begins with _
 _IN_UTC = """'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'"""
 _TIMESTAMP = f"CASE WHEN isfinite(@) AND @ >= '0001-01-01' THEN to_char(@, {_IN_UTC}) ELSE @::text END"
@@ -47,19 +38,9 @@ def read(spark: SparkSession, url: str, table: str) -> DataFrame:
     does not answer or refuses.
     """
     found = jdbc.find(spark, url, table)
-    types = {} if jdbc.is_sqlite(url) else found.types
-    if types:
-        frame = _converted(spark, url, found).withColumn(_PARTITION, F.lit(0))
-    else:  # SQLite's driver fails if the first column that is read is a number and NULL
-        frame = _load(spark, url, f"(SELECT 0 AS {_PARTITION}, * FROM {found.sql}) AS source")
-    kinds = dict(frame.drop(_PARTITION).dtypes)
-    key = "NULL" if "key" not in kinds else "key" if kinds["key"] == "binary" else "cast(key AS string)"
-    value = _object(kinds, {name for name, kind in types.items() if kind in _DOCUMENTS})
-    parts = [F.expr(key).cast("binary"), value.cast("binary")]
-    if not types:  # Spark reads only the columns that a query needs, so key and value must need that first one
-        parts = [F.concat(F.expr(f"cast(space(cast({_PARTITION} AS int)) AS binary)"), each) for each in parts]
-    return frame.select(_PARTITION, parts[0].alias("key"), parts[1].alias("value")).selectExpr(
-        f"cast({_PARTITION} AS int) AS partition",
+    frame = (sqlite_rows.read if jdbc.is_sqlite(url) else _of_postgresql)(spark, url, found)
+    return frame.withColumn("value", F.col("value").cast("binary")).selectExpr(
+        "0 AS partition",
         "cast(row_number() OVER (ORDER BY value) - 1 AS bigint) AS offset",
         "key",
         "value",
@@ -70,34 +51,14 @@ def read(spark: SparkSession, url: str, table: str) -> DataFrame:
     )
 
 
-def _converted(spark: SparkSession, url: str, table: jdbc.Table) -> DataFrame:
+def _of_postgresql(spark: SparkSession, url: str, table: jdbc.Table) -> DataFrame:
     selected = (_SELECTED.get(kind, "@").replace("@", jdbc.quoted(name)) for name, kind in table.types.items())
     columns = ", ".join(f"{each} AS c{at}" for at, each in enumerate(selected))  # Spark escapes no quote in a name
-    return _load(spark, url, f"(SELECT {columns} FROM {table.sql}) AS source").toDF(*table.types)
-
-
-def _object(kinds: Mapping[str, str], documents: Set[str]) -> Column:
-    """Return a row as a JSON object without its nulls. The columns `documents` hold JSON, which is put in as it is."""
-    members = []
-    for are_documents, names in groupby(kinds, documents.__contains__):
-        if are_documents:
-            members += [F.concat(F.lit(json.dumps(name, ensure_ascii=False) + ":"), _column(name)) for name in names]
-        else:
-            fields = [_plain(name) if kinds[name] == _UNSCALED else _column(name) for name in names]
-            whole = F.to_json(F.struct(*fields), _MICROSECONDS)
-            if not documents:
-                return whole
-            members.append(F.nullif(F.regexp_replace(whole, r"\A\{|\}\z", ""), F.lit("")))
-    return F.concat(F.lit("{"), F.concat_ws(",", *members), F.lit("}"))
-
-
-def _column(name: str) -> Column:
-    return F.col("`" + name.replace("`", "``") + "`")
-
-
-def _plain(name: str) -> Column:
-    """Return a decimal as text, without the zeros at its end."""
-    return F.regexp_replace(_column(name).cast("string"), r"\.?0+$", "").alias(name)
+    frame = jdbc.load(spark, url, f"(SELECT {columns} FROM {table.sql}) AS source").toDF(*table.types)
+    kinds = dict(frame.dtypes)
+    key = "NULL" if "key" not in kinds else "key" if kinds["key"] == "binary" else "cast(key AS string)"
+    value = row_json.of_columns(kinds, {name for name, kind in table.types.items() if kind in _DOCUMENTS})
+    return frame.select(F.expr(key).cast("binary").alias("key"), value.alias("value"))
 
 
 def of_workers(spark: SparkSession, url: str, table: str) -> DataFrame:
@@ -123,8 +84,4 @@ def positions(spark: SparkSession, url: str, table: str) -> dict[int, int]:
 
 
 def _table(spark: SparkSession, url: str, table: str) -> DataFrame:
-    return _load(spark, url, jdbc.find(spark, url, table).sql)
-
-
-def _load(spark: SparkSession, url: str, relation: str) -> DataFrame:
-    return spark.read.format("jdbc").options(dbtable=relation, **jdbc.options(url)).load()
+    return jdbc.load(spark, url, jdbc.find(spark, url, table).sql)

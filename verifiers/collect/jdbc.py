@@ -10,12 +10,12 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote_plus
 
 from py4j.protocol import Py4JJavaError
-from pyspark.sql import SparkSession
+from pyspark.sql import DataFrame, SparkSession
 
 from onceproof.harness.base.errors import HarnessError, WorkloadError
 from onceproof.harness.base.redaction import Redaction, without_passwords
@@ -38,10 +38,14 @@ _LINE_MAX = 300
 
 @dataclass(frozen=True, kw_only=True)
 class Table:
-    """A table that can be read: its quoted name, and the database's name for the type of each column."""
+    """A table that can be read: its quoted name, and the database's name for the type of each column.
+
+    `scales` has the places of each decimal column of SQLite that declares its digits.
+    """
 
     sql: str
     types: Mapping[str, str]
+    scales: Mapping[str, int] = field(default_factory=dict)
 
 
 def is_sqlite(url: str) -> bool:
@@ -52,6 +56,11 @@ def is_sqlite(url: str) -> bool:
 def options(url: str) -> dict[str, str]:
     """Return the options of Spark's source `jdbc` for a database."""
     return {"url": address(url), **(_SQLITE if is_sqlite(url) else _POSTGRESQL)}
+
+
+def load(spark: SparkSession, url: str, relation: str, **more: str) -> DataFrame:
+    """Return a table or a subquery, read with `more` options of Spark's source."""
+    return spark.read.format("jdbc").options(dbtable=relation, **options(url), **more).load()
 
 
 def quoted(name: str) -> str:
@@ -75,8 +84,8 @@ def find(spark: SparkSession, url: str, table: str) -> Table:
     with closing(connection):
         try:
             for sql in _readings(table):
-                if (types := _types(connection, sql)) is not None:
-                    return Table(sql=sql, types=types)
+                if (found := _described(connection, sql)) is not None:
+                    return found
             raise WorkloadError(f"table {table} does not exist{_without_schema(connection, table)}")
         except Py4JJavaError as error:
             raise HarnessError(f"the database refuses to read the table {table}: {_reason(error, url)}") from None
@@ -99,7 +108,7 @@ def _readings(table: str) -> Iterator[str]:
             yield f"{quoted(table[:at])}.{quoted(table[at + 1 :])}"
 
 
-def _types(connection: Any, sql: str) -> dict[str, str] | None:
+def _described(connection: Any, sql: str) -> Table | None:
     try:
         columns = connection.createStatement().executeQuery(f"SELECT * FROM {sql} WHERE 1 = 0").getMetaData()
     except Py4JJavaError as error:
@@ -107,7 +116,11 @@ def _types(connection: Any, sql: str) -> dict[str, str] | None:
         if refusal.getSQLState() == _UNDEFINED_TABLE or "(no such table: " in refusal.getMessage():
             return None
         raise
-    return {columns.getColumnName(at): columns.getColumnTypeName(at) for at in range(1, columns.getColumnCount() + 1)}
+    places = {columns.getColumnName(at): at for at in range(1, columns.getColumnCount() + 1)}
+    types = {name: columns.getColumnTypeName(at) for name, at in places.items()}
+    decimals = {name: at for name, at in places.items() if types[name] in ("NUMERIC", "DECIMAL")}
+    scales = {name: columns.getScale(at) for name, at in decimals.items() if columns.getPrecision(at)}
+    return Table(sql=sql, types=types, scales=scales)
 
 
 def _without_schema(connection: Any, table: str) -> str:
