@@ -36,6 +36,7 @@ from __future__ import annotations
 import secrets
 import sys
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -214,7 +215,8 @@ def _release(config: pytest.Config) -> str | None:
 class Chaos:
     """The `chaos` fixture: `check` runs the test's scenario and fails the test if the verdict is not as expected.
 
-    `started` says whether the test has run a scenario.
+    A scenario that is given as a string is looked for as the marker's is, by `find`. `started` says whether the test
+    has run a scenario.
     """
 
     def __init__(
@@ -227,9 +229,10 @@ class Chaos:
         version: str | None,
         jobs: int = 1,
         plans: PlansOfTest | None = None,
+        find: Callable[[str], Path] = Path,
     ) -> None:
         self._clusters, self._scenario, self.seed, self._runs, self._version = clusters, scenario, seed, runs, version
-        self.started, self._jobs, self._plans = False, jobs, plans
+        self.started, self._jobs, self._plans, self._find = False, jobs, plans, find
 
     def start(self, scenario: Scenario | Path | str | None = None, *, faults: bool = True) -> Run:
         """A run whose steps the test takes itself.
@@ -244,7 +247,7 @@ class Chaos:
         if named is None:
             raise pytest.UsageError("no scenario: name one in @pytest.mark.chaos(...) or pass it to the call")
         if isinstance(named, str):
-            named = Path(named)
+            named = self._find(named)
         runner = self._runner(named, faults=faults)
         try:
             loaded = self._checked(named, runner)
@@ -389,7 +392,8 @@ def chaos(request: pytest.FixtureRequest, chaos_clusters: Clusters) -> Chaos:
     marker = request.node.get_closest_marker("chaos")
     config = request.config
     named = marker and (marker.args[0] if marker.args else marker.kwargs.get("app"))
-    path = _scenario(config.rootpath, request.path.parent, named) if named else None
+    find = partial(_scenario, config.rootpath, request.path.parent)
+    path = find(named) if named else None
     runs = config.rootpath / config.getoption("--chaos-runs")
     from onceproof.suite.sharing import default_jobs
 
@@ -398,7 +402,7 @@ def chaos(request: pytest.FixtureRequest, chaos_clusters: Clusters) -> Chaos:
         plans, path = _plans_of(request, path) if jobs > 1 else None, _under(path, plan, runs)
     chaos_clusters.release_idle()
     seed, version = config.option.chaos_seed, _release(config)
-    return Chaos(chaos_clusters, path, seed=seed, runs=runs, version=version, jobs=jobs, plans=plans)
+    return Chaos(chaos_clusters, path, seed=seed, runs=runs, version=version, jobs=jobs, plans=plans, find=find)
 
 
 def _plans_of(request: pytest.FixtureRequest, file: Path) -> PlansOfTest | None:

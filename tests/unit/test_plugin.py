@@ -76,12 +76,18 @@ def test_a_marker_alone_runs_nothing(tmp_path: Path) -> None:
         assert done.stdout.count(f"{says}\n") == 1
 
 
-def test_a_scenario_file_may_be_named_by_a_string(tmp_path):
-    (tmp_path / "test_it.py").write_text(_TESTS.replace('("bad.toml")', "").replace("check()", 'check("bad.toml")'))
-    (tmp_path / "bad.toml").write_text(work("recrods = 5"))
+@pytest.mark.parametrize(
+    ("folder", "says"), [(".", "recrods"), ("beside", "recrods"), ("elsewhere", "and no scenario of that name")]
+)
+def test_a_string_in_a_call_is_looked_for_as_that_of_a_marker(tmp_path, folder, says):
+    for each in ("beside", "elsewhere"):
+        (tmp_path / each).mkdir()
+    test = _TESTS.replace('("bad.toml")', "").replace("check()", 'check("bad.toml")')
+    (tmp_path / "beside" / "test_it.py").write_text(test)
+    (tmp_path / folder / "bad.toml").write_text(work("recrods = 5"))
     done = _pytest(tmp_path)
     assert done.returncode == pytest.ExitCode.TESTS_FAILED
-    assert "recrods" in done.stdout
+    assert says in done.stdout
 
 
 def test_an_unknown_key_is_one_line(tmp_path: Path) -> None:
