@@ -13,6 +13,7 @@ The evidence is read back from Toxiproxy after the links were broken.
 
 import re
 from collections.abc import Callable
+from functools import partial
 from typing import Annotated, Literal
 
 from pydantic import Field as Key
@@ -74,11 +75,7 @@ def strike_links(
     node, links = meant(context, spec)
     context.note(FaultTarget(fault=fault.id, role=spec.target, node=node, links=links))
     already = len(context.cluster.proxies.broken(links))
-
-    def undo() -> None:
-        if not context.cluster.proxies.restore_links(links, fault=fault.id, close=close):
-            context.note(ToxiproxyRestarted(fault=fault.id))
-
+    undo = partial(restore, context, fault.id, links, close=close)
     try:
         act(links)
     except HarnessError:  # some of them may be broken
@@ -87,6 +84,12 @@ def strike_links(
     broken = len(context.cluster.proxies.broken(links))
     context.note(LinksBroken(fault=fault.id, already=already, broken=broken, of=len(links)))
     return undo
+
+
+def restore(context: FaultContext, fault: str, links: list[str], *, close: bool) -> None:
+    """Take away what a fault did to links. The history records it if Toxiproxy had to be restarted for that."""
+    if not context.cluster.proxies.restore_links(links, fault=fault, close=close):
+        context.note(ToxiproxyRestarted(fault=fault))
 
 
 def not_broken(fault: PlannedFault[LinksSpec], events: Events) -> str | None:

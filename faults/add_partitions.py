@@ -9,7 +9,8 @@
 The load goes to the new partitions at once, so keys move, as they do with Kafka's own producer. A consumer learns of
 the partitions from its next metadata request. With `auto.offset.reset=latest` it then skips what they already have, and
 `lost` must be found. So that no consumer is ahead of the load, the brokers' responses to the workers are delayed by a
-second until a new partition has a record.
+second until a new partition has a record, but for no longer than five seconds. With a load that is too slow for that, a
+consumer may have nothing to skip, and the run then shows nothing about `auto.offset.reset`.
 
 Clients ask for metadata every five minutes by default. Java's also does when it loses a connection, and librdkafka when
 its group rebalances. So if the group has not assigned the partitions after `lasts_s`, the workers' connections to the
@@ -25,6 +26,7 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field as Key
 
+from onceproof.faults._links import restore
 from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
@@ -35,7 +37,7 @@ from onceproof.harness.model import topic_changes
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
-from onceproof.harness.record.events import LoadHeld, PartitionsAdded, ToxiproxyRestarted
+from onceproof.harness.record.events import LoadHeld, PartitionsAdded
 from onceproof.harness.record.history import Events
 
 _DEADLINE_S = 30.0
@@ -118,8 +120,7 @@ def _workers_delayed(context: FaultContext, fault: str) -> Iterator[None]:
         context.cluster.proxies.delay_responses(links, _DELAY_MS, fault=fault)
         yield
     finally:
-        if not context.cluster.proxies.restore_links(links, fault=fault, close=False):
-            context.note(ToxiproxyRestarted(fault=fault))
+        restore(context, fault, links, close=False)
 
 
 def _await_load(context: FaultContext, added: PartitionsAdded, deadline_s: float) -> None:
