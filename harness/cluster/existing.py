@@ -205,6 +205,7 @@ def tidy(folder: Path, say: Callable[[str], None]) -> bool:
             deleted, left = creations.delete(admin)
     except (BadInput, HarnessError) as error:
         say(f"{folder.name}: not deleted from {where['bootstrap']}; `onceproof clean` tries again: {error}")
+        say(f"{folder.name}: if that cluster no longer exists, delete the folder {folder}")
         return False
     for line in (
         *(f"deleted {each}" for each in deleted),
