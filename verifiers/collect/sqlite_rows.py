@@ -27,6 +27,7 @@ _FETCHED = {
     "document": ("typeof(@) = 'text' AND json_valid(@)", "string"),
 }
 _DATE_AND_TIME = r"\A\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:\d\d(\.\d{1,6})?)?(Z|[+-]\d\d:\d\d)?\z"
+_ERROR_MAX = 0.001  # of a decimal's last place
 _DAY_MS = 86_400_000
 _LAST_MS = 253_402_300_799_999  # of the year 9999
 
@@ -91,9 +92,11 @@ def _typed(stored: _Stored, declared: str, scale: int | None) -> Column:
 
 
 def _decimal(stored: _Stored, scale: int | None) -> Column:
-    """Return a number as PostgreSQL's `numeric` is read: rounded to its scale, and as text if it has none."""
-    if scale is not None:
-        return stored.as_text().try_cast(f"decimal(38,{min(scale, 38)})")
+    """Return a number as PostgreSQL's `numeric` is read: with its scale, and as text if it has none."""
+    if scale is not None:  # SQLite does not round, so only what floating point adds may be taken away
+        text = stored.as_text()
+        rounded = text.try_cast(f"decimal(38,{min(scale, 38)})")
+        return F.when(F.abs(rounded.cast("double") - text.try_cast("double")) < _ERROR_MAX / 10**scale, rounded)
     digits = row_json.plain(stored.real.try_cast(row_json.UNSCALED))
     return F.coalesce(stored.integer.cast("string"), F.when(digits.cast("double") == stored.real, digits))
 
