@@ -45,7 +45,7 @@ class Evidence:
         facts = snapshot.stored(folder)
         if facts["schema_version"] != tables_5.VERSION:
             if workload is not None:
-                raise BadInput(f"--workload: {folder} has its workload.json; allowed: for a run folder without one")
+                raise BadInput(f"--workload: {folder} records its workload; allowed: for a run of release 1034e51")
             return
         self.path, self.migrated = Path(tempfile.mkdtemp(prefix=work.prefix(), dir=parent)).absolute(), True
         self._remove = weakref.finalize(self, shutil.rmtree, self.path, ignore_errors=True)

@@ -40,7 +40,7 @@ def add(subcommands: Any) -> None:
         help="load this check and run it, too; no file that the run's folder names is loaded",
     )
     verify.add_argument(
-        "--workload", metavar="FILE.py:NAME", help="load the workload of a run whose folder has no workload.json"
+        "--workload", metavar="FILE.py:NAME", help="load the workload of a run that release 1034e51 recorded"
     )
     verify.add_argument("--report-only", action="store_true", help="keep the verdict, and only write the report again")
     verify.set_defaults(command=command)
