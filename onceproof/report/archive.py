@@ -7,10 +7,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from pydantic import TypeAdapter
+
+from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import results
 
 NO_RESULTS = "(no results)"
+_PHASES = TypeAdapter(dict[str, float])
+_PHASES_BYTES_MAX = 1_000_000
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -50,6 +55,17 @@ def runs(parent: Path) -> Iterator[Archived]:
 def find(parent: Path, id: str) -> Archived | None:
     """Return the run with this id; None if `runs` has no such run."""
     return next((_read(folder, parent) for folder in _folders(parent) if _id(folder, parent) == id), None)
+
+
+def phases(folder: Path) -> dict[str, float]:
+    """Return the seconds that each phase of a run took; none if the file is missing or damaged.
+
+    They are no part of the verdict, so the report does without them.
+    """
+    try:
+        return _PHASES.validate_json(files.text_of(folder / "phases.json", bytes_max=_PHASES_BYTES_MAX))
+    except (OSError, ValueError, BadInput):
+        return {}
 
 
 def _folders(parent: Path) -> Iterator[Path]:

@@ -9,10 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from pydantic import TypeAdapter
-
 from onceproof.harness.base import files
-from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan
 from onceproof.harness.record import examination, long_history, manifest, own_errors, results
 from onceproof.harness.record.events import (
@@ -25,12 +22,10 @@ from onceproof.harness.record.events import (
 )
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Results
-from onceproof.report import curves, embedded, explained, incident_bars, pages, selection, sequence, timeline
+from onceproof.report import archive, curves, embedded, explained, incident_bars, pages, selection, sequence, timeline
 from onceproof.report.junit import Case, junit
 from onceproof.report.timeline import FaultSpan
 
-_PHASES = TypeAdapter(dict[str, float])
-_PHASES_BYTES_MAX = 1_000_000
 _SCRIPTS = ("base.js", "lanes.js", "curves.js", "follow.js", "main.js")
 _ROWS_OPEN = 30  # a longer table is folded
 _SAID_BYTES, _SAID_LINES = 4_000, 8  # of each process of an application
@@ -73,7 +68,7 @@ def write(folder: Path) -> Path:
             requests=_requests(events),
             workers=_workers(events),
             own_errors=_own_errors(events),
-            phases=_phases(folder / "phases.json"),
+            phases=archive.phases(folder),
             classes=_classes(judged),
             said=_said(folder / "processes") if scenario.app is not None else {},
         )
@@ -115,17 +110,6 @@ def _said(folder: Path) -> dict[str, str]:
             continue
         found[path.stem] = "\n".join(lines)
     return {name: said for name, said in found.items() if said}
-
-
-def _phases(path: Path) -> dict[str, float]:
-    """Return the seconds that each phase of the run took; none if the file is missing or damaged.
-
-    They are no part of the verdict, so the report does without them.
-    """
-    try:
-        return _PHASES.validate_json(files.text_of(path, bytes_max=_PHASES_BYTES_MAX))
-    except (OSError, ValueError, BadInput):
-        return {}
 
 
 def _faults(events: Events, spans: Sequence[FaultSpan]) -> list[dict[str, Any]]:

@@ -5,7 +5,6 @@ onceproof list --page FILE --runs runs/all-…       writes it as a page, with t
 """
 
 import itertools
-import json
 import statistics
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -16,15 +15,18 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, registry, scenario
 from onceproof.harness.record import long_history
-from onceproof.harness.record.events import FaultTarget
+from onceproof.harness.record.events import FaultMissed, FaultTarget
+from onceproof.harness.record.history import Events
+from onceproof.report import archive
 from onceproof.report.table import Table
 
 _COLUMNS = ("scenario", "what it shows", "pipeline", "faults", "expected", "s")
+_CLUSTER_PHASES = ("up", "down")
 _HEAD = """# Catalogue
 
 These are the scenarios that come with onceproof (`onceproof list --page FILE --runs FOLDER` writes this page). Column
-s has the seconds of one run on a cluster that was already up, from the end of the run before it: the median, if the
-scenario ran more than once.
+s has the seconds of one run with its verdict, without the start of its cluster: the median, if the scenario ran more
+than once. It is empty for a scenario that was not measured.
 """
 _ERRORS_HEAD = """
 ## Errors of fenced workers
@@ -81,24 +83,25 @@ class Measured:
 
 
 def measured(folder: Path) -> Measured:
-    """Return the measurements in a folder that `onceproof run FOLDER` wrote: its index.json, and its runs.
+    """Return the measurements of the runs in a folder that were as expected, with all of their faults.
 
-    Raises BadInput when the folder has other content.
+    Raises BadInput when the folder has no run, or a damaged one.
     """
+    if not (runs := list(archive.runs(folder))):
+        raise BadInput(f"--runs {folder}: it has no runs; allowed: a folder that `onceproof run` or pytest wrote")
     seconds: dict[str, list[float]] = defaultdict(list)
     met: Counter[tuple[str, ...]] = Counter()
-    try:
-        for line in json.loads((folder / "index.json").read_text()):
-            seconds[line["scenario"]].append(sum(line["phases"].values()))
-            met.update(_errors_met(line["scenario"], folder / Path(line["folder"]).name))
-    except (OSError, ValueError, KeyError, TypeError) as error:
-        raise BadInput(f"{folder}/index.json: this is not a file that `onceproof run FOLDER` writes: {error}") from None
+    for run in (each for each in runs if each.as_expected):
+        events = long_history.read(run.folder / "history.jsonl")
+        if events.first(FaultMissed) is None:
+            met.update(_errors_met(run.name, run.folder, events))
+            if phases := archive.phases(run.folder):
+                seconds[run.name].append(sum(took for name, took in phases.items() if name not in _CLUSTER_PHASES))
     return Measured(seconds={name: statistics.median(each) for name, each in seconds.items()}, met=met)
 
 
-def _errors_met(name: str, run: Path) -> Iterator[tuple[str, ...]]:
+def _errors_met(name: str, run: Path, events: Events) -> Iterator[tuple[str, ...]]:
     """Yield (scenario, phase, time-outs passed, first error) for each fault of a run that fenced a worker."""
-    events = long_history.read(run / "history.jsonl")
     for planned in plan.read(run / "plan.json").faults:
         spec, target = planned.spec.model_dump(), events.first(FaultTarget, fault=planned.id)
         if spec.get("fenced") and target is not None:
