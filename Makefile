@@ -39,8 +39,9 @@ covering-mutants: check
 	$(WITH_JAVA) $(VENV)/pytest --quiet tests/mutants -m "not long"
 
 # Skips the parts that have passed on this commit. No part starts after MINUTES; PARTS has words of the parts' names.
+# SHARD=K/N runs the share of the Kth of N machines.
 test-all: browser
-	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION)
+	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION)
 
 unit: tools
 	$(WITH_JAVA) $(VENV)/pytest tests/unit tests/releases -m "not long"

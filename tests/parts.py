@@ -1,6 +1,6 @@
 """Run all tests in parts, and keep the result of each part by commit (`make test-all`).
 
-    python -m tests.parts [WORD ...] [--minutes N] [--seed N]
+    python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N]
 
 A part that has passed on this code is not run again, nor is a test that has passed in a part that failed or was
 interrupted. Changes that are not committed count as other code. The exit status is 0 if all chosen parts have passed, 1
@@ -11,6 +11,7 @@ import argparse
 import hashlib
 import json
 import os
+import re
 import subprocess
 import sys
 import time
@@ -32,6 +33,14 @@ def all_parts(seed=None):
         **{f"chaos-{each.stem.removeprefix('test_')}": [*PYTEST, str(each), *seeded] for each in chaos},
         **{f"ranges-{each}": ["bash", "ci/ranges.sh", each] for each in ("lowest", "highest")},
     }
+
+
+def shard(parts, which):
+    """Return every Nth part, from the Kth on. Raises ValueError unless `which` is such a K/N."""
+    found = re.fullmatch(r"(\d{1,4})/(\d{1,4})", which)
+    if not found or not 1 <= int(found[1]) <= int(found[2]) <= len(parts):
+        raise ValueError(f"SHARD: {which}; allowed: K/N with 1 <= K <= N <= {len(parts)}")
+    return dict(list(parts.items())[int(found[1]) - 1 :: int(found[2])])
 
 
 def code_name(root):
@@ -72,6 +81,7 @@ def run(parts, folder, minutes=None):
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.parts", description=__doc__.splitlines()[0])
     parser.add_argument("words", nargs="*", metavar="WORD", help="run only the parts whose name has one of these")
+    parser.add_argument("--shard", default="1/1", metavar="K/N", help="run the share of the Kth of N machines")
     parser.add_argument("--minutes", type=values.between(0, 10_000), help="start no part after so long")
     parser.add_argument("--seed", type=values.seed, help="of the chaos tests")
     options = parser.parse_args()
@@ -80,6 +90,10 @@ def main():
         if not any(word in name for name in parts):
             parser.exit(2, f"PARTS: {word}; allowed: a word of {', '.join(parts)}\n")
     chosen = {name: parts[name] for name in parts if any(word in name for word in options.words or [""])}
+    try:
+        chosen = shard(chosen, options.shard)
+    except ValueError as error:
+        parser.exit(2, f"{error}\n")
     try:
         code = code_name(ROOT)
     except (OSError, subprocess.CalledProcessError):  # a source distribution, whose results are not used again

@@ -40,14 +40,17 @@ jobs:
   tests:
     runs-on: ubuntu-24.04
     timeout-minutes: 350
+    strategy:  # all parts together take longer than a job may
+      fail-fast: false
+      matrix: {shard: [1, 2, 3, 4]}
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./.github/actions/toolchain
         with: {node: "22"}
-      - run: make test-all
+      - run: make test-all SHARD=${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: failure()
-        with: {name: tests, path: runs}
+        with: {name: "tests-${{ matrix.shard }}", path: runs}
   frameworks:
     runs-on: ubuntu-24.04
     timeout-minutes: 200

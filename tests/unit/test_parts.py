@@ -2,6 +2,8 @@
 
 import subprocess
 
+import pytest
+
 from tests import parts
 
 TESTS = """
@@ -38,3 +40,17 @@ def test_each_change_is_other_code(tmp_path):
 def test_each_file_of_tests_is_in_a_part():
     named = {parts.ROOT / word for command in parts.all_parts().values() for word in command if "tests/" in word}
     assert [each for each in parts.ROOT.glob("tests/**/test_*.py") if named.isdisjoint((each, *each.parents))] == []
+
+
+@pytest.mark.parametrize("count", [1, 3, 4])
+def test_each_part_is_in_exactly_one_shard(count):
+    every = parts.all_parts()
+    shards = [parts.shard(every, f"{number}/{count}") for number in range(1, count + 1)]
+    assert sorted(part for each in shards for part in each.items()) == sorted(every.items())
+    assert max(map(len, shards)) - min(map(len, shards)) <= 1
+
+
+@pytest.mark.parametrize("which", ["0/4", "5/4", "1/0", "2", "a/b", "999/999"])
+def test_a_shard_without_parts_is_refused(which):
+    with pytest.raises(ValueError, match=f"SHARD: {which}; allowed: K/N"):
+        parts.shard(parts.all_parts(), which)
