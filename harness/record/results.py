@@ -27,7 +27,7 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 4
+SCHEMA_VERSION = 5
 SAMPLES_MAX = 10
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
 DOCUMENTED_LIMIT = "power-failure"  # the name of the cause of findings against which Kafka promises nothing
@@ -102,12 +102,20 @@ class Reason:
     - `kind`: the kind of reason, as in the verdict.
     - `says`: a description.
     - `cause`: the mistake behind a `stalled` or a `workload-error`; null if the run has no evidence of one.
+    - `code`: what went wrong, such as `open-transaction`. It stays when `says` is reworded. Empty if it is not known.
+    - `partitions`: the topic and the number of each partition that it is about; empty if it names none.
+    - `first_at`: when it began, as `at` in the history; null if that is not known.
+    - `last_at`: when it was last seen.
     """
 
     __pydantic_config__ = _CONFIG
     kind: ReasonKind
     says: str
     cause: Cause | None = None
+    code: str = ""
+    partitions: Sequence[tuple[str, int]] = ()
+    first_at: float | None = None
+    last_at: float | None = None
 
     @property
     def summary(self) -> str:
@@ -318,4 +326,5 @@ def stored_version(path: Path) -> int:
 
 
 def _stored(path: Path) -> dict[str, Any]:
-    return documents.read(path, schema_version=SCHEMA_VERSION, missing="`onceproof verify` writes it", older=[1, 2, 3])
+    missing = "`onceproof verify` writes it"
+    return documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[1, 2, 3, 4])

@@ -89,7 +89,7 @@ class AuditDocument:
     ids: Sequence[dict[str, Any]]
     limits: Sequence[Limit] = ()
     window: Window = field(default_factory=Window)
-    schema_version: int = 2
+    schema_version: int = 3
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -82,7 +82,7 @@ def test_old_results_are_shown_and_found_again(spark, unpack):
     assert "invalid: lost" in (folder / "report.html").read_text()
     [now] = onceproof.verify(folder).findings
     assert (now.cls, now.count, now.samples[0]["offset"]) == ("lost", then.count, then.samples[0]["offset"])
-    assert (now.inputs, stored_version(folder / "results.json")) == (then.count, 4)
+    assert (now.inputs, stored_version(folder / "results.json")) == (then.count, 5)
 
 
 @pytest.mark.parametrize(
