@@ -37,6 +37,7 @@ from onceproof.harness.model import topic_changes
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import LoadHeld, PartitionsAdded
 from onceproof.harness.record.history import Events
 
@@ -66,9 +67,19 @@ class AddPartitionsSpec(FaultSpec):
 class AddPartitions:
     """An input topic gets more partitions."""
 
-    name: ClassVar = topic_changes.ADD
+    name: ClassVar = "add-partitions"
     about: ClassVar = "Adds partitions to an input topic, and sends load to them."
     params: ClassVar = AddPartitionsSpec
+
+    def traits(self, spec: AddPartitionsSpec, /) -> FaultTraits:
+        """Return that the topic grows, so that keys move to other partitions."""
+        return FaultTraits(
+            topic=spec.topic,
+            adds_partitions=spec.partitions,
+            brings="new-partition",
+            moves_offsets=True,
+            breaks_producers=True,
+        )
 
     def inject(self, context: FaultContext, fault: PlannedFault[AddPartitionsSpec]) -> Undo:
         """Add the partitions and direct the load to them. Raises DeadlineError when they get no leaders within 30 s."""

@@ -33,6 +33,7 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import DeletedTo, RecordsDeleted
 from onceproof.harness.record.history import Events
 
@@ -65,6 +66,10 @@ class DeleteRecords:
     name: ClassVar = "delete-records"
     about: ClassVar = "Deletes records below the committed offset, up to it, or beyond it."
     params: ClassVar = DeleteRecordsSpec
+
+    def traits(self, spec: DeleteRecordsSpec, /) -> FaultTraits:
+        """Return which topic loses records."""
+        return FaultTraits(topic=spec.topic, deletes_records=True, moves_offsets=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[DeleteRecordsSpec]) -> Undo:
         """Delete the records, and record the low watermarks that the brokers returned.

@@ -18,6 +18,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.history import Events
 
 
@@ -28,6 +29,10 @@ class Kill:
     about: ClassVar = "Kills a broker or controller with SIGKILL, and starts it again after lasts_s."
     params: ClassVar = NodeSpec
     needs: ClassVar = frozenset({"nodes"})
+
+    def traits(self, _spec: NodeSpec, /) -> FaultTraits:
+        """Return that its target is killed."""
+        return FaultTraits(kills=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[NodeSpec]) -> Undo:
         """Kill the node; the returned function starts it again."""

@@ -20,6 +20,7 @@ from onceproof.harness.model.endpoints import Name
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import HeldRowsCommitted, RowsCommittedLate
 from onceproof.harness.record.history import Events
 
@@ -47,9 +48,13 @@ class LateCommitsSpec(FaultSpec):
 class LateCommits:
     """Rows of a table become visible in another order than that of their numbers."""
 
-    name: ClassVar = odd_loads.LATE_COMMITS
+    name: ClassVar = "late-commits"
     about: ClassVar = "Commits some rows of an input table seconds after rows with higher numbers."
     params: ClassVar = LateCommitsSpec
+
+    def traits(self, spec: LateCommitsSpec, /) -> FaultTraits:
+        """Return which table gets late rows."""
+        return FaultTraits(topic=spec.input or "", brings="late-commit")
 
     def inject(self, context: FaultContext, fault: PlannedFault[LateCommitsSpec]) -> Undo:
         """Let the generator hold rows back. The undo raises DeadlineError when the load had ended before."""

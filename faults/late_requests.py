@@ -36,6 +36,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.apis import AnyApi
 from onceproof.harness.record.events import FaultTarget, RequestMatched
 from onceproof.harness.record.history import Events
@@ -82,6 +83,10 @@ class LateRequests:
         if spec.path == "brokers":
             return topology.among_brokers()
         return topology.to_controllers()
+
+    def traits(self, spec: LateRequestsSpec, /) -> FaultTraits:
+        """Return that it delays requests, which on other paths than the clients' takes the links of nodes."""
+        return FaultTraits(delays_requests=True, needs=() if spec.path == "clients" else ("node-links",))
 
     def inject(self, context: FaultContext, fault: PlannedFault[LateRequestsSpec]) -> Undo:
         """Record the target; the requests are taken in `hold`."""

@@ -23,6 +23,7 @@ from onceproof.harness.model import odd_loads, topic_changes
 from onceproof.harness.model.pipeline import Pipeline, Source
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import OddRecordsSent
 from onceproof.harness.record.history import Events
 
@@ -59,9 +60,13 @@ class OddRecordsSpec(FaultSpec):
 class OddRecords:
     """An input topic gets records that few consumers expect."""
 
-    name: ClassVar = topic_changes.ODD_RECORDS
+    name: ClassVar = "odd-records"
     about: ClassVar = "Sends tombstones, records without a key, or records that cannot be decoded, amid the load."
     params: ClassVar = OddRecordsSpec
+
+    def traits(self, spec: OddRecordsSpec, /) -> FaultTraits:
+        """Return which records the input gets."""
+        return FaultTraits(topic=spec.topic, brings=spec.kind)
 
     def inject(self, context: FaultContext, fault: PlannedFault[OddRecordsSpec]) -> Undo:
         """Let the generator send the records."""

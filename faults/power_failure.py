@@ -35,6 +35,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import PowerLost, Unflushed
 from onceproof.harness.record.history import Events
 
@@ -65,6 +66,10 @@ class PowerFailure:
     about: ClassVar = "Kills one broker, two or all, and takes away what they had not flushed."
     params: ClassVar = PowerFailureSpec
     needs: ClassVar = frozenset({"nodes", "log-access"})
+
+    def traits(self, spec: PowerFailureSpec, /) -> FaultTraits:
+        """Return that acknowledged writes may be lost. With two brokers down, no partition takes writes."""
+        return FaultTraits(stops_commits=spec.brokers > 1, moves_offsets=True, breaks_producers=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[PowerFailureSpec]) -> Undo:
         """Kill the brokers and cut their segments; the returned function starts them again.

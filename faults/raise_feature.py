@@ -18,6 +18,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FEATURE, LEVEL_MAX, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import FaultTarget, FeatureRaised
 from onceproof.harness.record.history import Events
 
@@ -42,6 +43,10 @@ class RaiseFeature:
     about: ClassVar = "Raises a feature of the brokers while workers run."
     params: ClassVar = RaiseFeatureSpec
     needs: ClassVar = frozenset({"features", "settings"})
+
+    def traits(self, spec: RaiseFeatureSpec, /) -> FaultTraits:
+        """Return the feature and its level."""
+        return FaultTraits(raises_feature=spec.feature, feature_level=spec.level)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RaiseFeatureSpec]) -> Undo:
         """Raise the feature. Raises DeadlineError when the brokers do not report the level within 30 s."""

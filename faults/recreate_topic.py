@@ -26,6 +26,7 @@ from onceproof.harness.model import topic_changes
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import TopicRecreated
 from onceproof.harness.record.history import Events
 
@@ -52,10 +53,14 @@ class RecreateTopicSpec(FaultSpec):
 class RecreateTopic:
     """An input topic is replaced by a new one of the same name."""
 
-    name: ClassVar = topic_changes.RECREATE
+    name: ClassVar = "recreate-topic"
     about: ClassVar = "Deletes an input topic under its running consumers, and creates it again."
     params: ClassVar = RecreateTopicSpec
     needs: ClassVar = frozenset({"settings"})  # a shared cluster may create topics by itself
+
+    def traits(self, spec: RecreateTopicSpec, /) -> FaultTraits:
+        """Return that the topic begins anew, at offset 0 and without the state of its producers."""
+        return FaultTraits(topic=spec.topic, recreates_topic=True, moves_offsets=True, breaks_producers=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RecreateTopicSpec]) -> Undo:
         """Hold the load and delete the topic; the returned function creates it and lets the load go on.

@@ -31,6 +31,7 @@ from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import FaultHealed, FaultInjected, FaultTarget, Noted, Outcome
 from onceproof.harness.record.history import Events
 
@@ -60,6 +61,10 @@ class RefuseWrites:
     name: ClassVar = "refuse-writes"
     about: ClassVar = "Makes the brokers refuse writes to an output topic with MESSAGE_TOO_LARGE."
     params: ClassVar = RefuseWritesSpec
+
+    def traits(self, _spec: RefuseWritesSpec, /) -> FaultTraits:
+        """Return that its target refuses writes."""
+        return FaultTraits(refuses_writes=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RefuseWritesSpec]) -> Undo:
         """Lower max.message.bytes of the topic; the returned function sets it back.

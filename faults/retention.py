@@ -23,6 +23,7 @@ from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import DeletedTo, RecordsDeleted
 from onceproof.harness.record.history import Events
 
@@ -50,6 +51,10 @@ class Retention:
     about: ClassVar = "Lets retention remove all records of a topic that has been read, its producers' last ones too."
     params: ClassVar = RetentionSpec
     needs: ClassVar = frozenset({"settings"})
+
+    def traits(self, spec: RetentionSpec, /) -> FaultTraits:
+        """Return which topic loses records."""
+        return FaultTraits(topic=spec.topic, deletes_records=True, moves_offsets=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[RetentionSpec]) -> Undo:
         """Wait until the topic has been read, and let retention remove its records.

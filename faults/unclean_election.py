@@ -25,6 +25,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import TOPIC, FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import FaultTarget, OutOfSync
 from onceproof.harness.record.history import Events
 
@@ -57,6 +58,10 @@ class UncleanElection:
     about: ClassVar = "Leaves a partition with one live replica, which is behind, so that it must have no leader."
     params: ClassVar = UncleanElectionSpec
     needs: ClassVar = frozenset({"nodes"})
+
+    def traits(self, _spec: UncleanElectionSpec, /) -> FaultTraits:
+        """Return that the new leader gives offsets to other records."""
+        return FaultTraits(moves_offsets=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[UncleanElectionSpec]) -> Undo:
         """Kill the brokers in order and start the one that is behind; the returned function starts the others.

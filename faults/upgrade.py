@@ -23,6 +23,7 @@ from onceproof.harness.context.fault import Undo
 from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.events import FaultTarget, NodeReplaced
 from onceproof.harness.record.history import Events
 
@@ -52,6 +53,10 @@ class Upgrade:
     def prepare(self, spec: UpgradeSpec) -> None:
         """Download the release if it is not there."""
         jars.kafka(spec.to)
+
+    def traits(self, spec: UpgradeSpec, /) -> FaultTraits:
+        """Return the new release."""
+        return FaultTraits(upgrades_to=spec.to)
 
     def inject(self, context: FaultContext, fault: PlannedFault[UpgradeSpec]) -> Undo:
         """Restart the first node; the others follow in `hold`."""

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from onceproof.harness.model.scenario import Scenario
     from onceproof.harness.model.spec import ClusterSpec, FaultSpec
     from onceproof.harness.model.system import System
+    from onceproof.harness.model.traits import FaultTraits
     from onceproof.harness.model.workload import Aggregate, Claim, Output, Source, State, Wiring, Workload, one_on_each
     from onceproof.harness.record.events import FaultTarget, Noted
     from onceproof.harness.record.history import Events
@@ -46,6 +47,7 @@ __all__ = [
     "FaultContext",
     "FaultSpec",
     "FaultTarget",
+    "FaultTraits",
     "Finding",
     "HarnessError",
     "Judged",
@@ -89,6 +91,7 @@ _MODULES = {
     "harness.model.scenario": ("Scenario",),
     "harness.model.spec": ("ClusterSpec", "FaultSpec"),
     "harness.model.system": ("System",),
+    "harness.model.traits": ("FaultTraits",),
     "harness.model.workload": ("Aggregate", "Claim", "Output", "Source", "State", "Wiring", "Workload", "one_on_each"),
     "harness.record.events": ("FaultTarget", "Noted"),
     "harness.record.history": ("Events",),

@@ -5,8 +5,6 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.snapshot import COORDINATORS, OFFSETS
 
-_DELETING_FAULTS = ("delete-records", "retention")
-
 
 def compacted(plan: Plan, pipeline: Pipeline) -> list[str]:
     """Return the names of the topics that the run creates as compacted ones. An aged cluster compacts a changelog."""
@@ -34,7 +32,7 @@ def cut(plan: Plan, pipeline: Pipeline) -> list[str]:
     """
     if "retention" not in plan.scenario.cluster.aged or pipeline.claim.position in ("database", "none"):
         return []
-    deleted = {getattr(each.spec, "topic", "") for each in plan.faults if each.name in _DELETING_FAULTS}
+    deleted = {each.traits.topic for each in plan.faults if each.traits.deletes_records}
     spared = {*deleted, *compacted(plan, pipeline), *(each.name for each in pipeline.sources if not each.tracked)}
     topics = {each.name for each in pipeline.on_cluster.values()}
     return [name for name in dict.fromkeys(pipeline.read_topics) if name in topics and name not in spared]

@@ -24,6 +24,7 @@ from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.model.system import Capability
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record.history import Events
 
 Spec = TypeVar("Spec", bound=FaultSpec)
@@ -119,6 +120,14 @@ class Drawn(Protocol):
 
         The fault starts at `chance.at_s` unless the keys contain `when`.
         """
+        ...
+
+
+class HasTraits(Protocol[SpecIn]):
+    """A fault that does something which planning, judging or a write-up must take into account."""
+
+    def traits(self, spec: SpecIn, /) -> FaultTraits:
+        """Return what the fault does with these keys."""
         ...
 
 

@@ -3,9 +3,9 @@
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from onceproof.harness.model import traits
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.topic_changes import ADD, RECREATE
 
 _OF_WORKLOAD = {"records", "records_per_s", "record_bytes", "compression", "keys", "key_skew"}
 _OF_LOAD = {"aborted", "layout", "key_field", "timestamp_field"}
@@ -40,7 +40,7 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
                 **asdict(source),
                 "input": source.location,
                 "seed": seed,
-                "renews": any(each.name in ("power-failure", ADD, RECREATE) for each in scenario.faults),
+                "renews": any(traits.of(each).breaks_producers for each in scenario.faults),
                 "where": f"inputs.{source.name}" if scenario.inputs else "load",
                 **({"records": spec.records or 0} if source.preloaded else {}),
                 **({"records_per_s": spec.records_per_s} if spec.records_per_s else {}),

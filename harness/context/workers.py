@@ -13,7 +13,6 @@ from onceproof.harness.context import databases
 from onceproof.harness.context.incarnations import Incarnations
 from onceproof.harness.context.processes import Processes, Programs, tail
 from onceproof.harness.context.worker_set import WorkerSet
-from onceproof.harness.model import topic_changes
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.model.plan import Plan
@@ -131,7 +130,7 @@ class Workers(WorkerSet):
             for stop, when in self._stops_at.copy().items()
             if stop not in self._fired and when.worker == worker
         ]
-        added = sum(each.partitions for each in self._plan.scenario.faults if each.name == topic_changes.ADD)
+        added = sum(each.traits.adds_partitions for each in self._plan.faults)
         config = {
             **self.processes.client_settings(topology.lane_of_worker(worker)),
             "name": f"worker-{worker}",

@@ -178,9 +178,8 @@ def must_commit_under(planned: PlannedFault[FaultSpec], plan: Plan, events: Even
     role = "" if target is None else target.role
     # No worker can commit while a fault affects the only one, or the database to which all of them write.
     alone = role == "database" or (plan.scenario.workload.workers == 1 and role.startswith("worker-"))
-    refused = plan.scenario.app is not None and planned.name == "refuse-writes"
-    minority = planned.name == "power-failure" and getattr(planned.spec, "brokers", 1) > 1  # no partition takes writes
-    return planned.spec.lasts_s >= _LASTS_LONG_S and not (alone or refused or minority)
+    refused = plan.scenario.app is not None and planned.traits.refuses_writes
+    return planned.spec.lasts_s >= _LASTS_LONG_S and not (alone or refused or planned.traits.stops_commits)
 
 
 def _too_few_open(planned: PlannedFault[FaultSpec], wanted: int, events: Events) -> list[str]:

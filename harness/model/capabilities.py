@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from onceproof.harness.model import registry
+from onceproof.harness.model import registry, traits
 from onceproof.harness.model.spec import ClusterSpec, FaultSpec
 from onceproof.harness.model.system import OF_EXISTING, OF_STARTED, Capability, System
 
@@ -21,12 +21,10 @@ def missing(system: System, fault: FaultSpec) -> list[Capability]:
 
 
 def needed(fault: FaultSpec) -> set[Capability]:
-    """Return what a fault needs: by its `needs`, and by what it is aimed at."""
-    needed: set[Capability] = set(getattr(registry.fault(fault.name), "needs", ()))
+    """Return what a fault needs: by its `needs` and its traits, and by what it is aimed at."""
+    needed: set[Capability] = {*getattr(registry.fault(fault.name), "needs", ()), *traits.of(fault).needs}
     target, peer = getattr(fault, "target", None) or "worker-", getattr(fault, "peer", None) or ""
     if "links" in needed and not target.startswith("worker-"):
-        needed.add("node-links")
-    if getattr(fault, "path", "clients") != "clients" and fault.name == "late-requests":
         needed.add("node-links")
     if peer.startswith(("broker-", "controller-", "database")):
         needed.add("node-names")

@@ -2,14 +2,13 @@
 
 import re
 from collections.abc import Mapping
-from typing import Any
 
+from onceproof.harness.model import traits
 from onceproof.harness.model.inputs import LoadSpec
 from onceproof.harness.model.pipeline import Pipeline, Source
 from onceproof.harness.model.selector import Selector
-from onceproof.harness.model.topic_changes import ADD, ODD_RECORDS
+from onceproof.harness.model.spec import FaultSpec
 
-LATE_COMMITS = "late-commits"
 _ACROSS_ROWS = re.compile(r"\b(over|group\s+by|distinct)\b", re.IGNORECASE)
 
 
@@ -56,16 +55,10 @@ def unjudged(pipeline: Pipeline, source: Source, kind: str) -> str:
     return next((what for what, applies in unfit.items() if applies), "")
 
 
-def excluded(fault: Any, pipeline: Pipeline, load: LoadSpec, inputs: Mapping[str, LoadSpec]) -> str:
+def excluded(fault: FaultSpec, pipeline: Pipeline, load: LoadSpec, inputs: Mapping[str, LoadSpec]) -> str:
     """Return the key of a fault that brings what its input has in `never`; empty if it does not."""
-    if fault.name == ODD_RECORDS:
-        name, what = fault.topic, fault.kind
-    elif fault.name == LATE_COMMITS:
-        name, what = late_table(pipeline, fault.input), "late-commit"
-    elif fault.name == ADD:
-        name, what = fault.topic, "new-partition"
-    else:
-        return ""
+    does = traits.of(fault)
+    name, what = late_table(pipeline, does.topic), does.brings
     spec = (inputs or {"input": load}).get(name)
     if spec is None or what not in spec.never:
         return ""

@@ -16,9 +16,10 @@ from typing import Any, Generic, TypeVar
 from pydantic import BaseModel, ConfigDict, Field, TypeAdapter
 
 from onceproof.harness.base import redaction
-from onceproof.harness.model import random_faults, registry
+from onceproof.harness.model import random_faults, registry, traits
 from onceproof.harness.model.scenario import Scenario, recorded
 from onceproof.harness.model.spec import FaultSpec, Strict
+from onceproof.harness.model.traits import FaultTraits
 from onceproof.harness.record import documents
 
 SCHEMA_VERSION = 6
@@ -41,6 +42,7 @@ class _Document(Strict):
     faults: list[_StoredFault]
     records_max: int
     order: dict[str, list[str]] = Field(default={})  # of the tables in `_ORDERED`, since keys are sorted
+    traits: dict[str, FaultTraits] = Field(default={})  # of the faults by file, by their ids
 
 
 _DOCUMENT = TypeAdapter(_Document)
@@ -61,6 +63,11 @@ class PlannedFault(Generic[Spec]):
     def name(self) -> str:
         """The name of the fault, as in the scenario."""
         return self.spec.name
+
+    @property
+    def traits(self) -> FaultTraits:
+        """What the fault does to the run."""
+        return traits.of(self.spec)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,6 +115,9 @@ class Plan:
             "records_max": self.records_max,
             "order": {key: list(_table(scenario, key)) for key in _ORDERED},
         }
+        by_file = (each for each in self.faults if ":" in each.name and each.traits != traits.NONE)
+        if stored := {each.id: each.traits.model_dump(mode="json", exclude_defaults=True) for each in by_file}:
+            document["traits"] = stored
         return json.dumps(document, indent=1, sort_keys=True) + "\n"
 
 
@@ -142,6 +152,8 @@ def read(path: Path) -> Plan:
     planned = tuple(
         PlannedFault(id=each.id, spec=spec) for each, spec in zip(stored.faults, scenario.faults, strict=True)
     )
+    for each in planned:
+        traits.record(each.spec, stored.traits.get(each.id, traits.NONE))
     return Plan(scenario=scenario, seed=stored.seed, faults=planned, records_max=stored.records_max)
 
 

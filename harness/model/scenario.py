@@ -28,7 +28,7 @@ from onceproof.harness.artifacts import versions
 from onceproof.harness.base.encodings import decoded
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.model import agreement, compiler, problems, registry, topic_changes
+from onceproof.harness.model import agreement, compiler, problems, registry, topic_changes, traits
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.bug import BugSpec, ClientErrorSpec
 from onceproof.harness.model.description import Description
@@ -196,8 +196,7 @@ class Scenario(Strict):
     @property
     def newest_release(self) -> str:
         """The newest Kafka release that the brokers run, at the start or after an upgrade."""
-        upgrades: list[str] = [fault.to for fault in self.faults if fault.name == "upgrade"]
-        return max([self.cluster.release, *upgrades], key=versions.order)
+        return max([self.cluster.release, *traits.upgrades(self.faults)], key=versions.order)
 
     @property
     def own_sql(self) -> bool:
@@ -287,6 +286,9 @@ def _fault(raw: Any, index: int, where: str, model_of: Callable[[str], type[Faul
     except BadInput as error:
         raise BadInput(f"{place}.name: {error}") from None
     try:
-        return model.model_validate(raw)
+        traits.of(spec := model.model_validate(raw))
     except ValidationError as error:
         raise BadInput(f"{place}.{problems.first(error, model)}") from None
+    except BadInput as error:
+        raise BadInput(f"{place}.name: {error}") from None
+    return spec

@@ -272,6 +272,7 @@ class RecordedFault(FaultSpec):
     """The keys of a fault by file, as a run folder has them. Their model is code of the file, which is not loaded."""
 
     model_config = ConfigDict(extra="allow", frozen=True, strict=True)
+    _traits: Any = None  # as its plan has them (`traits.record`); not a field, since the fault may have any key
 
 
 class RandomSpec(Strict):

@@ -1,19 +1,18 @@
-"""What `add-partitions` and `recreate-topic` need of a scenario, and the room for new partitions in its pipeline."""
+"""What faults that add partitions or recreate a topic need of a scenario, and the room for new partitions."""
 
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
 
+from onceproof.harness.model import traits
 from onceproof.harness.model.pipeline import Pipeline, Sink
 from onceproof.harness.model.selector import PAYLOAD
+from onceproof.harness.model.spec import FaultSpec
 
-ADD, RECREATE, ODD_RECORDS = "add-partitions", "recreate-topic", "odd-records"
 _PARTITIONS_MAX = 64
-_MOVE_OFFSETS = (ADD, RECREATE, "delete-records", "retention", "power-failure", "unclean-election")
 
 
-def with_room(pipeline: Pipeline, faults: Sequence[Any]) -> Pipeline:
+def with_room(pipeline: Pipeline, faults: Sequence[FaultSpec]) -> Pipeline:
     """Return the pipeline with partition indexes to spare for the partitions that these faults add.
 
     A sink whose outputs are in the partition of their input has the further partitions from the start.
@@ -42,10 +41,10 @@ def grown(pipeline: Pipeline, name: str, partitions: int) -> Pipeline:
     return replace(pipeline, sources=tuple(sources))
 
 
-def _final(pipeline: Pipeline, faults: Sequence[Any]) -> Counter[str]:
+def _final(pipeline: Pipeline, faults: Sequence[FaultSpec]) -> Counter[str]:
     counts = Counter({each.name: each.partitions for each in pipeline.sources})
-    for fault in (each for each in faults if each.name == ADD):
-        counts[fault.topic] += fault.partitions
+    for each in map(traits.of, faults):
+        counts[each.topic] += each.adds_partitions
     return counts
 
 
@@ -54,30 +53,33 @@ def loaded_topics(pipeline: Pipeline) -> list[str]:
     return [each.name for each in pipeline.sources if each.kind == "topic" and not each.preloaded]
 
 
-def problem(pipeline: Pipeline, fault: Any, faults: Sequence[Any], *, app: bool, aged: bool, bait: bool) -> str:
+def problem(
+    pipeline: Pipeline, fault: FaultSpec, faults: Sequence[FaultSpec], *, app: bool, aged: bool, bait: bool
+) -> str:
     """Return the key of one of the `faults` that a run could not judge, and why; empty if there is none."""
-    if fault.name not in (ADD, RECREATE) or fault.topic not in loaded_topics(pipeline):
+    does, expected = traits.of(fault), pipeline.expectation
+    if not (does.adds_partitions or does.recreates_topic) or does.topic not in loaded_topics(pipeline):
         return ""
-    if fault.name == ADD and (count := _final(pipeline, faults)[fault.topic]) > _PARTITIONS_MAX:
-        return f"partitions: {fault.topic} would have {count}; allowed: at most {_PARTITIONS_MAX} in all"
-    expected = pipeline.expectation
-    if fault.name == ADD:
+    unfit: dict[str, bool] = {}
+    if does.adds_partitions:
+        if (count := _final(pipeline, faults)[does.topic]) > _PARTITIONS_MAX:
+            return f"partitions: {does.topic} would have {count}; allowed: at most {_PARTITIONS_MAX} in all"
         by_key = expected.aggregate is not None or expected.compare != "each"
-        unfit = {
+        unfit |= {
             "results that are aggregated by key, since a key that moves to another partition has no order": by_key,
             "workers whose partitions are fixed": not app and pipeline.wiring.assignment != "group",
         }
-    else:
+    if does.recreates_topic:
         tombstones = (each.input == PAYLOAD and "cleanup.policy" in each.config for each in pipeline.sinks)
-        others = [each.name for each in faults if each is not fault and each.name in _MOVE_OFFSETS]
-        unfit = {
+        others = [each.name for each in faults if each is not fault and traits.of(each).moves_offsets]
+        unfit |= {
             "an input whose offsets no group commits": pipeline.in_database
-            or not next(each.tracked for each in pipeline.sources if each.name == fault.topic),
+            or not next(each.tracked for each in pipeline.sources if each.name == does.topic),
             "several stages": len(pipeline.stages) > 1,
             "a built-in workload that compacts its outputs": any(tombstones),
             "cluster.aged": aged,
             "inputs that are aborted": bait,
-            ODD_RECORDS: any(each.name == ODD_RECORDS for each in faults),
+            **{each.name: True for each in faults if traits.of(each).odd_records},
             f"another fault that moves offsets ({', '.join(others)})": bool(others),
         }
     unfit["a reference run"] = expected.reference

@@ -47,7 +47,7 @@ Name = tuple[str, int | None, int]  # a worker, its incarnation, and the number 
 
 @dataclass(frozen=True, kw_only=True)
 class FaultSpan:
-    """One fault on the time line. Times are seconds since the run's start, and `note` names its target.
+    """One fault on the time line. Times are seconds since the run's start. `note` names its `target` and its outcome.
 
     `first_commit_s` is the time from the injection to the next commit that a worker was told of, and
     `after_healing_s` from its healing; None if there was none.
@@ -59,6 +59,7 @@ class FaultSpan:
     note: str
     first_commit_s: float | None = None
     after_healing_s: float | None = None
+    target: str = ""
 
 
 @dataclass(kw_only=True)
@@ -91,7 +92,7 @@ def faults(events: Events) -> list[FaultSpan]:
         fault = injected.fault
         target, deleted = events.first(FaultTarget, fault=fault), events.first(RecordsDeleted, fault=fault)
         healed = events.first(FaultHealed, fault=fault)
-        note = (target.node or target.role) if target else deleted.to if deleted else ""
+        note = hit = (target.node or target.role) if target else deleted.to if deleted else ""
         if outcome := events.first(FaultOutcome, fault=fault):
             note = f"{note}{': ' * bool(note)}{outcome.says}: {outcome.summary}"
         begin = (events.first(FaultBegins, fault=fault) or injected).at  # a damaged history may lack the first one
@@ -103,6 +104,7 @@ def faults(events: Events) -> list[FaultSpan]:
                 note=note,
                 first_commit_s=_first_after(commits, injected.at),
                 after_healing_s=_first_after(commits, healed.at) if healed else None,
+                target=hit,
             )
         )
     return spans

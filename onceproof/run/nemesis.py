@@ -21,6 +21,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import SelfTimed
 from onceproof.harness.context.fault import fault as fault_named
 from onceproof.harness.judge.vacuity import must_commit_under, not_shown
+from onceproof.harness.model import fault_words
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import (
@@ -140,7 +141,7 @@ class Nemesis:
                 settled.await_in_sync(context, f"replicas in sync after {planned.id}", deadline_s=_RECOVERY_DEADLINE_S)
         hung = watch.await_recovery(caught_up=True)
         missing = "; ".join(not_shown(planned, context.plan, context.history.events()))
-        watch.record(_in_words(planned.spec), missing=missing or None, hung=hung, recovered=not hung)
+        watch.record(fault_words.of(planned.spec), missing=missing or None, hung=hung, recovered=not hung)
 
     def _wait_for_turn(self, planned: PlannedFault[FaultSpec]) -> None:
         """Wait for the end of the fault that must come first. Raises DeadlineError if this one cannot follow it."""
@@ -269,9 +270,3 @@ class Nemesis:
         except AdminError:
             return None
         return sorted(name for name, state in ids.items() if state in OPEN_STATES)
-
-
-def _in_words(spec: FaultSpec) -> str:
-    """Return a fault by its name and what tells it from others of that name, as `partition cut worker-0 at begun`."""
-    words = [spec.name, *(getattr(spec, key, None) for key in ("kind", "mode", "target"))]
-    return " ".join(map(str, filter(None, words))) + (f" at {spec.when.phase}" if spec.when else "")

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from onceproof.harness.model import plan as plans
+from onceproof.harness.model import registry, traits
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import FAULTS_MAX
-from onceproof.harness.model.topic_changes import ODD_RECORDS
 from onceproof.harness.record.exploration import Cell
 from onceproof.suite.battery_plans import ABORTED, AGED, OF_BROKERS, OF_LINKS
 
@@ -52,7 +52,8 @@ def cell(name: str, scenario: Scenario, seed: int) -> Cell:
 
 def sends_odd_records(each: Cell) -> bool:
     """Return whether a cell sends tombstones, null keys or poison records."""
-    return bool(each.faults[0]["name"] == ODD_RECORDS)
+    keys = each.faults[0]
+    return traits.of(registry.fault(keys["name"]).params.model_validate(keys)).odd_records
 
 
 def is_quick(each: Cell, timeouts: Timeouts, pipeline: Pipeline) -> bool:

@@ -24,12 +24,11 @@ from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
 from onceproof.harness.cluster import disks, runtimes, standalone
 from onceproof.harness.context import load_settings
 from onceproof.harness.context.fixed_port import FixedPort
-from onceproof.harness.model import databases, odd_loads, registry
+from onceproof.harness.model import databases, odd_loads, registry, traits
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.numbering import BAIT, ODD
 from onceproof.harness.model.plan import TAIL_S
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.model.topic_changes import ODD_RECORDS
 from onceproof.suite import provision
 from onceproof.verifiers.evidence.check import Check
 from onceproof.verifiers.spark import master as masters
@@ -177,7 +176,8 @@ def _releases(scenario: Scenario) -> str:
 
 def _upgrades(scenario: Scenario) -> dict[str, str]:
     """Return the releases to which faults upgrade the brokers, by their keys."""
-    return {f"faults[{index}].to": fault.to for index, fault in enumerate(scenario.faults) if fault.name == "upgrade"}
+    releases = (traits.of(each).upgrades_to for each in scenario.faults)
+    return {f"faults[{index}].to": release for index, release in enumerate(releases) if release}
 
 
 def _features(scenario: Scenario) -> str:
@@ -187,12 +187,11 @@ def _features(scenario: Scenario) -> str:
         return ""
     if problem := features.problem(version, wanted):
         return f"cluster.features: Kafka {version}: {problem}"
-    for index, fault in enumerate(scenario.faults):
-        if fault.name == "upgrade":
-            version = fault.to
-        if fault.name != "raise-feature" or (fault.feature == "metadata.version" and fault.level is None):
+    for index, does in enumerate(map(traits.of, scenario.faults)):
+        version, feature = does.upgrades_to or version, does.raises_feature
+        if not feature or (feature == "metadata.version" and does.feature_level is None):
             continue
-        wanted[fault.feature] = fault.level or 0  # level 0 asks whether there is such a feature
+        wanted[feature] = does.feature_level or 0  # level 0 asks whether there is such a feature
         if problem := features.problem(version, wanted):
             return f"faults[{index}].feature: Kafka {version}: {problem}"
     return ""
@@ -289,9 +288,8 @@ def further_inputs(scenario: Scenario) -> str:
     for source, settings in zip(pipeline.sources, load_settings.of_sources(scenario, pipeline, 0), strict=True):
         numbers = {"aborted": BAIT} if settings["aborted"] else {}
         if odd_loads.ids_in_keys(pipeline, source):
-            numbers |= {
-                each.kind: ODD for each in scenario.faults if each.name == ODD_RECORDS and each.topic == source.name
-            }
+            does = map(traits.of, scenario.faults)
+            numbers |= {str(each.brings): ODD for each in does if each.odd_records and each.topic == source.name}
         for what, number in numbers.items():
             try:
                 load.load(settings).record(number)

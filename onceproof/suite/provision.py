@@ -6,7 +6,7 @@
 from onceproof.harness.artifacts import images, kafka_classes, toxiproxy
 from onceproof.harness.base.errors import BadInput, Unavailable
 from onceproof.harness.cluster import app_container, local_database, runtimes
-from onceproof.harness.model import databases
+from onceproof.harness.model import databases, traits
 from onceproof.harness.model.scenario import Scenario
 
 
@@ -27,8 +27,7 @@ def _of_cluster(scenario: Scenario) -> None:
     in_containers = runtimes.of(cluster).name == "docker"
     if not in_containers:
         toxiproxy.program()
-    upgrades = [fault.model_dump()["to"] for fault in scenario.faults if fault.name == "upgrade"]
-    for version in (cluster.version, *upgrades) if cluster.system == "kafka" else ():
+    for version in (cluster.version, *traits.upgrades(scenario.faults)) if cluster.system == "kafka" else ():
         (images.kafka if in_containers else kafka_classes.archive)(version)
     if scenario.workload.database == databases.POSTGRESQL:
         (images.postgresql if in_containers else local_database.prepare)()

@@ -10,8 +10,8 @@ from tests import fresh
 
 NAMES = """
     Aggregate Audit BadInput Cause Check CheckResult Claim ClusterSpec CompletedRun DeadlineError Drawn Events Fault
-    FaultContext FaultSpec FaultTarget Finding HarnessError Judged Limit Lint Need Noted Output PlannedFault Prepared
-    Reason
+    FaultContext FaultSpec FaultTarget FaultTraits Finding HarnessError Judged Limit Lint Need Noted Output
+    PlannedFault Prepared Reason
     Results Scenario SelfTimed Source State System Tables Unavailable Undo Wired Wiring Witness Workload WorkloadError
     audit finding load_scenario one_on_each read_results reconcile run_scenario verify
 """

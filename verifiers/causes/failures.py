@@ -4,7 +4,10 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from onceproof.harness.cluster.topology import DATABASE
+from onceproof.harness.model import traits
 from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.events import FaultBegins, FaultHealed, FaultTarget, OutputsDisturbed
 from onceproof.harness.record.history import Events
 
@@ -40,18 +43,20 @@ class Failure:
         return max(self.since, self.reached - _NOTED_S) < at
 
 
-def failures(events: Events, pipeline: Pipeline) -> Iterator[Failure]:
+def failures(plan: Plan, events: Events, pipeline: Pipeline) -> Iterator[Failure]:
     """Yield the failure of each output in each fault."""
     for each in events.of(OutputsDisturbed):
         reached = math.inf if each.reached is None else each.reached
         for name in each.outputs:
             yield Failure(output=name, mode=each.mode, since=each.since, until=each.at, reached=reached)
+    planned = {each.id: each.traits for each in plan.faults}
     for target in events.of(FaultTarget):
         begins, healed = events.first(FaultBegins, fault=target.fault), events.first(FaultHealed, fault=target.fault)
         if begins is None or healed is None:
             continue
-        of_database = target.role == "database" or (target.node or "").endswith(" and database")
-        names = [target.role] if begins.name == "refuse-writes" else pipeline.tables if of_database else ()
-        mode = "refused" if begins.name == "refuse-writes" else "killed" if begins.name == "kill" else "outage"
+        does, ends = planned.get(target.fault, traits.NONE), {each.rpartition("->")[2] for each in target.links or ()}
+        of_database = target.role == DATABASE or ends == {DATABASE}
+        names = [target.role] if does.refuses_writes else pipeline.tables if of_database else ()
+        mode = "refused" if does.refuses_writes else "killed" if does.kills else "outage"
         for name in names:
             yield Failure(output=name, mode=mode, since=begins.at, until=healed.at, reached=begins.at)

@@ -101,7 +101,7 @@ class Run:
 
     @cached_property
     def _failures(self) -> list[Failure]:
-        return list(failures(self.facts.events, self.pipeline))
+        return list(failures(self.facts.plan, self.facts.events, self.pipeline))
 
     def failures_of(self, sink: Sink) -> list[Failure]:
         """Return the times at which a sink, or one that may stand in for it, failed or was held."""

@@ -10,7 +10,6 @@ import pyarrow.parquet as pq
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
-from onceproof.harness.model.topic_changes import ODD_RECORDS
 from onceproof.harness.record import snapshot, undecodable
 from onceproof.harness.record.events import DeletedTo, Event, OddRecordsSent, RecordsDeleted, TopicRecreated
 from onceproof.harness.record.history import Events
@@ -52,7 +51,7 @@ class Facts:
     @cached
     def has_odd_records(self) -> bool:
         """Return whether the ledger may have tombstones or poison records of a fault."""
-        return any(each.name == ODD_RECORDS for each in self.plan.faults) or bool(self.events.first(OddRecordsSent))
+        return any(each.traits.odd_records for each in self.plan.faults) or bool(self.events.first(OddRecordsSent))
 
     @property
     def version(self) -> int:

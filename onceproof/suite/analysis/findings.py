@@ -161,7 +161,7 @@ def _known_bug(run: Run, evidence: Evidence) -> tuple[str, list[BugSpec]]:
     scenario = run.plan.scenario
     if scenario.bug and run.results.result == "proved":
         return scenario.bug.issue, [scenario.bug]
-    if scenario.app is None and any(each.name == "late-requests" for each in run.plan.faults):
+    if scenario.app is None and any(each.traits.delays_requests for each in run.plan.faults):
         with suppress(BadInput):
             kind = "finding" if run.results.findings else "stall"
             seen = [

@@ -137,12 +137,12 @@ def _steps(scene: Scene) -> list[Step]:
 def _of_faults(scene: Scene) -> Iterator[Step]:
     planned = {each.id: each for each in scene.case.run.plan.faults}
     for span in scene.faults:
-        says = stretches.in_words([planned[span.id]]) if span.id in planned else span.id
-        node = span.note.partition(":")[0]
-        on = f" on {node}" * node.startswith(("broker", "controller"))
+        fault = planned.get(span.id)
+        says, name = (stretches.in_words([fault]), fault.name) if fault else (span.id, span.id)
+        on = f" on {span.target}" * span.target.startswith(("broker", "controller"))
         yield Step(span.begin, f"the fault {says} begins{on}")
         if span.end <= scene.window[1] and not any(each.fault == span.id for each in scene.requests):
-            yield Step(span.end, f"the fault {says.partition(' ')[0]} ends")
+            yield Step(span.end, f"the fault {name} ends")
     if not scene.case.findings:
         halts: list[Stalled | WorkloadFailed] = [*scene.events.of(Stalled), *scene.events.of(WorkloadFailed)]
         yield from (Step(each.at - scene.start, f"the harness gives up: {each.reason}") for each in halts[:1])

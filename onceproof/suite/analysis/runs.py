@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Literal
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model import plan
+from onceproof.harness.model import plan, traits
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record import exploration, results
 from onceproof.harness.record.results import Reason, Results
@@ -52,8 +52,7 @@ class Run:
     def setup(self) -> Setup:
         """Its brokers and client. In the run of an application, the recorded client is only that of the harness."""
         versions, scenario = self.results.versions, self.plan.scenario
-        upgrades = [each.to for each in scenario.faults if each.name == "upgrade"]
-        kafka = " → ".join([versions.get("kafka") or "of an unrecorded release", *upgrades])
+        kafka = " → ".join([versions.get("kafka") or "of an unrecorded release", *traits.upgrades(scenario.faults)])
         if scenario.app is not None:
             return Setup(kafka=kafka)
         client = versions.get("workers' client", "").rpartition(" with ")[2] or scenario.workload.client
@@ -113,7 +112,7 @@ class Evidence:
     @property
     def removed_held(self) -> list[Line]:
         """The removed runs that count as held."""
-        valid = (each for each in self.removed if each.as_expected and each.headline.startswith("valid"))
+        valid = (each for each in self.removed if each.as_expected and each.verdict == "valid")
         return [each for each in valid if each not in self.audited]
 
     def subject(self, run: Run) -> str:

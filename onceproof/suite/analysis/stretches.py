@@ -14,6 +14,7 @@ from typing import Any
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.judge import vacuity
+from onceproof.harness.model import fault_words
 from onceproof.harness.model.plan import Plan, PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record import long_history, requests
@@ -25,7 +26,6 @@ from onceproof.suite.shared_runs import suspects
 
 Faults = Sequence[PlannedFault[FaultSpec]]
 _CHAIN_MIN = 3  # two faults in a row are rather one test
-_OF_TIMING = {"name", "at_s", "when", "until", "after", "lasts_s", "recover", "optional"}
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -69,25 +69,7 @@ def is_shared(plan: Plan) -> bool:
 
 def in_words(faults: Faults) -> str:
     """Return faults without their times, so that the words are the same in a shared run and alone."""
-    return " + ".join(dict.fromkeys(_in_words(each.spec) for each in faults))
-
-
-def _in_words(spec: FaultSpec) -> str:
-    if (says := getattr(spec, "says", spec.name)) != spec.name:
-        return f"{spec.name} ({says})"
-    keys = spec.model_dump(mode="json", exclude_defaults=True, exclude=_OF_TIMING)
-    told = [says for key, value in keys.items() if (says := _key_in_words(key, value))]
-    told += [f"at {spec.when.phase}"] if spec.when else []
-    return f"{spec.name} ({', '.join(told)})" if told else spec.name
-
-
-def _key_in_words(key: str, value: object) -> str:
-    """Return a key of a fault that says what it does; nothing for a number, which only says how much."""
-    if isinstance(value, list):
-        return f"{key} {'+'.join(dict.fromkeys(map(str, value)))}"
-    if isinstance(value, str):
-        return value if key in ("target", "api", "mode") else f"{key} {value}"
-    return key.replace("_", " ") if value is True else ""
+    return " + ".join(dict.fromkeys(fault_words.of(each.spec) for each in faults))
 
 
 class SharedRun:

@@ -61,7 +61,8 @@ def steps(run: RunEvidence, sighting: Sighting) -> list[Step]:
         if state.name.startswith("Prepare")
         and any(each.begin < state.at < each.end + _MARKERS_S and state.producer in symptom.producers for each in shown)
     ]
-    for fault in (each for each in timeline.faults(run.events) if not each.id.endswith("late-requests")):
+    delaying = {each.id for each in run.plan.faults if each.traits.delays_requests}
+    for fault in (each for each in timeline.faults(run.events) if each.id not in delaying):
         found += [
             Step(fault.begin, f"fault {fault.id} begins: {fault.note}"),
             Step(fault.end, f"fault {fault.id} ends"),

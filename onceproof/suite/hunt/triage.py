@@ -82,10 +82,10 @@ def _by_signature(finished: FinishedRun) -> Results:
 
 
 def _cones(run: RunEvidence) -> list[set[int]]:
-    """Return the sets of faults to try first: all but `late-requests`, and those of these that took a request."""
+    """Return the sets of faults to try first: all but those that delay requests, and those of these that took one."""
     specs = [each.spec for each in run.plan.faults]
     late = {specs.index(each.fault) for each in run.late}
-    return [{number for number, spec in enumerate(specs) if spec.name != "late-requests"}, late]
+    return [{number for number, each in enumerate(run.plan.faults) if not each.traits.delays_requests}, late]
 
 
 def _on_previous(scenario: Scenario, hunt: Hunt) -> Scenario | None:

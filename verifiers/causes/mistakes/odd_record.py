@@ -23,7 +23,8 @@ _SAME_BATCH_S = 0.2
 def _calm_since(run: Run) -> float | None:
     """Return when the application had recovered from all faults but odd records: 0 without any, None if it has not."""
     events = run.facts.events
-    others = [each.at for each in events.of(FaultBegins) if each.name != "odd-records"]
+    odd = {each.id for each in run.facts.plan.faults if each.traits.odd_records}
+    others = [each.at for each in events.of(FaultBegins) if each.fault not in odd]
     recoveries = (each.at for each in events.of(FaultOutcome) if each.recovery_s is not None)
     if not run.log.commits:
         return None
