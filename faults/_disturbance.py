@@ -1,29 +1,15 @@
-"""A disturbance of the writes to one output, and how a fault waits for it and records it."""
+"""How a fault waits for a write to meet its disturbances, and records them."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import ExitStack
-from dataclasses import dataclass
-from typing import Literal
 
 from onceproof.faults._recovery import Recovery
+from onceproof.harness.context.store import Disturbance
+from onceproof.harness.model.store_traits import Mode
 from onceproof.harness.record.events import OutputsDisturbed
 
-Mode = Literal["refused", "outage", "answer-lost", "throttled", "slow", "killed", "held"]
 _EVERY_S = 0.05
-
-
-@dataclass(frozen=True, kw_only=True)
-class Disturbance:
-    """`reached` returns whether a write has met it. `end` is called once.
-
-    One that holds writes takes only the first one, if it can, until `widen` is called. Without that call, a table
-    takes the write at the end even if its client has gone.
-    """
-
-    reached: Callable[[], bool]
-    end: Callable[[], object]
-    widen: Callable[[], object] = lambda: None
 
 
 class Disturbed:

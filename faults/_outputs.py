@@ -1,43 +1,18 @@
-"""What `fail-output` and `hold-outputs` do to the writes of all instances, for each kind of output.
-
-mode          topic                            table                        service
-refused       MESSAGE_TOO_LARGE                an error of each statement   500
-outage        NOT_LEADER_OR_FOLLOWER           no connection, or a lock     connections are reset
-answer-lost   the connection is closed after the effect; for a table, after a commit
-throttled                                                                   429
-slow                                                                        an answer comes late
-killed                                         PostgreSQL is killed
-held          a write waits, and has no effect if its client has gone by the end
-"""
+"""What `fail-output` and `hold-outputs` share: their key, and the disturbance of outputs by their stores."""
 
 import time
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Annotated, Any, Literal
+from collections.abc import Iterator, Sequence
+from typing import Annotated
 
 from pydantic import Field as Key
 
-from onceproof.faults import _tables
-from onceproof.faults._disturbance import Disturbance, Mode
 from onceproof.faults._recovery import Recovery, RecoverySpec
-from onceproof.faults._requests import wire
-from onceproof.harness.cluster import topology
-from onceproof.harness.cluster.request_proxy import Action
-from onceproof.harness.context.context import FaultContext
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.context.store import Disturbable, Disturbance
 from onceproof.harness.model.pipeline import Pipeline, Sink
-from onceproof.harness.record.events import RequestDropped, RequestMatched
+from onceproof.harness.model.store_traits import Mode
 
-_PRODUCE_ERRORS: Mapping[Mode, int] = {"refused": 10, "outage": 6}
-_PRODUCE_ACTIONS: Mapping[Mode, Action] = {"answer-lost": "drop-response", "held": "withhold"}
-_OF_SERVICES: Mapping[Mode, Literal["429", "500", "unreachable", "slow", "answer-lost", "hold"]] = {
-    "refused": "500",
-    "outage": "unreachable",
-    "answer-lost": "answer-lost",
-    "throttled": "429",
-    "slow": "slow",
-    "held": "hold",
-}
-_SLOW_MAX_S, _MARGIN_S = 600.0, 60.0
-_NEVER = Disturbance(reached=lambda: False, end=lambda: None)
+_MARGIN_S, _EVERY_S = 60.0, 0.1
 
 
 class OutputFaultSpec(RecoverySpec):
@@ -66,59 +41,20 @@ class OutputFaultSpec(RecoverySpec):
         return "" if self.output in ("", *names) else f"output: {self.output}; allowed: {', '.join(names)}"
 
 
-def disturb(recovery: Recovery, sink: Sink, mode: Mode) -> Disturbance:
-    """Begin to treat the writes to an output so. Raises HarnessError when its database does not allow that."""
-    if sink.kind == "table":
-        return _tables.disturb(recovery, sink, mode) if _tables.written(recovery, sink) else _NEVER
-    return _of_requests(recovery, sink, mode, once=mode in ("answer-lost", "slow"))
+def disturb(recovery: Recovery, sinks: Sequence[Sink], mode: Mode) -> Iterator[Disturbance]:
+    """Begin to treat the writes to these outputs so. Raises HarnessError when a store does not allow that.
+
+    Where writes are not seen, a disturbance counts as met if there are rows. Without any, that output is left out.
+    """
+    for sink in [each for each in sinks if each.traits.observed or _has_rows(recovery, each)]:
+        output = recovery.context.stores[sink.name]
+        if not isinstance(output, Disturbable):
+            raise HarnessError(f"outputs.{sink.name}: its store has the mode {mode}, but no method disturb")
+        yield output.disturb(mode, recovery.id)
 
 
-def held(recovery: Recovery, sinks: Sequence[Sink]) -> Iterator[Disturbance]:
-    """Begin to hold the writes to each of these outputs. Raises as `disturb` does."""
-    tables = [each for each in sinks if each.kind == "table" and _tables.written(recovery, each)]
-    yield from _tables.held(recovery.context, tables)
-    yield from (_held(recovery, each) for each in sinks if each.kind != "table")
-
-
-def links(context: FaultContext) -> list[str]:
-    """Return the links of all instances to the brokers."""
-    return topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
-
-
-def _held(recovery: Recovery, sink: Sink) -> Disturbance:
-    if sink.kind == "file":  # nothing stands between an application and its files
-        return Disturbance(reached=lambda: True, end=lambda: None)
-    parts = [_of_requests(recovery, sink, "held", once=True)]
-    return Disturbance(
-        reached=parts[0].reached,
-        end=lambda: [each.end() for each in parts],
-        widen=lambda: parts.append(_of_requests(recovery, sink, "held", once=False)),
-    )
-
-
-def _of_requests(recovery: Recovery, sink: Sink, mode: Mode, *, once: bool) -> Disturbance:
-    if sink.kind == "topic":
-        return _of_topic(recovery, sink, mode, once=once)
-    calls = recovery.context.services[sink.name].disturb(_OF_SERVICES[mode], calls=int(once), delay_s=_SLOW_MAX_S)
-    return Disturbance(reached=lambda: calls.taken > 0, end=calls.end)
-
-
-def _of_topic(recovery: Recovery, sink: Sink, mode: Mode, *, once: bool) -> Disturbance:
-    context, rule = recovery.context, f"{recovery.id}/{sink.name}{'/first' * once}"
-    ids = [key for key, name in context.cluster.patient_admin.topic_names().items() if name == sink.location]
-    answer: dict[str, Any] = {"error": _PRODUCE_ERRORS[mode], "at_partitions": True} if mode in _PRODUCE_ERRORS else {}
-    since = time.monotonic()
-    wire(context).rule(
-        rule,
-        links=links(context),
-        action=_PRODUCE_ACTIONS.get(mode, "answer"),
-        api="Produce",
-        requests=int(once),
-        answer=answer,
-        topics=[sink.location, *ids],
-    )
-    seen = RequestDropped if mode == "answer-lost" else RequestMatched
-    return Disturbance(
-        reached=lambda: recovery.wait(seen, lambda each: each.fault == rule and each.at >= since, 0) is not None,
-        end=lambda: wire(context).release(rule),
-    )
+def _has_rows(recovery: Recovery, sink: Sink) -> bool:
+    deadline = time.monotonic() + recovery.patience_s
+    while not (size := recovery.context.stores[sink.name].size()) and time.monotonic() < deadline:
+        recovery.idle(_EVERY_S)
+    return size > 0

@@ -1,4 +1,4 @@
-"""Make the destination of an application fail: a topic, a table or a service.
+"""Make the destination of an application fail: a topic, a table, a service, or another store that can.
 
     [[faults]]
     name = "fail-output"
@@ -25,7 +25,6 @@ trigger on the run's table. To Produce, a failure is the answer for the whole re
 """
 
 import time
-from collections.abc import Mapping
 from typing import ClassVar, Literal
 
 from onceproof.faults import _outputs, _recovery
@@ -39,13 +38,6 @@ from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.record.events import Exited, Outcome
 from onceproof.harness.record.history import Events
 
-_OF_ALL = ("refused", "outage", "answer-lost")
-MODES: Mapping[str, tuple[str, ...]] = {
-    "topic": _OF_ALL,
-    "table": (*_OF_ALL, "killed"),
-    "service": (*_OF_ALL, "throttled", "slow"),
-}
-_OF_NODE = ("answer-lost", "killed")  # of a table
 _IN_FLIGHT_S = 5.0  # for commits of what was written before
 _EVERY_S = 0.1
 
@@ -69,19 +61,21 @@ class FailOutputSpec(OutputFaultSpec):
 
     def needs_postgresql(self, pipeline: Pipeline) -> str:
         """Return the key that needs PostgreSQL as a node of the cluster, with its value; empty if none does."""
-        return f"mode: {self.mode}" if self.sink(pipeline).kind == "table" and self.mode in _OF_NODE else ""
+        return f"mode: {self.mode}" if self.mode in self.sink(pipeline).traits.node_modes else ""
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""
         if problem := super().unfit(pipeline, app=app):
             return problem
         sink = self.sink(pipeline)
-        if sink.kind not in MODES:
-            return f"output: {sink.name} is a folder of files; allowed: a topic, a table or a service"
-        if self.mode not in MODES[sink.kind]:
-            return f"mode: {self.mode}; allowed for the {sink.kind} {sink.name}: {', '.join(MODES[sink.kind])}"
-        if self.needs_postgresql(pipeline) and sink.url != OF_THE_RUN:
-            return f"mode: {self.mode}; allowed for a table that is not in {OF_THE_RUN}: refused, outage"
+        traits, modes = sink.traits, [each for each in sink.traits.modes if each != "held"]
+        if not modes:
+            return f"output: {sink.name}: the writes to a {traits.noun} cannot be made to fail; allowed: another output"
+        if self.mode not in modes:
+            return f"mode: {self.mode}; allowed for the {traits.noun} {sink.name}: {', '.join(modes)}"
+        if self.mode in traits.node_modes and not traits.node:
+            allowed = ", ".join(each for each in modes if each not in traits.node_modes)
+            return f"mode: {self.mode}; allowed for a {traits.noun} that is not in {OF_THE_RUN}: {allowed}"
         return ""
 
 
@@ -105,7 +99,8 @@ class FailOutput:
             return
         spec, sink = fault.spec, fault.spec.sink(context.names.pipeline)
         disturbed = Disturbed(recovery, [sink.name], spec.mode)
-        disturbed.add(_outputs.disturb(recovery, sink, spec.mode))
+        for disturbance in _outputs.disturb(recovery, [sink], spec.mode):
+            disturbed.add(disturbance)
         missing = disturbed.await_write()
         if missing is None and spec.mode != "answer-lost":
             recovery.backoff_s = _until_given_up(recovery, spec.lasts_s)

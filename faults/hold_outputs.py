@@ -31,9 +31,9 @@ from onceproof.faults._disturbance import Disturbed
 from onceproof.faults._outputs import OutputFaultSpec
 from onceproof.faults._recovery import Recovery
 from onceproof.faults._requests import wire
+from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.written import database_of
-from onceproof.harness.model.databases import SQLITE_URL
+from onceproof.harness.context.store import Disturbance, Locking
 from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.record.events import Assigned, Outcome, RequestDropped
@@ -80,18 +80,18 @@ class HoldOutputs:
         interval_s = _commit_interval_s(recovery) if spec.action == "SIGKILL" else 0.0
         disturbed = _hold(recovery, sinks)
         missing = disturbed.await_write()
-        only_files = all(each.kind == "file" for each in sinks)
-        if not only_files:
+        unheld = not _holdable(sinks)
+        if not unheld:
             recovery.idle(_OVERTAKEN_S)
             disturbed.widen()
         if spec.action == "SIGTERM":
             _terminate(recovery, _GRACE_S)
-        elif missing or only_files:  # it may collect its writes in memory
+        elif missing or unheld:  # it may collect its writes in memory
             _await_commit(recovery, interval_s + _AUTO_COMMIT_S)
         else:
             recovery.idle(max(_AUTO_COMMIT_S, interval_s) + _MARGIN_S)
         _kill(recovery)
-        if spec.action == "SIGTERM" and not (missing or only_files):
+        if spec.action == "SIGTERM" and not (missing or unheld):
             missing = _terminate_in_batch(recovery, sinks)
         recovery.finish(missing)
 
@@ -100,10 +100,16 @@ class HoldOutputs:
         return _recovery.missing(fault, events)
 
 
+def _holdable(sinks: Sequence[Sink]) -> list[Sink]:
+    return [each for each in sinks if "held" in each.traits.modes]
+
+
 def _hold(recovery: Recovery, sinks: Sequence[Sink]) -> Disturbed:
     disturbed = Disturbed(recovery, [each.name for each in sinks], "held")
-    for disturbance in _outputs.held(recovery, sinks):
+    for disturbance in _outputs.disturb(recovery, _holdable(sinks), "held"):
         disturbed.add(disturbance)
+    if len(_holdable(sinks)) < len(sinks):  # no write to the others is waited for
+        disturbed.add(Disturbance(end=lambda: None))
     return disturbed
 
 
@@ -112,10 +118,10 @@ def _terminate_in_batch(recovery: Recovery, sinks: Sequence[Sink]) -> str | None
     context, since = recovery.context, time.monotonic()
     assert context.plan.scenario.app is not None  # `unfit`
     recovery()
-    # SQLite's lock shows no write, and would keep an instance from starting.
-    if any(each.kind == "table" and database_of(context, each).startswith(SQLITE_URL) for each in sinks):
+    outputs = (context.stores[each.name] for each in sinks)
+    if any(isinstance(each, Locking) and each.locks() for each in outputs):
         recovery.wait((Assigned, Outcome), lambda each: each.at > since, recovery.patience_s)
-    disturbed = _hold(recovery, [each for each in sinks if each.kind != "file"])
+    disturbed = _hold(recovery, _holdable(sinks))
     missing = disturbed.await_write()
     recovery.idle(_OVERTAKEN_S)
     _terminate(recovery, _SIGNALLED_S)
@@ -137,7 +143,8 @@ def _commit_interval_s(recovery: Recovery) -> float:
 def _await_commit(recovery: Recovery, deadline_s: float) -> None:
     """Wait for the next commit. No OffsetCommit is answered, so what an instance would do after it stays undone."""
     context, rule, now = recovery.context, f"{recovery.id}/commit", time.monotonic()
-    wire(context).rule(rule, links=_outputs.links(context), action="keep-response", api="OffsetCommit", requests=0)
+    links = topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
+    wire(context).rule(rule, links=links, action="keep-response", api="OffsetCommit", requests=0)
     recovery.undos.append(partial(wire(context).release, rule))
     if context.names.pipeline.claim.position == "group":
         recovery.wait(RequestDropped, lambda each: each.fault == rule, deadline_s)

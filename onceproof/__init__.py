@@ -13,18 +13,29 @@ from onceproof.compat import finder as _finder
 TYPE_CHECKING = False  # `typing` would delay the moment from which the command handles Ctrl-C
 if TYPE_CHECKING:
     from onceproof.api import CompletedRun, audit, load_scenario, read_results, reconcile, run_scenario, verify
-    from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError, Unavailable, WorkloadError
+    from onceproof.harness.base.errors import (
+        BadInput,
+        DeadlineError,
+        HarnessError,
+        Unavailable,
+        UnreadableStore,
+        WorkloadError,
+    )
     from onceproof.harness.context.context import FaultContext
     from onceproof.harness.context.fault import Drawn, Fault, Prepared, SelfTimed, Undo, Wired, Witness
+    from onceproof.harness.context.store import Disturbance, Place, Store, StoreChanged
     from onceproof.harness.model.plan import PlannedFault
     from onceproof.harness.model.scenario import Scenario
     from onceproof.harness.model.spec import ClusterSpec, FaultSpec
+    from onceproof.harness.model.store import FolderSpec, StoreSpec
+    from onceproof.harness.model.store_traits import StoreTraits
     from onceproof.harness.model.system import System
     from onceproof.harness.model.traits import FaultTraits
     from onceproof.harness.model.workload import Aggregate, Claim, Output, Source, State, Wiring, Workload, one_on_each
     from onceproof.harness.record.events import FaultTarget, Noted
     from onceproof.harness.record.history import Events
     from onceproof.harness.record.results import Cause, CheckResult, Finding, Limit, Lint, Reason, Results
+    from onceproof.harness.record.rows import Row
     from onceproof.verifiers.audit.audit import Audit
     from onceproof.verifiers.evidence.check import Check, Judged, Need
     from onceproof.verifiers.evidence.findings import finding
@@ -41,6 +52,7 @@ __all__ = [
     "ClusterSpec",
     "CompletedRun",
     "DeadlineError",
+    "Disturbance",
     "Drawn",
     "Events",
     "Fault",
@@ -49,6 +61,7 @@ __all__ = [
     "FaultTarget",
     "FaultTraits",
     "Finding",
+    "FolderSpec",
     "HarnessError",
     "Judged",
     "Limit",
@@ -56,18 +69,25 @@ __all__ = [
     "Need",
     "Noted",
     "Output",
+    "Place",
     "PlannedFault",
     "Prepared",
     "Reason",
     "Results",
+    "Row",
     "Scenario",
     "SelfTimed",
     "Source",
     "State",
+    "Store",
+    "StoreChanged",
+    "StoreSpec",
+    "StoreTraits",
     "System",
     "Tables",
     "Unavailable",
     "Undo",
+    "UnreadableStore",
     "Wired",
     "Wiring",
     "Witness",
@@ -84,18 +104,29 @@ __all__ = [
 ]
 _MODULES = {
     "api": ("CompletedRun", "audit", "load_scenario", "read_results", "reconcile", "run_scenario", "verify"),
-    "harness.base.errors": ("BadInput", "DeadlineError", "HarnessError", "Unavailable", "WorkloadError"),
+    "harness.base.errors": (
+        "BadInput",
+        "DeadlineError",
+        "HarnessError",
+        "Unavailable",
+        "UnreadableStore",
+        "WorkloadError",
+    ),
     "harness.context.context": ("FaultContext",),
     "harness.context.fault": ("Drawn", "Fault", "Prepared", "SelfTimed", "Undo", "Wired", "Witness"),
+    "harness.context.store": ("Disturbance", "Place", "Store", "StoreChanged"),
     "harness.model.plan": ("PlannedFault",),
     "harness.model.scenario": ("Scenario",),
     "harness.model.spec": ("ClusterSpec", "FaultSpec"),
+    "harness.model.store": ("FolderSpec", "StoreSpec"),
     "harness.model.system": ("System",),
     "harness.model.traits": ("FaultTraits",),
+    "harness.model.store_traits": ("StoreTraits",),
     "harness.model.workload": ("Aggregate", "Claim", "Output", "Source", "State", "Wiring", "Workload", "one_on_each"),
     "harness.record.events": ("FaultTarget", "Noted"),
     "harness.record.history": ("Events",),
     "harness.record.results": ("Cause", "CheckResult", "Finding", "Limit", "Lint", "Reason", "Results"),
+    "harness.record.rows": ("Row",),
     "verifiers.audit.audit": ("Audit",),
     "verifiers.evidence.check": ("Check", "Judged", "Need"),
     "verifiers.evidence.findings": ("finding",),

@@ -6,7 +6,7 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
-from onceproof.harness.base.errors import DeadlineError
+from onceproof.harness.base.errors import DeadlineError, UnreadableStore
 
 T = TypeVar("T")
 Seconds = float | Callable[[], float]
@@ -61,7 +61,7 @@ def until(
     """Call `check` every `every_s` seconds until it returns a true value, and return that value.
 
     An exception raised by `check` counts as "not yet" and is quoted when the deadline passes, because a cluster that
-    is starting, or that a fault has just hit, refuses connections for a while.
+    is starting, or that a fault has just hit, refuses connections for a while. Only UnreadableStore ends the wait.
 
     `abort` is called before each check, and an exception that it raises ends the wait. `progress` is called after
     each check, and extends the deadline as `Deadline` says.
@@ -77,6 +77,8 @@ def until(
             if result:
                 return result
             seen = result
+        except UnreadableStore:
+            raise
         except Exception as error:  # quoted below if the deadline passes
             seen = f"{type(error).__name__}: {error}"
         if deadline.left_s() <= 0:

@@ -57,6 +57,10 @@ class WorkloadError(HarnessError):
     """The code of a workload fails again and again; the run's verdict is `unknown: workload-error`."""
 
 
+class UnreadableStore(WorkloadError):
+    """An output cannot be read, and waiting will not change that. It ends any wait in which it is raised."""
+
+
 class DeadlineError(HarnessError):
     """A wait reached its deadline; the message names the awaited condition."""
 

@@ -15,7 +15,7 @@ A scenario names the target of a fault by its role, which is resolved when the f
 import re
 import threading
 import time
-from collections.abc import Callable, Hashable
+from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -25,7 +25,7 @@ from onceproof.harness.cluster import protocols, topology
 from onceproof.harness.cluster.protocols import Cluster, Nodes
 from onceproof.harness.context.journal import Journal
 from onceproof.harness.context.owned_resources import OwnedResources
-from onceproof.harness.context.services import Service
+from onceproof.harness.context.store import Opened
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import Plan
@@ -44,7 +44,7 @@ class FaultContext:
 
     `requests` has what the workers' clients asked the brokers for, if the scenario wants it recorded, and `created`
     what the run has created on the cluster. `aborted` is set when the run is given up; waits then end at once.
-    `services` has the outputs that are HTTP services, by name, from before the instances start.
+    `stores` has each output in its store, by name.
     """
 
     plan: Plan
@@ -55,7 +55,7 @@ class FaultContext:
     requests: Journal = field(default_factory=Journal)
     created: OwnedResources = field(default_factory=OwnedResources)
     aborted: threading.Event = field(default_factory=threading.Event)
-    services: dict[str, Service] = field(default_factory=dict)
+    stores: Mapping[str, Opened] = field(default_factory=dict)
 
     @property
     def nodes(self) -> Nodes:

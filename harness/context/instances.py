@@ -32,7 +32,7 @@ from onceproof.harness.context.incarnations import Incarnations
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error
 from onceproof.harness.context.processes import Processes, Programs
-from onceproof.harness.context.services import Service
+from onceproof.harness.context.store import Opened, Provided
 from onceproof.harness.context.tracker_thread import TrackerThread
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.app import AppSpec, files_of, inputs_in, outputs_in
@@ -94,7 +94,7 @@ class Instances(WorkerSet):
         self._broker_session_s = 0.0
         self._history.listen(self._on_fault)
         self._port: FixedPort | None = None
-        self.services: dict[str, Service] = {}
+        self.stores: Mapping[str, Opened] = {}  # the run opens them
 
     @property
     def tracker(self) -> TransactionTracker:
@@ -181,15 +181,19 @@ class Instances(WorkerSet):
 
     def start(self) -> None:
         """Prepare the outputs and the stops at phases of transactions, and start the processes as those of workers."""
-        for name in self._pipeline.services:
-            self.services[name] = Service(name, self._plan.scenario.outputs[name], self.failures.end)
-        for name in self._pipeline.files:
-            (outputs_in(self._folder / "state") / name).mkdir(parents=True, exist_ok=True)
+        for sink in (each for each in self._pipeline.sinks if each.traits.provided):
+            (outputs_in(self._folder / "state") / sink.name).mkdir(parents=True, exist_ok=True)
+        for output in self._provided.values():
+            output.create()
         for worker in self.incarnations.workers if self._plan.faults else ():
             self._wire().follow(topology.lane_name(worker))
         if self._app.port:
             self._port = FixedPort(self._app.port, self._cluster.bootstrap(topology.lane_of_worker(0)))
         self.incarnations.start()
+
+    @property
+    def _provided(self) -> dict[str, Provided]:
+        return {name: each for name, each in self.stores.items() if isinstance(each, Provided)}
 
     def send_load(self) -> None:
         """Let the generator send inputs. Only transactions from now on count, and may be stopped.
@@ -236,7 +240,7 @@ class Instances(WorkerSet):
             database=database,
             state=state,
             schema_registry=self.processes.schema_registry,
-            services={name: each.url(worker) for name, each in self.services.items()},
+            addresses={name: each.address(worker) for name, each in self._provided.items()},
         )
         about = {"command": command, "env": dict(env), "folder": str(app.place), "stop_s": app.stop_s}
         config = {**about, "container": self._container(app, worker, incarnation, state), "client_config": {}}
@@ -258,7 +262,7 @@ class Instances(WorkerSet):
             "name": f"{run}-{worker}-{incarnation}",
             "labels": app_container.labels(self._cluster.address.name, run),
             "state": str(state),
-            "writes": [str(outputs_in(state.parent))] if self._pipeline.files else [],
+            "writes": [str(outputs_in(state.parent))] if outputs_in(state.parent).exists() else [],
             "reads": [
                 str(each) for each in (*app.made, *filter(Path.exists, (files_of(state), inputs_in(state.parent))))
             ],
@@ -313,8 +317,8 @@ class Instances(WorkerSet):
 
     def close(self) -> None:
         self.incarnations.close()
-        for service in self.services.values():
-            service.close()
+        for output in self._provided.values():
+            output.remove()
         if self._port is not None:
             self._port.close()
         if any(each.image for each in self._app.programs):

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.base.deadlines import until
@@ -21,8 +21,9 @@ from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.owned_resources import OwnedResources
 from onceproof.harness.context.process import Child, is_crash
-from onceproof.harness.model import app
+from onceproof.harness.model import app, registry
 from onceproof.harness.model.databases import OF_THE_RUN
+from onceproof.harness.model.input_store import Loadable
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import TAIL_S, Plan
 from onceproof.harness.record.events import (
@@ -79,16 +80,12 @@ class Processes:
         history.when_lost(self.failures.end)
 
     def preload(self, created: OwnedResources) -> None:
-        """Create the sources that are files or tables, and fill those that are preloaded.
+        """Create the sources that are no topics, and fill those that are preloaded.
 
         Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
         """
-        for source in self._sources():
-            if source["kind"] == "file":
-                Path(source["path"]).parent.mkdir(parents=True, exist_ok=True)
-                Path(source["path"]).touch()
-            elif source["kind"] == "table":
-                created.table(source["url"], source["input"], "number bigint PRIMARY KEY, key text, value text")
+        for source in (each for each in self._sources() if not each["traits"]["log"]):
+            cast(Loadable, registry.store(source["kind"])).create_input(source, created)
         if not any(each.preloaded for each in self.pipeline.sources):
             return
         self.starter.submit(self._start_generator, preload=True).result()

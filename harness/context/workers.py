@@ -154,7 +154,7 @@ class Workers(WorkerSet):
             "compression": work.compression,
             "partitions": work.partitions + added,
             "database": databases.url(self._plan, self._cluster, self._folder, topology.lane_of_worker(worker)),
-            "tables": {role: self._names.table(role) for role in (*pipeline.tables, "positions", "seen")},
+            "tables": {role: self._names.table(role) for role in (*pipeline.outside_kafka, "positions", "seen")},
             **work.model_dump(
                 include={
                     "client",

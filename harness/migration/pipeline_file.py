@@ -5,19 +5,21 @@ Python file that a folder names is ever loaded.
 """
 
 import json
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
+from typing import Any
 
 from pydantic import TypeAdapter
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.migration import workload_file
-from onceproof.harness.model import compiler, plan
+from onceproof.harness.model import compiler, plan, registry
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import documents, snapshot
 
-SCHEMA_VERSION = 2  # version 1 has no sinks that are services or files
+SCHEMA_VERSION = 3  # version 2 has no traits of stores, and version 1 no sinks that are services or files
 FILE = "pipeline.json"
+_RELEASED = ("topic", "table", "service", "file")
 _PIPELINE = TypeAdapter(Pipeline)
 
 
@@ -39,11 +41,31 @@ def read(folder: Path) -> Pipeline:
     if file.name != FILE:
         partitions = plan.read(folder / "plan.json").scenario.workload.partitions
         return with_run_names(compiler.of_workload(workload_file.read(folder), partitions=partitions), folder)
-    raw = documents.read(file, schema_version=SCHEMA_VERSION, missing=f"a run folder has a {FILE}", older=[1])
+    raw = documents.read(file, schema_version=SCHEMA_VERSION, missing=f"a run folder has a {FILE}", older=[1, 2])
     pipeline = documents.parse(file, {key: each for key, each in raw.items() if key != "schema_version"}, _PIPELINE)
+    if raw["schema_version"] < 3:
+        pipeline = _with_traits(file, pipeline)
     if problem := _problem(pipeline):
         raise BadInput(f"{file}: {problem}")
     return pipeline
+
+
+def released_store(kind: str, url: str) -> dict[str, Any]:
+    """Return `params` and `traits` of an endpoint of 0.3.0 or earlier. Raises BadInput for a kind that none had."""
+    if kind not in _RELEASED:
+        raise BadInput(f"kind: {kind!r:.80}; allowed: {', '.join(_RELEASED)}")
+    store, params = registry.store(kind), {"url": url} if kind == "table" else {}
+    return {"params": params, "traits": store.traits(store.params.model_construct(**params))}  # type: ignore[arg-type]
+
+
+def _with_traits(file: Path, pipeline: Pipeline) -> Pipeline:
+    def migrated(endpoints: tuple[Any, ...]) -> tuple[Any, ...]:
+        return tuple(replace(each, **released_store(each.kind, each.url)) for each in endpoints)
+
+    try:
+        return replace(pipeline, sources=migrated(pipeline.sources), sinks=migrated(pipeline.sinks))
+    except BadInput as error:
+        raise BadInput(f"{file}: {error}") from None
 
 
 def with_run_names(pipeline: Pipeline, folder: Path) -> Pipeline:

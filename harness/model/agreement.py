@@ -81,7 +81,7 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
         says = "allowed if the run knows the transactional ids before they are used, as with {transactional_id}"
         raise BadInput(f"{where}: cluster.aged: epochs; {says}")
     in_transactions = workload.wiring.transactional and workload.wiring.position == "in-transaction"
-    if work.mix and (scenario.app or workload.tables or not in_transactions):
+    if work.mix and (scenario.app or workload.outside_kafka or not in_transactions):
         says = "allowed without [app], for a workload that commits its offsets in Kafka's transactions"
         raise BadInput(f"{where}: workload.mix: {says}")
     if work.message_timeout_ms > work.transaction_timeout_ms:
@@ -153,7 +153,7 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
     if database == SQLITE:
         in_container = app is not None and any(each.image and each.names(OF_THE_RUN) for each in app.programs)
         return f"app: {OF_THE_RUN}: {SQLITE}; allowed with image: {POSTGRESQL}, or an address" if in_container else ""
-    if workload.tables if app is None else app.names(OF_THE_RUN):
+    if workload.outside_kafka if app is None else app.names(OF_THE_RUN):
         return ""
     says = f"allowed with workloads that keep outputs in a database, and applications that name {OF_THE_RUN}"
     return f"workload.database: {database}; {says}; with others {SQLITE}"
@@ -164,14 +164,13 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
     app, work = scenario.app, scenario.workload
     if app is None:
         return ""
-    named = [f"{each.kind}:{name}" for name, each in pipeline.endpoints.items()] + [
-        f"file:{name}" for name in app.files
-    ]
+    named = [each.placeholders[0] for each in pipeline.endpoints.values()] + [f"file:{name}" for name in app.files]
+    known = {*PLAIN, *named, *(place for each in pipeline.endpoints.values() for place in each.placeholders)}
     of_files = [(f"app.files.{name}", app.template(name)) for name in app.files]
     for key, text in (*of_files, *(("app", text) for text in app.texts())):
         if problem := app.misplaced(text):
             return f"{key}: {problem}"
-        if name := templates.unknown(text, {*PLAIN, *named}):
+        if name := templates.unknown(text, known):
             allowed = ", ".join(f"{{{each}}}" for each in named)
             return f"{key}: {{{name}}}: allowed: {allowed}; another needs a table in [inputs], [outputs] or [app.files]"
     places = Counter((each.kind, each.url, each.location) for each in pipeline.endpoints.values())
@@ -188,9 +187,11 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
             )
     if len(set(named)) < len(named):
         return "app.files: an input or output that is a file has the same name; allowed: different names"
-    for name in (*pipeline.services, *pipeline.files):
-        if not app.names(place := f"{{{pipeline.sink(name).kind}:{name}}}"):
-            return f"outputs.{name}: the application is not told where it is; allowed: {place} in [app] or a template"
+    for sink in (
+        each for each in pipeline.sinks if each.traits.provided and not any(map(app.names, each.placeholders))
+    ):
+        allowed = f"{{{sink.placeholders[0]}}} in [app] or a template"
+        return f"outputs.{sink.name}: the application is not told where it is; allowed: {allowed}"
     if app.stages and work.workers != len(app.schedule):
         return f"workload.workers: {work.workers}; allowed: {len(app.schedule)}, the instances of all stages"
     if app.port and work.workers > 1:

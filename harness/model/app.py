@@ -52,7 +52,7 @@ PLAIN = (
     "transactional_id",
 )
 _PYSPARK_VERSION = "{pyspark_version}"
-_KINDS = ("file:", "service:", "table:", "topic:")
+_KINDS = ("file:", "service:", "store:", "table:", "topic:")
 Position = Literal["in-transaction", "transactional", "group", "none"]
 Variable = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
 Artifact = Annotated[str, Field(pattern=r"^[\w.-]+:[\w.-]+:([\w.-]+|\{pyspark_version\})$")]
@@ -177,8 +177,8 @@ class AppSpec(Strict):
       `postgresql`, `{instance}` (from 0), `{transactional_id}` (one for each instance, kept over its restarts),
       `{prefix}`, with which the generated names of this run begin, `{state}` (a folder for each instance), `{build}`,
       `{classpath}` (see `java`), `{file:NAME}` (see `files`, and `file` of an input or output), `{service:NAME}`, the
-      URL of an output that is a service, `{schema_registry}`, and `{python}`, the interpreter of `python`, or else that
-      of the `onceproof` command.
+      URL of an output that is a service, `{store:NAME}`, where an output in any store is, `{schema_registry}`, and
+      `{python}`, the interpreter of `python`, or else that of the `onceproof` command.
       `{{word}}` is the text `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.
     - `files`: configuration files, each a name and the file of its template, relative to `folder`. A template has the
       placeholders of `env`, and is filled for each instance; `{file:NAME}` is the path of the result.
@@ -372,13 +372,17 @@ class AppSpec(Strict):
         database: str,
         state: Path,
         schema_registry: str = "",
-        services: Mapping[str, str] | None = None,
+        addresses: Mapping[str, str] | None = None,
     ) -> tuple[list[str], Mapping[str, str]]:
         """Return command and environment of an instance, and write its configuration files next to its folder `state`.
 
-        `database` is a JDBC URL, and `services` has the URLs of the outputs that are services.
+        `database` is a JDBC URL, and `addresses` has those of the outputs whose stores give their own.
         """
         pipeline, rendered = names.pipeline, files_of(state)
+        found = {each.name: each.location for each in pipeline.endpoints.values()}
+        for folder, side in ((inputs_in(state.parent), pipeline.sources), (outputs_in(state.parent), pipeline.sinks)):
+            found |= {each.name: str(folder / each.name) for each in side if each.traits.provided}
+        found |= addresses or {}
         values = {
             "bootstrap": bootstrap,
             "build": str(builds.folder(self.build, self.place)) if self.build else "",
@@ -392,14 +396,7 @@ class AppSpec(Strict):
             "schema_registry": schema_registry,
             "state": str(state),
             "transactional_id": names.transactional_id(instance),
-            **{f"{each.kind}:{name}": each.location for name, each in pipeline.endpoints.items()},
-            **{
-                f"file:{each.name}": str(inputs_in(state.parent) / each.name)
-                for each in pipeline.sources
-                if each.kind == "file"
-            },
-            **{f"file:{name}": str(outputs_in(state.parent) / name) for name in pipeline.files},
-            **{f"service:{name}": url for name, url in (services or {}).items()},
+            **{place: found[each.name] for each in pipeline.endpoints.values() for place in each.placeholders},
             **{f"file:{name}": str(rendered / name) for name in self.files},
         }
         for name in self.files:
@@ -420,5 +417,5 @@ def inputs_in(states: Path) -> Path:
 
 
 def outputs_in(states: Path) -> Path:
-    """Return the folder that has a folder for each sink of files; `states` has the state folders of the instances."""
+    """Return the folder that has a folder for each provided sink; `states` has the state folders of the instances."""
     return states / "outputs"

@@ -5,13 +5,12 @@ Its generated names begin with `{prefix}`, for which `Pipeline.of_run` puts that
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs.codec import Codec
-from onceproof.harness.model import selector, services
+from onceproof.harness.model import registry, selector
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.contract import Contract, Expression
 from onceproof.harness.model.description import Description
@@ -22,15 +21,26 @@ from onceproof.harness.model.outputs import OutputSpec
 from onceproof.harness.model.pipeline import PREFIX, Expectation, Pipeline, Sink, Source, Stage
 from onceproof.harness.model.selector import PAYLOAD, Selector
 from onceproof.harness.model.spec import WorkloadSpec
+from onceproof.harness.model.store import Selecting
 from onceproof.harness.model.workload import Declaration, Wiring
 
 _GROUP, _TRANSACTIONAL_ID = f"{PREFIX}-group", f"{PREFIX}-worker-{{instance}}"
 _OPTIONAL = "named_struct('partition', input.partition, 'offset', input.offset, 'least', 0)"
 
 
-def generated(name: str, kind: str = "topic") -> str:
-    """Return the location that a run generates for a source or sink."""
-    return f"{PREFIX}_{name.replace('-', '_').replace('.', '_').lower()}" if kind == "table" else f"{PREFIX}-{name}"
+def generated_topic(name: str) -> str:
+    """Return the name that a run generates for a topic."""
+    return f"{PREFIX}-{name}"
+
+
+def generated_identifier(name: str) -> str:
+    """Return the location that a run generates in another store; it needs no quotes in SQL."""
+    return f"{PREFIX}_{name.replace('-', '_').replace('.', '_').lower()}"
+
+
+def in_store(spec: EndpointSpec) -> dict[str, Any]:
+    """Return the fields of `Endpoint` that say in which store an input or output is."""
+    return {"kind": spec.kind, "params": spec.params, "traits": spec.traits, "url": str(spec.params.get("url", ""))}
 
 
 def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: AppSpec | None = None) -> Pipeline:
@@ -43,14 +53,15 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
         config = {"cleanup.policy": "compact"} if name in workload.compacted else {}
         return {
             "name": name,
-            "location": name if fixed else generated(name),
+            "location": name if fixed else generated_topic(name),
             "partitions": partitions,
             "config": config,
         }
 
     made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",)}
     topics = (Sink(**topic(name), compared=name != middle, **made) for name in workload.topics)
-    tables = (Sink(name=name, location=generated(name, "table"), kind="table", **made) for name in workload.tables)
+    table = in_store(OutputSpec(store={"name": "table"})) if workload.tables else {}
+    tables = (Sink(name=name, location=generated_identifier(name), **table, **made) for name in workload.tables)
     pipeline = Pipeline(
         name=workload.name,
         about=workload.about,
@@ -120,7 +131,7 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
         )
         chosen["counted"] = model.compare == "each" and not (model.reference and stated)
         expectation = replace(expectation, model=sql, reference=bool(model.reference), **chosen)
-    tracked = tuple(each.name for each in sources if each.tracked or (each.kind == "topic" and app.position == "none"))
+    tracked = tuple(each.name for each in sources if each.tracked or (each.traits.log and app.position == "none"))
     stages = [_stage(name, app.of_stage(name), each.reads) for name, each in app.stages.items()]
     return Pipeline(
         name="application",
@@ -143,19 +154,19 @@ def _stage(name: str, app: AppSpec | None, reads: tuple[str, ...]) -> Stage:
     )
 
 
-def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: EndpointSpec, kind: str) -> dict[str, Any]:
+def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: EndpointSpec) -> dict[str, Any]:
     """Return the fields of `Endpoint`, but for `first_index`."""
     app = described.app
     only = next(iter(app.stages), "")
-    own_name = kind in ("file", "service") or (kind == "topic" and app.names_are == "fixed")
-    location = name if own_name else generated(name, kind)
+    traits = spec.traits
+    own_name = app.names_are == "fixed" if traits.log else traits.provided
+    location = name if own_name else (generated_topic if traits.log else generated_identifier)(name)
     group = _stage(only, app.of_stage(only), ()).group
     return {
         "name": name,
         "location": spec.topic.replace("{group}", group) or location,
-        "kind": kind,
-        "url": spec.jdbc,
-        "partitions": (spec.partitions or work.partitions) if kind == "topic" else 1,
+        **in_store(spec),
+        "partitions": (spec.partitions or work.partitions) if traits.log else 1,
         "config": spec.settings,
         **codecs(described.key_of(name), spec),
     }
@@ -176,7 +187,7 @@ def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
     index = 0
     for number, (name, load) in enumerate(described.loads.items()):
         source = Source(
-            **_endpoint(described, work, name, load, load.kind),
+            **_endpoint(described, work, name, load),
             first_index=index,
             load=load.value,
             first_number=number * STRIDE,
@@ -190,16 +201,21 @@ def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
 
 def _sinks(described: Description, work: WorkloadSpec, index: int) -> Iterator[Sink]:
     for name, each in described.outputs.items():
-        endpoint = _endpoint(described, work, name, each, each.kind)
-        endpoint |= {"value": Codec(format="json")} if each.file else {}  # so that a torn line is `corrupted`
+        endpoint = _endpoint(described, work, name, each)
+        endpoint |= {"value": Codec(format="json")} if each.traits.located else {}  # so that a torn line is `corrupted`
         yield sink(each, described.origins(name), endpoint | {"first_index": index})
         index += endpoint["partitions"]
 
 
 def sink(spec: OutputSpec, sources: tuple[str, ...], endpoint: dict[str, Any]) -> Sink:
     """Return the sink of an output's table; `endpoint` has the fields of `Endpoint`."""
-    select = partial(_of_call, spec) if spec.service else selector_of
-    columns = {"key": "key", **spec.columns} if spec.service else spec.columns
+    store = registry.store(spec.kind)
+
+    def select(text: str) -> Selector:
+        own = store.selector(text, list(spec.selectors.values())) if isinstance(store, Selecting) else None
+        return own or selector_of(text)
+
+    columns = {"key": "key", **spec.columns} if isinstance(store, Selecting) else spec.columns
     return Sink(
         **endpoint,
         compared=not spec.internal,
@@ -208,17 +224,9 @@ def sink(spec: OutputSpec, sources: tuple[str, ...], endpoint: dict[str, Any]) -
         least=spec.least,
         most=spec.most,
         instead_of=spec.instead_of,
-        ordered=spec.order == "per-partition" and spec.kind == "topic",
+        ordered=spec.order == "per-partition" and spec.traits.log,
         columns={column: select(text) for column, text in columns.items()},
     )
-
-
-def _of_call(spec: OutputSpec, text: str) -> Selector:
-    """Return a selector for the row of a call. Its key has the parts of the call, so `key` is a field of the body."""
-    if part := services.part(text):
-        return Selector(kind="key", text=f"$.{services.fields(spec.selectors.values())[part]}")
-    found = selector_of(text)
-    return Selector(kind="value", text="$.key") if found.kind == "key" else found
 
 
 def selector_of(text: str) -> Selector:

@@ -35,7 +35,7 @@ class Description:
     def tracked(self, name: str) -> bool:
         """Return whether the application commits offsets of an input."""
         load = self.loads[name]
-        return load.kind == "topic" and load.offsets == "group" and self.app.position != "none"
+        return load.traits.log and load.offsets == "group" and self.app.position != "none"
 
     def origins(self, name: str) -> tuple[str, ...]:
         """Return the inputs whose records have outputs on an output."""
@@ -82,8 +82,8 @@ class Description:
                 yield f"outputs.{name}.{wrong}"
             if len(each.headers) > 1:
                 yield f"outputs.{name}: headers {', '.join(sorted(each.headers))}; allowed: one header for each topic"
-            if each.kind != "topic" and "order" in each.model_fields_set and each.order != "none":
-                yield f"outputs.{name}.order: not with {each.kind_key}, since rows have no order and no partition"
+            if not each.traits.log and "order" in each.model_fields_set and each.order != "none":
+                yield f"outputs.{name}.order: not with {each.store_key}, since rows have no order and no partition"
             for unknown in sorted(set(each.from_inputs) - set(self.loads)):
                 yield f"outputs.{name}.from_inputs: {unknown}; allowed: {', '.join(self.loads)}"
             if "{group}" in each.topic and len(self.app.stages) > 1:
@@ -117,7 +117,8 @@ class Description:
         if self.model.compare == "each" and not first.input:
             by_key = 'or compare = "final-per-key"'
             yield f"outputs.{name}.input: missing; a model that is compared with each output needs it, {by_key}"
-        for key in (each.kind_key for each in self.outputs.values() if each.kind_key and self.model.compare == "steps"):
+        rows = (each.store_key for each in self.outputs.values() if not each.traits.log)
+        for key in rows if self.model.compare == "steps" else ():
             yield f"model.compare: steps; allowed with {key}: each, final-per-key, since rows have no order"
         allowed = {"at-least-once": "each, final-per-key", "at-most-once": "each"}.get(self.app.guarantee, "")
         if allowed and self.model.compare not in allowed:
@@ -127,7 +128,7 @@ class Description:
             yield f"app.position: none; allowed with a model: {says}"
 
     def _of_stages(self) -> Iterator[str]:
-        topics = (name for name, each in self.outputs.items() if each.kind == "topic")
+        topics = (name for name, each in self.outputs.items() if each.traits.log)
         readable = [*filter(self.tracked, self.loads), *topics]
         read = Counter(name for stage in self.app.stages.values() for name in stage.reads)
         for name, stage in self.app.stages.items():
@@ -143,5 +144,5 @@ class Description:
             yield "done.by: group; allowed with app.position none: sentinel, quiet: 10s"
         if self.done.by == "sentinel" and any(not each.input or not each.least for each in self.compared.values()):
             yield "done.by: sentinel; allowed: if each table of outputs has `input`, and each input at least one output"
-        if self.app.ready == "group" and all(each.kind != "topic" for each in self.loads.values()):
+        if self.app.ready == "group" and not any(each.traits.log for each in self.loads.values()):
             yield "app.ready: group; allowed if no input is a topic: log: REGEX, tcp: PORT"

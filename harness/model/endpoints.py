@@ -4,12 +4,15 @@ import re
 from pathlib import Path
 from typing import Annotated, Any
 
-from pydantic import AfterValidator, Field, field_validator, model_validator
+from pydantic import AfterValidator, Field, ValidationError, field_validator, model_validator
 
+from onceproof.harness.base import foreign
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs import schema_files
 from onceproof.harness.codecs.codec import Codec, Format
-from onceproof.harness.model import selector, templates
+from onceproof.harness.model import problems, registry, selector, templates
 from onceproof.harness.model.spec import TOPIC, Strict
+from onceproof.harness.model.store_traits import StoreTraits
 
 PARTITIONS_MAX = 64
 # With these the brokers would remove records that are yet to be judged.
@@ -31,6 +34,7 @@ def _topic(text: str) -> str:
 
 Name = Annotated[str, Field(pattern=r"^[A-Za-z0-9][A-Za-z0-9._-]{0,199}$")]
 Text = Annotated[str, Field(min_length=1, max_length=10_000, pattern=r"^[^\x00]*$")]
+Jdbc = Annotated[str, Field(pattern=r"^(jdbc:postgresql:.+|\{env:\w+\}|\{database\})?$", max_length=1_000)]
 Selects = Annotated[str, AfterValidator(_selects)]
 
 
@@ -89,7 +93,7 @@ class EndpointSpec(Strict):
     topic: Annotated[str, AfterValidator(_topic)] = ""
     partitions: Annotated[int, Field(ge=1, le=PARTITIONS_MAX)] | None = None
     config: dict[Annotated[str, Field(pattern=r"^[a-z][a-z0-9.]{0,99}$")], str | int | float | bool] = Field(default={})
-    jdbc: Annotated[str, Field(pattern=r"^(jdbc:postgresql:.+|\{env:\w+\}|\{database\})?$", max_length=1_000)] = ""
+    jdbc: Jdbc = ""
     key_format: FormatSpec = FormatSpec()
     value_format: FormatSpec = FormatSpec()
 
@@ -104,6 +108,56 @@ class EndpointSpec(Strict):
     def settings(self) -> dict[str, str]:
         """`config` as Kafka takes it."""
         return {name: str(each).lower() if isinstance(each, bool) else str(each) for name, each in self.config.items()}
+
+    @property
+    def stores(self) -> dict[str, dict[str, Any]]:
+        """The keys that name a store, each as the table `store` that it stands for. Only one may be given."""
+        return {"jdbc": {"name": "table", "url": self.jdbc}} if self.jdbc else {}
+
+    @property
+    def store_key(self) -> str:
+        """The key that names its store, for messages; empty if none does."""
+        return next(iter(self.stores), "")
+
+    @property
+    def kind(self) -> str:
+        """The name of its store."""
+        return str(self.stores[self.store_key]["name"]) if self.stores else "topic"
+
+    @property
+    def params(self) -> dict[str, Any]:
+        """The keys of its store."""
+        return {key: each for key, each in self.stores.get(self.store_key, {}).items() if key != "name"}
+
+    @property
+    def traits(self) -> StoreTraits:
+        """What its store declares. That is loaded, and must have no `store_problem`."""
+        store = registry.store(self.kind)
+        return store.traits(store.params.model_validate(self.params))
+
+    def store_problem(self, *, run: bool) -> str:
+        """Return why its store cannot be used in a run, or else by `reconcile`, as `key: problem`; empty if it can."""
+        key, *others = self.stores or [""]
+        if others:
+            return f"{others[0]}: not with {key}; allowed: one store"
+        try:
+            store = registry.store(self.kind)
+
+            def examined() -> str:
+                try:
+                    params = store.params.model_validate(self.params)
+                except ValidationError as error:
+                    return problems.first(error, store.params).removeprefix("scenario: ")
+                declared = isinstance(store.traits(params), StoreTraits)
+                return str(params.problem(run=run) or "") if declared else "its method traits returns no StoreTraits"
+
+            problem = foreign.call(f"store {self.kind!r}: it cannot be used", examined)
+        except BadInput as error:
+            return f"{key}: {error}"
+        own, _, says = problem.partition(": ")
+        if own.partition(".")[0] not in {*store.params.model_fields, *self.params}:
+            return problem and f"{key}: {problem}"
+        return f"{key}: {says}" if isinstance(getattr(self, key), str) else f"{key}.{problem}"
 
     def key_of_topics(self) -> str:
         """Return the first key that is set and that only a topic can have; empty if there is none."""

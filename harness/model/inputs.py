@@ -98,15 +98,15 @@ class LoadSpec(EndpointSpec):
         return self.value != "json" and not _FUNCTION.fullmatch(self.value)
 
     @property
-    def kind(self) -> Literal["topic", "table", "file"]:
-        """Where its inputs are written."""
-        return "table" if self.jdbc else "file" if self.file else "topic"
+    def stores(self) -> dict[str, dict[str, Any]]:
+        """The keys that name a store, each as the table `store` of an output."""
+        return super().stores | ({"file": {"name": "file"}} if self.file else {})
 
     def problem(self) -> str:
         """Return the first key that does not fit the others, as `key: problem`; empty if all do."""
         if self.aborted and self.from_file:
             return f"aborted: {self.aborted}; allowed with {self.value}: 0, since bait is made of further inputs"
-        if self.aborted and (self.preload or self.kind != "topic"):
+        if self.aborted and (self.preload or not self.traits.log):
             return f"aborted: {self.aborted}; allowed: for a topic that is not preloaded"
         if self.records and not self.preload:
             return f"records: {self.records}; allowed with preload; `workload.records` counts the other inputs"
@@ -119,10 +119,10 @@ class LoadSpec(EndpointSpec):
         for key, each in (("key_format", self.key_format), ("value_format", self.value_format)):
             if each.name in ("avro", "protobuf") and not each.file:
                 return f"{key}.schema: missing; allowed: the file of the schema with which inputs are encoded"
-        if self.kind != "topic" and (key := self.key_of_topics()):
-            return f"{key}: allowed for a topic, not for a {self.kind}"
-        if self.kind != "topic" and (
+        if not self.traits.log and (key := self.key_of_topics()):
+            return f"{key}: allowed for a topic, not for a {self.traits.noun}"
+        if not self.traits.log and (
             self.value_format.name not in ("raw", "text", "json") or self.value_format.registry
         ):
-            return f"value_format: {self.value_format.name}; allowed for a {self.kind}: text, json"
+            return f"value_format: {self.value_format.name}; allowed for a {self.traits.noun}: text, json"
         return ""

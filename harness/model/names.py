@@ -8,7 +8,7 @@ so that they differ from those of every other run.
 
 from collections.abc import Mapping
 
-from onceproof.harness.model.compiler import generated
+from onceproof.harness.model.compiler import generated_identifier, generated_topic
 from onceproof.harness.model.pipeline import PREFIX, Pipeline
 
 
@@ -47,7 +47,7 @@ class Names:
 
     def topic(self, role: str) -> str:
         """Return the name on the cluster of a topic; for one that the pipeline does not have, a generated one."""
-        return self._location(role, "topic")
+        return self._location(role, generated_topic(role).replace(PREFIX, self.prefix))
 
     @property
     def topics(self) -> Mapping[str, str]:
@@ -56,12 +56,10 @@ class Names:
 
     def table(self, role: str) -> str:
         """Return the name in its database of a table; for one that the pipeline does not have, a generated one."""
-        return self._location(role, "table")
+        return self._location(role, generated_identifier(role).replace(PREFIX, self.prefix.replace("-", "_")))
 
-    def _location(self, role: str, kind: str) -> str:
-        if role in self.pipeline.endpoints:
-            return self.pipeline.location(role)
-        return generated(role, kind).replace(PREFIX, self.prefix.replace("-", "_") if kind == "table" else self.prefix)
+    def _location(self, role: str, generated: str) -> str:
+        return self.pipeline.location(role) if role in self.pipeline.endpoints else generated
 
     def observer_group(self, role: str) -> str:
         """Return the group of the live observer of an output."""

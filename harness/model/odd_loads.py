@@ -14,7 +14,7 @@ _ACROSS_ROWS = re.compile(r"\b(over|group\s+by|distinct)\b", re.IGNORECASE)
 
 def loaded_tables(pipeline: Pipeline) -> list[str]:
     """Return the names of the tables that get inputs while the faults last."""
-    return [each.name for each in pipeline.sources if each.kind == "table" and not each.preloaded]
+    return [each.name for each in pipeline.sources if each.traits.commits_late and not each.preloaded]
 
 
 def late_table(pipeline: Pipeline, named: str | None) -> str:

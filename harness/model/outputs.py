@@ -17,21 +17,23 @@ from typing import Annotated, Any, Literal
 from pydantic import (
     AfterValidator,
     Field,
+    JsonValue,
     SerializerFunctionWrapHandler,
     field_validator,
     model_serializer,
     model_validator,
 )
 
-from onceproof.harness.model import selector, services
+from onceproof.harness.model import registry, selector, services
 from onceproof.harness.model.endpoints import EndpointSpec, Name, Text
 from onceproof.harness.model.pipeline import Compare
 from onceproof.harness.model.services import ServiceSpec
 from onceproof.harness.model.spec import Strict
+from onceproof.harness.model.store import Selecting
 
 _EACH = re.compile(r"([0-9]{1,2})(?:\.\.([0-9]{1,2}))?")
 _EACH_MAX = 20
-_KEY_OF_KIND = {"table": "jdbc", "service": "service", "file": "file"}
+_OPTIONAL = ("service", "file", "store")
 FileFormat = Literal["jsonl", "parquet"]
 
 
@@ -48,11 +50,13 @@ Selects = Annotated[str, AfterValidator(_selects)]
 
 
 class OutputSpec(EndpointSpec):
-    """A table `[outputs.NAME]` of a scenario: a topic, table, HTTP service or folder to which the application writes.
+    """A table `[outputs.NAME]` of a scenario: a topic, or another store, to which the application writes.
 
     A row of a table or file is compared as if it were the value of a record, with a JSON field for each column; its
     column `key`, if it has one, is the key. So is the body of a call.
 
+    - `store`: in the place of a topic, a store by its registered name or as `FILE.py:NAME`; or a table with that `name`
+      and the store's keys. `{store:NAME}` in `[app]` says where it is. `jdbc`, `service` and `file` are short forms.
     - `service`: in the place of a topic, an HTTP service that the run provides: `true`, or a table that says how it
       answers. Its URL is `{service:NAME}` in `[app]`, and each call that takes effect is an output.
     - `file`: in the place of a topic, the files in a folder: `jsonl` or `true` for JSON lines, or `parquet`. The folder
@@ -85,6 +89,16 @@ class OutputSpec(EndpointSpec):
     internal: bool = False
     service: ServiceSpec | None = None
     file: FileFormat | None = None
+    store: dict[str, JsonValue] | None = None
+
+    @field_validator("store", mode="before")
+    @classmethod
+    def _a_store(cls, given: Any) -> Any:
+        """The store is not loaded here, so that the plan of a run can be read without it."""
+        table = {"name": given} if isinstance(given, str) else given
+        if table is not None and not (isinstance(table, dict) and isinstance(table.get("name"), str)):
+            raise ValueError("allowed: the name of a store, or a table with name and the store's keys")
+        return table
 
     @field_validator("service", mode="before")
     @classmethod
@@ -102,10 +116,8 @@ class OutputSpec(EndpointSpec):
 
     @model_serializer(mode="wrap")
     def _without_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Leave out `service` and `file` unless they are set, since explorations are resumed by a digest of plans."""
-        return {
-            key: each for key, each in serialize(self).items() if each is not None or key not in ("service", "file")
-        }
+        """Leave out the keys of stores unless they are set, since explorations are resumed by a digest of plans."""
+        return {key: each for key, each in serialize(self).items() if each is not None or key not in _OPTIONAL}
 
     @field_validator("each")
     @classmethod
@@ -126,14 +138,14 @@ class OutputSpec(EndpointSpec):
         return _range(self.each)[1]
 
     @property
-    def kind(self) -> Literal["topic", "table", "service", "file"]:
-        """What the application writes to."""
-        return "table" if self.jdbc else "service" if self.service else "file" if self.file else "topic"
-
-    @property
-    def kind_key(self) -> str:
-        """The key that makes it something other than a topic, for messages; empty for a topic."""
-        return _KEY_OF_KIND.get(self.kind, "")
+    def stores(self) -> dict[str, dict[str, Any]]:
+        """The keys that name a store, each as the table `store` that it stands for. Only one may be given."""
+        tables: dict[str, Any] = {
+            "service": self.service and {"name": "service", **self.service.model_dump(mode="json")},
+            "file": self.file and {"name": "file", "format": self.file},
+            "store": self.store,
+        }
+        return super().stores | {key: each for key, each in tables.items() if each}
 
     @property
     def selectors(self) -> dict[str, str]:
@@ -141,40 +153,39 @@ class OutputSpec(EndpointSpec):
         given = {"input": self.input, **{f"columns.{name}": text for name, text in self.columns.items()}}
         return {key: text for key, text in given.items() if text}
 
-    def problem(self) -> str:
-        """Return the first key that does not fit the others, as `key: problem`; empty if all do."""
-        kinds = [key for key in _KEY_OF_KIND.values() if getattr(self, key)]
-        if len(kinds) > 1:
-            return f"{kinds[1]}: not with {kinds[0]}; allowed: one of jdbc, service and file"
-        if kinds and self.partition == "input":
-            return f"partition: not with {kinds[0]}, since rows have no order and no partition"
-        decoded = self.value_format.name != "raw" and (not self.service or self.value_format.registry)
-        if kinds and (key := self.key_of_topics() or ("value_format" if decoded else "")):
-            return f"{key}: allowed for a topic, not for a {self.kind}"
-        if self.service and (problem := self.service.problem()):
-            return f"service.{problem}"
+    def problem(self, *, run: bool = True) -> str:
+        """Return the first key that does not fit the others, or a `run`, as `key: problem`; empty if all do."""
+        if problem := self.store_problem(run=run):
+            return problem
+        traits = self.traits
+        if not traits.log and self.partition == "input":
+            return f"partition: not with {self.store_key}, since rows have no order and no partition"
+        decoded = self.value_format.name != "raw" and (not traits.formatted or self.value_format.registry)
+        if not traits.log and (key := self.key_of_topics() or ("value_format" if decoded else "")):
+            return f"{key}: allowed for a topic, not for a {traits.noun}"
         for key, text in self.selectors.items():
             if problem := self._wrong_selector(text):
                 return f"{key}: {problem}"
         formats = {self.key_format.name, self.value_format.name} - {"raw"}
-        if self.internal and (kinds or self.input or self.columns or self.instead_of or formats):
+        if self.internal and (not traits.log or self.input or self.columns or self.instead_of or formats):
             return "internal: allowed for a topic without input, columns, instead_of and formats"
         if (self.instead_of or self.from_inputs) and not self.input:
             return "input: missing; instead_of and from_inputs need it"
         return ""
 
     def _wrong_selector(self, text: str) -> str:
-        if self.service:
-            return services.wrong_selector(text)
+        if isinstance(store := registry.store(self.kind), Selecting):
+            return store.wrong_selector(text)
         part = services.part(text)
         if part and part.kind != "header":
             return f"{text:.80}; allowed with service"
-        return f"{text:.80}; allowed with file: json: $.PATH, key, value, sql: EXPRESSION" if part and self.file else ""
+        allowed = f"allowed with {self.store_key}: json: $.PATH, key, value, sql: EXPRESSION"
+        return f"{text:.80}; {allowed}" if part and not self.traits.log else ""
 
     @property
     def headers(self) -> set[str]:
         """The names of the headers of records that are read."""
-        named = (text.partition(":") for text in self.selectors.values() if not self.service)
+        named = (text.partition(":") for text in self.selectors.values() if self.traits.log)
         return {name.strip() for kind, _, name in named if kind.strip() == "header"}
 
 

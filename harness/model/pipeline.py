@@ -6,7 +6,7 @@ A built-in workload and the description of an application both compile to it (`c
 verdict needs to know of either. A run folder has it as pipeline.json.
 
 Each source and sink has a `name`, by which scenarios and tables know it, and a `location`: its name on the cluster or
-in the database. An input is (topic, partition, offset). Tables and events give topic and partition as one integer, the
+in its store. An input is (topic, partition, offset). Tables and events give topic and partition as one integer, the
 *partition index*: the partitions of the sources, counted through in their order. With one source it is the partition.
 """
 
@@ -17,6 +17,7 @@ from typing import Any, Literal
 
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model.selector import NO_OTHER_FIELDS, PAYLOAD, Selector
+from onceproof.harness.model.store_traits import KAFKA_LOG, StoreTraits
 from onceproof.harness.model.workload import CONTENT, Aggregate, Claim, Wiring
 
 PREFIX = "{prefix}"  # in the names of a pipeline that belongs to no run yet
@@ -27,22 +28,30 @@ Guarantee = Literal["exactly-once", "at-least-once", "at-most-once"]
 
 @dataclass(frozen=True, kw_only=True)
 class Endpoint:
-    """A topic, a table, an HTTP service, or a file; the `file` of a sink is a folder of files.
+    """A topic, or a place in another store. What differs between stores is asked of `traits`.
 
-    `url` is the JDBC URL of a table's database, `config` has the settings of a topic, and `key` and `value` say how its
-    records are encoded. `first_index` is the partition index of its partition 0, if a stage reads it.
+    `kind` is the name of the store, and `params` has its keys, of which `url` is that of a server, if there is one.
+    `config` has the settings of a topic, and `key` and `value` say how its records are encoded. `first_index` is the
+    partition index of its partition 0, if a stage reads it.
     """
 
     __pydantic_config__ = NO_OTHER_FIELDS
     name: str
     location: str
-    kind: Literal["topic", "table", "service", "file"] = "topic"
+    kind: str = "topic"
+    params: Mapping[str, Any] = field(default_factory=dict)
+    traits: StoreTraits = KAFKA_LOG
     url: str = ""
     partitions: int = 1
     first_index: int = 0
     config: Mapping[str, str] = field(default_factory=dict)
     key: Codec = field(default_factory=Codec)
     value: Codec = field(default_factory=Codec)
+
+    @property
+    def placeholders(self) -> tuple[str, ...]:
+        """The placeholders, without braces, by which an application is told where it is; its store's own is first."""
+        return tuple(dict.fromkeys(f"{word}:{self.name}" for word in (self.traits.placeholder, "store")))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -180,7 +189,7 @@ class Pipeline:
         """Return the pipeline with the names of a run, all of whose generated names begin with `prefix`."""
 
         def located(each: Any) -> Any:
-            own = prefix.replace("-", "_") if each.kind == "table" else prefix
+            own = prefix if each.traits.log else prefix.replace("-", "_")
             return replace(each, location=each.location.replace(PREFIX, own))
 
         def named(stage: Stage) -> Stage:
@@ -200,7 +209,7 @@ class Pipeline:
     @cached_property
     def on_cluster(self) -> Mapping[str, Endpoint]:
         """The topics among them, by their names on the cluster."""
-        return {each.location: each for each in self.endpoints.values() if each.kind == "topic"}
+        return {each.location: each for each in self.endpoints.values() if each.traits.log}
 
     def sink(self, name: str) -> Sink:
         """Return a sink by its name."""
@@ -226,32 +235,21 @@ class Pipeline:
     @property
     def input_topics(self) -> tuple[str, ...]:
         """The names of the sources that are topics."""
-        return tuple(each.name for each in self.sources if each.kind == "topic")
+        return tuple(each.name for each in self.sources if each.traits.log)
 
     @property
     def topics(self) -> tuple[str, ...]:
         """The names of the sinks that are topics."""
-        return tuple(each.name for each in self.sinks if each.kind == "topic")
-
-    @property
-    def tables(self) -> tuple[str, ...]:
-        """The names of the sinks that are tables."""
-        return tuple(each.name for each in self.sinks if each.kind == "table")
-
-    @property
-    def services(self) -> tuple[str, ...]:
-        """The names of the sinks that are HTTP services."""
-        return tuple(each.name for each in self.sinks if each.kind == "service")
-
-    @property
-    def files(self) -> tuple[str, ...]:
-        """The names of the sinks that are folders of files."""
-        return tuple(each.name for each in self.sinks if each.kind == "file")
+        return tuple(each.name for each in self.sinks if each.traits.log)
 
     @property
     def outside_kafka(self) -> tuple[str, ...]:
         """The names of the sinks that are no topics. Their outputs are rows, which are in no log."""
-        return tuple(each.name for each in self.sinks if each.kind != "topic")
+        return tuple(each.name for each in self.sinks if not each.traits.log)
+
+    def kept_by(self, node: str) -> tuple[str, ...]:
+        """Return the names of the sinks that are on the cluster's node with this role, if the run has that node."""
+        return tuple(each.name for each in self.sinks if each.traits.node == node)
 
     @property
     def compared(self) -> tuple[str, ...]:

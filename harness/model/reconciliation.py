@@ -13,6 +13,7 @@ So the description of an application can be used as it is. Its keys that say how
 """
 
 import hashlib
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -92,8 +93,12 @@ class Reconciliation:
         def at(selector: Selector | None) -> object:
             return selector and (selector.kind, selector.text)
 
+        def where(sink: Sink) -> object:
+            """A provided store has no location but its keys. Those of a server may have a password that changes."""
+            return (sink.location, sink.kind, sorted(sink.params.items())) if sink.traits.provided else sink.location
+
         sources = [(each.location, at(each.id)) for each in self.sources]
-        sinks = [(each.location, at(each.input), each.sources, each.instead_of) for each in self.sinks]
+        sinks = [(where(each), at(each.input), each.sources, each.instead_of) for each in self.sinks]
         contents = sorted((name, at(each)) for name, each in self.contents.items())
         told = (
             sources,
@@ -152,12 +157,10 @@ def _problem(file: _File) -> str:
         return "model: allowed here: sql, with compare each or final-per-key"
     if not outputs:
         return "outputs: all are internal; allowed: at least one that is not"
-    for name in (name for name, each in file.inputs.items() if each.kind != "topic"):
+    for name in (name for name, each in file.inputs.items() if not each.traits.log):
         return f"inputs.{name}: allowed here: a topic"
     for name, each in outputs.items():
-        if each.service or each.file:
-            return f"outputs.{name}.{each.kind_key}: allowed here: a topic, or a table"
-        if problem := each.problem():
+        if problem := each.problem(run=False):
             return f"outputs.{name}.{problem}"
         if not each.input and (model is None or model.compare == "each"):
             return (
@@ -167,8 +170,6 @@ def _problem(file: _File) -> str:
             return f"outputs.{name}.from_inputs: {unknown[0]}; allowed: {', '.join(file.inputs)}"
         if each.instead_of and (each.instead_of not in outputs or outputs[each.instead_of].instead_of):
             return f"outputs.{name}.instead_of: {each.instead_of:.80}; allowed: another output without instead_of"
-        if each.jdbc == databases.OF_THE_RUN:
-            return f"outputs.{name}.jdbc: allowed here: the URL of a database that exists"
         if problem := _shape_problem(file, each):
             return f"outputs.{name}.{problem}"
     return ""
@@ -181,7 +182,7 @@ def _shape_problem(file: _File, output: _Output) -> str:
         return "shape: allowed with a model: each, without content and without an array of ids"
     if output.shape != "each" and output.each != "1" and (output.shape, output.each) != ("one-per-id", "0..1"):
         return f"each: {output.each}; allowed with the shape {output.shape}: 1"
-    if output.time and not output.jdbc:
+    if output.time and output.traits.log:
         return "time: allowed for a table, since a record has its timestamp"
     if output.instead_of and output.shape not in ("each", first.shape):
         return f"shape: {output.shape}; allowed: that of {output.instead_of}"
@@ -245,6 +246,5 @@ def _endpoint(key: str, name: str, spec: EndpointSpec, group: str) -> dict[str, 
     location = spec.topic.replace("{group}", group) or name
     if "{" in location:
         raise BadInput(f"{key}.topic: {location}; allowed here: the name of a topic that exists")
-    databases.address(spec.jdbc)
-    kind = "table" if spec.jdbc else "topic"
-    return {"name": name, "location": location, "kind": kind, "url": spec.jdbc, **compiler.codecs(key, spec)}
+    databases.address(json.dumps(spec.params))
+    return {"name": name, "location": location, **compiler.in_store(spec), **compiler.codecs(key, spec)}

@@ -1,4 +1,4 @@
-"""Finds faults, checks, workloads and systems, by their registered name or in a Python file.
+"""Finds faults, checks, workloads, stores and systems, by their registered name or in a Python file.
 
     registry.fault("kill")                 an entry point of the group `onceproof.faults`
     registry.workload("orders.py:ORDERS")  the attribute ORDERS of a Python file
@@ -20,19 +20,22 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, cast
 
 from onceproof.harness.base import foreign
 from onceproof.harness.base.errors import BadInput, suggestion
+from onceproof.harness.model.store_traits import StoreTraits
 from onceproof.harness.model.system import System
 from onceproof.harness.model.workload import Workload
 
 if TYPE_CHECKING:
     from onceproof.harness.model.spec import FaultSpec
+    from onceproof.harness.model.store import StoreSpec
 
-Kind = Literal["fault", "check", "workload", "system", "load"]
+Kind = Literal["fault", "check", "workload", "system", "load", "store"]
 _GROUPS: Mapping[Kind, str] = {
     "fault": "onceproof.faults",
     "check": "onceproof.checks",
     "workload": "onceproof.workloads",
     "system": "onceproof.systems",
     "load": "onceproof.loads",
+    "store": "onceproof.stores",
 }
 
 
@@ -69,6 +72,18 @@ class FaultKind(Protocol):
     params: type["FaultSpec"]
 
 
+class StoreKind(Protocol):
+    """The attributes of a store that a description needs. `harness/context/store.py` has those that open it."""
+
+    name: str
+    about: str
+    params: type["StoreSpec"]
+
+    def traits(self, params: Any) -> StoreTraits:
+        """Return what holds for an output with these keys."""
+        ...
+
+
 @cache
 def names(kind: Kind) -> tuple[str, ...]:
     """Return the registered names of a kind, sorted. Raises BadInput when a name is registered twice."""
@@ -89,6 +104,22 @@ def fault(name: str) -> FaultKind:
         expected = "name, about, params (a FaultSpec) and inject"
         raise BadInput(f"fault {name!r}: expected {expected}; got {foreign.shown(found)}")
     return cast(FaultKind, found)
+
+
+def store(name: str) -> StoreKind:
+    """Return a store by its registered name or as `FILE.py:NAME`. Raises BadInput when there is none."""
+    from onceproof.harness.model.store import StoreSpec
+
+    found = _get("store", name)
+
+    def complete() -> bool:
+        params, methods = getattr(found, "params", None), (getattr(found, each, None) for each in ("traits", "open"))
+        return isinstance(params, type) and issubclass(params, StoreSpec) and all(map(callable, methods))
+
+    if not foreign.call(_unusable("store", name), complete):
+        expected = "name, about, params (a StoreSpec), traits and open"
+        raise BadInput(f"store {name!r}: expected {expected}; got {foreign.shown(found)}")
+    return cast(StoreKind, found)
 
 
 def workload(name: str) -> Workload:
@@ -114,7 +145,12 @@ def of_class(kind: Kind, name: str, wanted: type[Part]) -> Part:
 
 def part(kind: Kind, name: str) -> Any:
     """Return a part, examined as far as its kind can be here. Raises BadInput when there is none."""
-    examine: Mapping[Kind, Callable[[str], Any]] = {"fault": fault, "workload": workload, "system": system}
+    examine: Mapping[Kind, Callable[[str], Any]] = {
+        "fault": fault,
+        "workload": workload,
+        "system": system,
+        "store": store,
+    }
     return examine[kind](name) if kind in examine else get(kind, name)
 
 

@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 
 from pydantic import Field
 
-from onceproof.harness.model.spec import Strict
+from onceproof.harness.model.store import StoreSpec
 
 FORMS = "path, path: REGEX, query: NAME"
 _TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]{1,200}", re.ASCII)
@@ -90,7 +90,7 @@ def wrong_url(url: str) -> str:
     return "allowed: an http or https URL without user, password and query, such as http://127.0.0.1:8080"
 
 
-class ServiceSpec(Strict):
+class ServiceSpec(StoreSpec):
     """The key `service` of an output: `true`, or a table with these keys.
 
     - `status`: the status of every answer.
@@ -121,8 +121,10 @@ class ServiceSpec(Strict):
             return Part(kind="json", text=rest)
         return part(self.idempotency_key)
 
-    def problem(self) -> str:
+    def problem(self, *, run: bool) -> str:
         """Return the first key that is wrong or does not fit the others, as `key: problem`; empty if there is none."""
+        if not run:
+            return "only a run records its calls; allowed here: a store that keeps its rows, such as a topic or a table"
         try:
             key = self.key
         except ValueError as error:

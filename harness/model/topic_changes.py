@@ -27,7 +27,7 @@ def with_room(pipeline: Pipeline, faults: Sequence[FaultSpec]) -> Pipeline:
 
     def widened(sink: Sink) -> Sink:
         nonlocal index
-        placed = pipeline.expectation.placed and sink.kind == "topic"
+        placed = pipeline.expectation.placed and sink.traits.log
         count = max([sink.partitions, *(final[name] for name in sink.sources if placed)])
         index += count
         return replace(sink, partitions=count, first_index=sink.first_index and index - count)
@@ -50,7 +50,7 @@ def _final(pipeline: Pipeline, faults: Sequence[FaultSpec]) -> Counter[str]:
 
 def loaded_topics(pipeline: Pipeline) -> list[str]:
     """Return the names of the topics that get inputs while the faults last."""
-    return [each.name for each in pipeline.sources if each.kind == "topic" and not each.preloaded]
+    return [each.name for each in pipeline.sources if each.traits.log and not each.preloaded]
 
 
 def problem(

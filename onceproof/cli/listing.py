@@ -23,7 +23,9 @@ Row = Mapping[str, str]
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
-    listing = subcommands.add_parser("list", help="list scenarios, workloads, faults, checks and systems, or runs")
+    listing = subcommands.add_parser(
+        "list", help="list scenarios, workloads, faults, checks, stores and systems, or runs"
+    )
     listing.add_argument("word", nargs="?", default="", metavar="WORD", help="list only entries that contain this word")
     listing.add_argument("--json", action="store_true", help="print the entries as JSON")
     listing.add_argument("--page", type=Path, metavar="FILE", help="write the catalogue to this Markdown file instead")
@@ -62,7 +64,7 @@ def list_all(options: argparse.Namespace) -> int:
 
 
 def _entries() -> Iterable[Row]:
-    """Yield a row for each scenario, workload, fault, check and system."""
+    """Yield a row for each scenario, workload, fault, check, store and system."""
     from onceproof.harness.model import registry
     from onceproof.suite import catalogue
 
@@ -76,6 +78,8 @@ def _entries() -> Iterable[Row]:
         yield {"kind": "fault", "name": name, "about": registry.fault(name).about}
     for name in registry.names("check"):
         yield {"kind": "check", "name": name, "about": registry.get("check", name).claim}
+    for name in registry.names("store"):
+        yield {"kind": "store", "name": name, "about": registry.store(name).about}
     for name in registry.names("system"):
         yield {"kind": "system", "name": name, "about": registry.system(name).about}
 

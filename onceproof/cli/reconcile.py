@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 _FORMATS = ("raw", "bytes", "text", "json", "avro", "protobuf")
 _SHAPES = ("each", "one-per-id", "last-per-key")
 _SELECTORS = ("id", "output_id", "content", "output_content", "output_time")
-_OF_OPTIONS = ("input", "output", *_SELECTORS, "each", "shape", "format", "output_format", "output_jdbc")
+_OF_STORES = ("output_jdbc", "output_store", "output_key")
+_OF_OPTIONS = ("input", "output", *_SELECTORS, "each", "shape", "format", "output_format", *_OF_STORES)
 
 
 def add(subcommands: Any) -> None:
@@ -49,6 +50,10 @@ def add(subcommands: Any) -> None:
         "--output", action="append", metavar="NAME", help="a topic with outputs of each input; may be repeated"
     )
     parser.add_argument("--output-jdbc", metavar="URL", help="the PostgreSQL database of which --output names a table")
+    parser.add_argument("--output-store", metavar="STORE", help="the store of the outputs, such as delta or file")
+    parser.add_argument(
+        "--output-key", action="append", metavar="KEY=TEXT", help="a key of that store, such as path=/lake/orders"
+    )
     parser.add_argument(
         "--id", metavar="SELECTOR", help="where a record has its id: key, 'json: $.id', 'header: NAME', …"
     )
@@ -210,6 +215,17 @@ def _tables(options: argparse.Namespace) -> dict[str, Any]:
     return tables | ({"app": tables.get("app", {}) | app} if isinstance(tables.get("app", {}), dict) else {})
 
 
+def _store(options: argparse.Namespace) -> dict[str, Any]:
+    """Return the keys of an output that name its store; none for a topic."""
+    keys = [each.partition("=") for each in options.output_key or ()]
+    if keys and not options.output_store:
+        raise BadInput("reconcile: --output-key: allowed with --output-store")
+    if any(not equals or key == "name" for key, equals, _ in keys):
+        raise BadInput("reconcile: --output-key: allowed: KEY=TEXT, with a key of the store")
+    store = options.output_store and {"name": options.output_store, **{key: text for key, _, text in keys}}
+    return {key: each for key, each in {"jdbc": options.output_jdbc, "store": store}.items() if each}
+
+
 def _of_options(options: argparse.Namespace) -> dict[str, Any]:
     def form(name: str | None) -> dict[str, Any]:
         return {"value_format": {"name": name, "registry": name in ("avro", "protobuf")}} if name else {}
@@ -220,7 +236,7 @@ def _of_options(options: argparse.Namespace) -> dict[str, Any]:
         except ValueError as error:
             raise BadInput(f"reconcile: --{name.replace('_', '-')}: {error}") from None
     output = {"input": options.output_id or options.id, "each": options.each or "1", "from_inputs": options.input}
-    output |= {"jdbc": options.output_jdbc} if options.output_jdbc else form(options.output_format or options.format)
+    output |= _store(options) or form(options.output_format or options.format)
     further = {"shape": options.shape, "content": options.output_content, "time": options.output_time}
     output |= {key: text for key, text in further.items() if text}
     return {

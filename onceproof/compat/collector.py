@@ -12,9 +12,11 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import Isolation, Partition
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.run.source import source_of
+from onceproof.stores.table import rows as table_rows
 from onceproof.verifiers.collect import collect as collector
 from onceproof.verifiers.collect import (
     copied_logs,
@@ -26,6 +28,7 @@ from onceproof.verifiers.collect import (
     records,
     schemas,
     segments,
+    store_rows,
 )
 
 Entries = list[dict[str, Any]]
@@ -130,8 +133,14 @@ def positions(spark: SparkSession, context: FaultContext, folder: Path) -> dict[
 
 
 def stored(context: FaultContext, folder: Path) -> dict[str, tuple[str, str]]:
-    """Call `records.database_tables`."""
-    return records.database_tables(context.names.pipeline, source_of(context, folder))
+    """Return the tables of databases that an application writes: the name of the sink → JDBC URL, name of the table."""
+    source, sinks = source_of(context, folder), (each for each in context.names.pipeline.sinks if each.url)
+    return {each.name: (source.database if each.url == OF_THE_RUN else each.url, each.location) for each in sinks}
+
+
+def read_table(spark: SparkSession, url: str, table: str) -> DataFrame:
+    """Return the rows of a database's table with the columns of `store_rows.read`."""
+    return store_rows.of_frame(table_rows.read(spark, url, table))
 
 
 def read_with_ends(spark: SparkSession, replicas: Iterable[segments.Replica]) -> DataFrame:

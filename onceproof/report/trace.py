@@ -28,7 +28,6 @@ KEYS_MAX = 20  # inputs with a key, of which the story is told
 NO_OUTPUT = "no output of it is visible under read_committed"
 NO_INPUT = "a read_committed reader sees it, and it names no input"
 NOT_COVERED = "no committed offset covers it"
-_ROW_OF = {"table": "a row of the table", "service": "a call of the service", "file": "a row in the folder"}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -134,7 +133,7 @@ def said_of_output(folder: Folder, row: Row) -> str:
 
 def said_of_rows(folder: Folder) -> dict[str, str]:
     """Return what an output is, by the name of each sink that is no topic."""
-    return {each.name: f"{_ROW_OF[each.kind]} {each.name}" for each in folder.pipeline.sinks if each.kind != "topic"}
+    return {each.name: f"{each.traits.row} {each.name}" for each in folder.pipeline.sinks if not each.traits.log}
 
 
 def made_by(row: Row) -> str:
@@ -152,16 +151,17 @@ def _step(fact: Fact) -> Step:
 def _output(folder: Folder, row: Row) -> Iterator[Step]:
     yield Step(witness="outputs", says=said_of_output(folder, row))
     name, offset = row["topic"], row["offset"]
-    if name in folder.pipeline.services:
+    traits = folder.pipeline.endpoints[name].traits
+    if traits.log:
+        place: Place = name, row["partition"], offset
+        yield from map(_step, facts.of(folder, place))
+    elif traits.observed:
         mine = (ds.field("output") == name) & ((ds.field("number") == offset) | (ds.field("repeats") == offset))
         for call in folder.rows("tables/calls.parquet", mine, ("number",)):
             yield Step(witness="service", says=_said_of_call(call), at=call["at"] - folder.start)
-    elif name in folder.pipeline.files:
+    elif traits.located:
         for each in folder.rows(f"tables/outputs.parquet/topic={name}", ds.field("offset") == offset):
             yield Step(witness="files", says=json.loads(each["header"])["at"])
-    elif name not in folder.pipeline.tables:
-        place: Place = name, row["partition"], offset
-        yield from map(_step, facts.of(folder, place))
 
 
 def _said_of_call(call: Row) -> str:

@@ -23,7 +23,6 @@ from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Partition
-from onceproof.harness.context import written
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import await_in_sync, lags, lso_behind, transactions
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
@@ -89,8 +88,7 @@ def _await_coordinators(context: FaultContext) -> None:
 def _empty_topics(context: FaultContext) -> list[str]:
     """Return the output topics without a record, as one for dead letters often is; none if that is not known."""
     try:
-        sinks = context.names.pipeline.sinks
-        return [each.name for each in sinks if each.kind == "topic" and not written.size(context, each)]
+        return [name for name in context.names.pipeline.topics if not context.stores[name].size()]
     except AdminError:
         return []
 

@@ -12,10 +12,8 @@ from pathlib import Path
 
 from onceproof.harness.base.deadlines import Seconds, until_none
 from onceproof.harness.base.errors import in_a_line
-from onceproof.harness.context import written
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.model.databases import OF_THE_RUN
-from onceproof.harness.model.pipeline import Pipeline, Sink
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record.events import (
     ClusterSample,
     FaultBegins,
@@ -25,8 +23,6 @@ from onceproof.harness.record.events import (
     Stalled,
 )
 from onceproof.harness.record.history import Events
-from onceproof.verifiers.collect import database
-from onceproof.verifiers.spark import session as sessions
 
 _ENOUGH_S, _TOO_FEW_S, _LAST_MISSING_S = 3.0, 12.0, 65.0
 _SAMPLED_S, _PAUSE_MAX_S = 1.0, 30.0
@@ -39,7 +35,7 @@ class Quiet:
     """
 
     def __init__(self, context: FaultContext, seconds: float, folder: Path, master: str) -> None:  # noqa: ARG002
-        self._context, self._seconds, self._master = context, seconds, master
+        self._context, self._seconds = context, seconds
         self.sizes: dict[str, int] = {}
         self._since, self.grown = time.monotonic(), False
 
@@ -54,16 +50,10 @@ class Quiet:
 
     def quiet_s(self) -> float:
         """Look again, and return for how long that has been so."""
-        sizes = {each.name: self._size(each) for each in self._context.names.pipeline.sinks if each.compared}
+        sizes = {name: self._context.stores[name].size() for name in self._context.names.pipeline.compared}
         if sizes != self.sizes:
             self.grown, self.sizes, self._since = bool(self.sizes), sizes, time.monotonic()
         return time.monotonic() - self._since
-
-    def _size(self, sink: Sink) -> int:
-        if sink.url in ("", OF_THE_RUN):
-            return written.size(self._context, sink)
-        # The URL of the user's may have parameters that only the JDBC driver knows.
-        return database.read(sessions.session(self._master), sink.url, sink.location).count()
 
 
 def wait(context: FaultContext, quiet: Quiet, last_written: Callable[[], bool], *, deadline_s: Seconds) -> None:
@@ -142,7 +132,7 @@ def patience_s(pipeline: Pipeline, sizes: dict[str, int], inputs: int | None) ->
     if inputs is None or not pipeline.identified or pipeline.expectation.counted:
         return _ENOUGH_S
     firsts = [each for each in pipeline.sinks if each.compared and not each.instead_of]
-    counted = [each for each in firsts if each.kind != "file"]
+    counted = [each for each in firsts if each.traits.counted]
     surplus = [sum(sizes[name] for name in pipeline.alternatives(each.name)) - inputs * each.least for each in counted]
     if min(surplus, default=0) < 0:
         return _TOO_FEW_S

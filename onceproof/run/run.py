@@ -26,16 +26,18 @@ from onceproof.harness.cluster import pool, protocols, topology
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
-from onceproof.harness.context import databases, prepared_transactions, subjects
+from onceproof.harness.context import databases, prepared_transactions, stores, subjects
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.processes import Programs
+from onceproof.harness.context.store import Opened, RunSite, Serving
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.context.workers import Workers
 from onceproof.harness.judge import vacuity
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import plan as plans
+from onceproof.harness.model.app import outputs_in
 from onceproof.harness.model.databases import address
 from onceproof.harness.model.names import names_of_run
 from onceproof.harness.model.scenario import Scenario
@@ -104,8 +106,11 @@ class Run:
             workers=self.workers,
             names=self.names,
             history=self.history,
-            services=self.workers.services if isinstance(self.workers, Instances) else {},
+            stores=self._open_stores(),
         )
+        if isinstance(self.workers, Instances):
+            self.workers.stores = self.context.stores
+        self._serving = [each for each in self.context.stores.values() if isinstance(each, Serving)]
         self._nemesis = Nemesis(self.context)
         self._monitor = Monitor(self.context, self.progress)
         self._ageing = Ageing(self.context)
@@ -117,6 +122,28 @@ class Run:
         self._say, self._on_cluster = self.progress.say, True
         self._interrupted = False
         self.new_ports: set[int] = set()  # on which something began to listen while the workers ran
+
+    def _open_stores(self) -> dict[str, Opened]:
+        def spark() -> Any:
+            from onceproof.verifiers.spark.session import session
+
+            return session(self._master)
+
+        found, scenario = {}, self.plan.scenario
+        for sink in self.names.pipeline.sinks:
+            site = RunSite(
+                folder=outputs_in(self.folder.resolve() / "state") / sink.name,
+                database=databases.url(self.plan, self.cluster, self.folder),
+                database_is_node=databases.of_cluster(self.plan),
+                workers=scenario.workload.workers,
+                spark=spark,
+                failed=self.workers.failures.end,
+                cluster=self.cluster,
+                history=self.history,
+            )
+            selectors = scenario.outputs[sink.name].selectors.values() if scenario.outputs else ()
+            found[sink.name] = stores.opened(sink, site, tuple(selectors))
+        return found
 
     def all(self, at_rest: Callable[["Run"], Any] | None = None) -> Results:
         """Execute every step and return the results; `at_rest` is called between quiesce and collect.
@@ -287,7 +314,7 @@ class Run:
         """Undo whatever may still be broken. Raises DeadlineError when the brokers do not all come back."""
         self.progress.phase("heal")
         self._nemesis.give_up()
-        for service in self.context.services.values():
+        for service in self._serving:
             service.heal()
         self.cluster.heal()
         self.cluster.await_brokers("all brokers to be registered after the heal")
@@ -303,7 +330,7 @@ class Run:
     def collect(self) -> None:
         """Save the nodes' logs and fill the run's tables. Raises as `collect.write_tables` does."""
         self.progress.phase("collect")
-        for service in self.context.services.values():
+        for service in self._serving:
             service.rest()
         for crash in self.workers.failures.crashes:
             self.history.append("harness", HarnessFailed(reason=crash))
@@ -318,7 +345,7 @@ class Run:
         from onceproof.verifiers.collect import collect
 
         pipeline, source = self.names.pipeline, source_of(self.context, self.folder)
-        reads_database = databases.of_cluster(self.plan) and pipeline.tables
+        reads_database = databases.of_cluster(self.plan) and pipeline.kept_by(topology.DATABASE)
         if reads_database and (left := prepared_transactions.roll_back(source.database)):
             self.progress.say(f"prepared transactions that were never committed, and are rolled back: {len(left):,}")
         with self._with_spark():

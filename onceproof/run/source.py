@@ -7,8 +7,6 @@ from onceproof.harness.cluster import protocols, standalone, topology
 from onceproof.harness.context import aged_topics, databases
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model import ageing
-from onceproof.harness.model.app import outputs_in
-from onceproof.verifiers.collect.file_rows import OutputFolder
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
 
 
@@ -48,10 +46,5 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
         write_requests=write_requests if scenario.collect.requests or tracker else None,
         record_bytes=scenario.workload.record_bytes,
         named_inputs=bool(scenario.inputs),
-        calls={name: each.calls for name, each in context.services.items()},
-        folders={
-            name: OutputFolder(path=outputs_in(folder.resolve() / "state") / name, format=each.file)
-            for name, each in scenario.outputs.items()
-            if each.file
-        },
+        stores=context.stores,
     )

@@ -8,11 +8,12 @@ from types import MappingProxyType
 import pyarrow.dataset as ds
 
 from onceproof.harness.base.errors import BadInput, suggestion
-from onceproof.harness.model import agreement, capabilities, registry, topic_changes
-from onceproof.harness.model.databases import OF_THE_RUN, POSTGRESQL
+from onceproof.harness.model import agreement, capabilities, odd_loads, registry, topic_changes
+from onceproof.harness.model.databases import POSTGRESQL
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import SEEN_PHASES, FaultSpec
+from onceproof.harness.model.store_traits import Mode
 from onceproof.harness.record import memberships
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 
@@ -129,24 +130,23 @@ _OF_LOADS = {
     "null-keys": "null-key",
     "poison": "poison",
 }
-# The plans that there are for each output, with the kinds of output that they suit.
-_WRITTEN = ("topic", "table", "service")
-_OF_OUTPUTS = {
-    "commit-ahead": (*_WRITTEN, "file"),
-    "refuse-writes": _WRITTEN,
-    "answer-lost": _WRITTEN,
-    "outage": _WRITTEN,
-    "throttle": ("service",),
-    "slow-answer": ("service",),
+# The plans that there are for each output, with the mode that its store must have.
+_OF_OUTPUTS: Mapping[str, Mode | None] = {
+    "commit-ahead": None,
+    "refuse-writes": "refused",
+    "answer-lost": "answer-lost",
+    "outage": "outage",
+    "throttle": "throttled",
+    "slow-answer": "slow",
 }
 
 
 def subjects(plan: str, pipeline: Pipeline) -> list[str]:
     """Return the names of the inputs or outputs for each of which there is a plan; none if it is a single plan."""
     if plan in _OF_OUTPUTS:
-        return [each.name for each in pipeline.sinks if each.kind in _OF_OUTPUTS[plan]]
+        return [each.name for each in pipeline.sinks if _OF_OUTPUTS[plan] in (None, *each.traits.modes)]
     if plan == "late-commits":
-        return [each.name for each in pipeline.sources if each.kind == "table" and not each.preloaded]
+        return odd_loads.loaded_tables(pipeline)
     return topic_changes.loaded_topics(pipeline) if plan in _OF_LOADS else []
 
 
@@ -209,7 +209,7 @@ def _of_other_kinds(loaded: Scenario) -> set[str]:
         *(["delete-records"] if not work.sources[0].tracked else []),
         *(["kill-leader", "power-failure"] if not work.input_topics else []),
         *(["kill-database"] if not postgresql else []),
-        *(["cut-database"] if not postgresql or any(each.url == OF_THE_RUN for each in work.sinks) else []),  # `outage`
+        *(["cut-database"] if not postgresql or (app and work.kept_by("database")) else []),  # `outage`
         *(["add-partitions"] if not grouped else []),
         *(ahead if work.guarantee == "at-most-once" else []),
         *({*ahead, *_OF_LOADS, *_OF_OUTPUTS} - {"refuse-writes"} if app is None else []),

@@ -22,7 +22,7 @@ from onceproof.harness.artifacts import clients, features, jars, java, versions
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
 from onceproof.harness.cluster import disks, runtimes, standalone
-from onceproof.harness.context import load_settings
+from onceproof.harness.context import load_settings, stores
 from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.model import databases, odd_loads, registry, traits
 from onceproof.harness.model.app import AppSpec
@@ -73,6 +73,7 @@ def check(scenario: Scenario, where: str, master: str = "local[*]") -> None:
         _checks,
         _disk,
         _small_disks,
+        _stores,
         _program,
         _load,
         further_inputs,
@@ -224,6 +225,13 @@ def _disk(scenario: Scenario) -> str:
     raise Unavailable(f"workload.records: {what}: {needed / 1e9:,.0f} GB; allowed: {allowed}")
 
 
+def _stores(scenario: Scenario) -> str:
+    """Raise Unavailable when this machine lacks what a store needs."""
+    for sink in scenario.pipeline.sinks:
+        stores.require(sink)
+    return ""
+
+
 def _program(scenario: Scenario) -> str:
     """Prepare an application, and return whether its program is missing. Raises BadInput as `AppSpec.prepare` does."""
     if scenario.app is None:
@@ -246,12 +254,14 @@ def _missing_program(app: AppSpec) -> str:
 
 
 def _databases(scenario: Scenario) -> str:
-    """Return which variable of the environment that the URL of a database names is not set."""
+    """Return which variable of the environment that a store or the URL of a database names is not set."""
     own, described = scenario.workload.database, scenario.description
     tables = {**described.loads, **described.outputs} if described else {}
-    urls = {f"{described.key_of(name)}.jdbc": each.jdbc for name, each in tables.items() if described}
-    served = {name: each.service for name, each in scenario.outputs.items() if each.service}
-    urls |= {f"outputs.{name}.service.upstream": each.upstream for name, each in served.items()}
+    urls = {
+        f"{described.key_of(name)}.{each.store_key}": json.dumps(each.params)
+        for name, each in tables.items()
+        if described
+    }
     urls["app.schema_registry"] = scenario.app.schema_registry if scenario.app else ""
     for where, url in {**urls, "workload.database": own}.items():
         try:

@@ -14,6 +14,7 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import access, registry_access
 from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.context import stores
 from onceproof.harness.model import reconciliation
 from onceproof.harness.model.reconciliation import Reconciliation
 from onceproof.harness.record import results
@@ -23,11 +24,12 @@ from onceproof.report import report
 from onceproof.run.room import new_folder
 from onceproof.suite import preflight
 from onceproof.verifiers import examining, judge
-from onceproof.verifiers.collect import jdbc
+from onceproof.verifiers.collect import store_rows
 from onceproof.verifiers.reconcile import evidence, state_file
 from onceproof.verifiers.reconcile.export import export
 from onceproof.verifiers.reconcile.reading import Options
 from onceproof.verifiers.reconcile.recording import record
+from onceproof.verifiers.reconcile.records import STAGED
 from onceproof.verifiers.reconcile.state import State
 from onceproof.verifiers.reconcile.state_file import Stored
 from onceproof.verifiers.reconcile.topics import Topics
@@ -123,17 +125,15 @@ class Reconciler:
                 access.brokers(each)
                 reached[each] = admins.enter_context(closing(Admin(each, name="onceproof", patient=True)))
             inputs = Topics.of(source, reached[source], (each.location for each in wanted.sources))
-            outputs = Topics.of(
-                target, reached[target], (each.location for each in wanted.sinks if each.kind == "topic")
-            )
+            outputs = Topics.of(target, reached[target], (each.location for each in wanted.sinks if each.traits.log))
             if wanted.group:
                 inputs.committed(wanted.group)
             yield inputs, outputs
 
-    def _check_tables(self, spark: SparkSession) -> None:
-        for each in (each for each in self.wanted.sinks if each.kind == "table"):
+    def _check_stores(self, spark: SparkSession) -> None:
+        for each in (each for each in self.wanted.sinks if not each.traits.log):
             try:
-                jdbc.find(spark, each.url, each.location)
+                store_rows.check(spark, each.name, stores.opened(each))
             except HarnessError as error:
                 raise BadInput(str(error)) from None
 
@@ -151,7 +151,7 @@ class Reconciler:
             evidence.adapt(spark, records)
             if masters.elsewhere(self.master):
                 executors.check_folder(spark, folder)
-            self._check_tables(spark)
+            self._check_stores(spark)
             limit = limit_s(records, read_bytes=records * _RECORD_BYTES) + _WAITS * self.options.wait_s
             running, secured, say = spark, (self.source, self.target), self.progress.far
 
@@ -169,6 +169,7 @@ class Reconciler:
             shutil.rmtree(folder, ignore_errors=True)
             raise
         finally:
+            shutil.rmtree(folder / STAGED, ignore_errors=True)
             if spark is not None:
                 with suppress(Exception):  # the session may have died, which has been reported then
                     let_go(spark)
@@ -197,6 +198,8 @@ def prepared(
         raise BadInput("reconcile: --output-command-config: allowed with --output-bootstrap")
     if unknown := [each for each in options.accept if each not in ACCEPTABLE]:
         raise BadInput(f"reconcile: accept: {unknown[0]!r:.60}; allowed: {', '.join(ACCEPTABLE)}")
+    for sink in wanted.sinks:
+        stores.require(sink)
     preflight.machine(master)
     inputs = access.connection(*source)
     registry = registry_access.registry(wanted.schema_registry, source[1]) if wanted.schema_registry else None

@@ -29,7 +29,7 @@ def program(file, *arguments, env, **tables):
 
 
 def disturbed(run, *modes):
-    run.before_load = lambda: [run.context.services["mails"].disturb(mode, calls=1, delay_s=0.2) for mode in modes]
+    run.before_load = lambda: [run.context.stores["mails"].server.disturb(mode, calls=1, delay_s=0.2) for mode in modes]
     return run.all(), pq.read_table(run.folder / "tables" / "calls.parquet").to_pylist()
 
 

@@ -12,8 +12,10 @@ from typing import Any, cast
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.described import Member, OpenProducer, Partition, PartitionState, Topic, Transaction
+from onceproof.harness.context import stores
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.owned_resources import OwnedResources
+from onceproof.harness.context.store import RunSite
 from onceproof.harness.model import plan
 from onceproof.harness.model.names import Names, names_of_run
 from onceproof.harness.model.scenario import parse
@@ -136,6 +138,7 @@ class StillContext:
             stop_workers=lambda: self.calls.append("stop workers"),
             stop_observers=lambda: self.calls.append("stop observers"),
         )
+        site = RunSite(folder=Path(), database="", spark=None, failed=None, cluster=cluster)
         self.context = cast(
             FaultContext,
             SimpleNamespace(
@@ -145,7 +148,7 @@ class StillContext:
                 workers=workers,
                 note=self._note,
                 created=OwnedResources(),
-                services={},
+                stores={each.name: stores.opened(each, site) for each in self.names.pipeline.sinks},
                 history=SimpleNamespace(events=lambda: Events(self.noted)),
                 patient=lambda seconds: seconds,
             ),

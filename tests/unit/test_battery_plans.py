@@ -100,7 +100,7 @@ def test_a_plan_for_the_wrong_subject(described, name, says):
     ("keys", "says"),
     [
         ({"output": "row", "mode": "outage"}, "output: row; allowed: rows, Dead.v2, mails, parts"),
-        ({"output": "parts", "mode": "outage"}, "output: parts is a folder of files"),
+        ({"output": "parts", "mode": "outage"}, "output: parts: the writes to a file cannot be made to fail"),
         ({"output": "Dead.v2", "mode": "slow"}, "mode: slow; allowed for the topic Dead.v2: refused, outage, answer-"),
         ({"mode": "killed"}, "mode: killed; allowed with workload.database"),
     ],

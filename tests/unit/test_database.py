@@ -9,7 +9,8 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.databases import address
 from onceproof.harness.record import own_errors, payload
 from onceproof.harness.record.provenance import packed_owner, provenance
-from onceproof.verifiers.collect import database, row_json
+from onceproof.stores.table import row_json
+from onceproof.verifiers.collect import database
 from onceproof.verifiers.spark.frames import rows
 from onceproof.workloads.clients import ClientError
 from onceproof.workloads.clients.database import DatabaseWriter

@@ -28,7 +28,7 @@ def test_sinks_of_each_kind_and_where_an_instance_finds_them(tmp_path):
     assert (found.topics, found.services, found.files, found.tables) == (("copies",), ("mails",), ("rows",), ("table",))
     assert [each.name for each in found.sinks if each.ordered] == ["copies"]
     filled, _ = loaded.app.filled(
-        names, 1, bootstrap="", database="", state=tmp_path / "worker-1", services={"mails": "http://127.0.0.1:1"}
+        names, 1, bootstrap="", database="", state=tmp_path / "worker-1", addresses={"mails": "http://127.0.0.1:1"}
     )
     assert filled[1:] == ["http://127.0.0.1:1/send", str(outputs_in(tmp_path) / "rows")]
 
@@ -88,5 +88,5 @@ def test_an_application_must_be_told_where_its_output_is():
 def test_calls_have_no_steps_and_are_not_reconciled():
     with pytest.raises(BadInput, match="compare: steps; allowed with service"):
         described(out={"service": True}, model={"sql": "SELECT 1", "compare": "steps"})
-    with pytest.raises(BadInput, match=r"outputs\.out\.service: allowed here: a topic, or a table"):
+    with pytest.raises(BadInput, match=r"outputs\.out\.service: only a run records its calls; allowed here"):
         reconciliation.parse({"inputs": {"in": {}}, "outputs": {"out": {"service": True}}}, where="a.toml")

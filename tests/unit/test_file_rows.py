@@ -5,24 +5,26 @@ import datetime
 import gzip
 import json
 import os
+from dataclasses import asdict
 from decimal import Decimal
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-from onceproof.harness.base.errors import WorkloadError
-from onceproof.verifiers.collect import file_rows
+from onceproof.harness.base.errors import UnreadableStore
+from onceproof.harness.context.store import Place, RunSite, StoreChanged
+from onceproof.stores.files import STORE
 from onceproof.verifiers.spark import frames
 
 
-def read(folder, files=(), format="jsonl"):
+def read(folder, files=(), format="jsonl", live=False):
     for name, data in dict(files).items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(data)
-    rows = list(file_rows.read("rows", file_rows.OutputFolder(path=folder, format=format)))
-    assert [each["offset"] for each in rows] == list(range(len(rows)))
-    return [each | json.loads(each["header"]) for each in rows]
+    run = None if live else RunSite(folder=folder, database="", spark=None, failed=None)
+    output = STORE.open(STORE.params(path=str(folder), format=format), Place(name="rows", location="rows", run=run))
+    return [{key: each for key, each in asdict(row).items() if each != ""} for row in output.read(None)]
 
 
 def test_only_committed_files_are_read(tmp_path):
@@ -91,6 +93,22 @@ def test_a_parquet_file_without_its_footer_is_a_row_with_a_problem(tmp_path):
     assert [each.get("problem", "")[:17] for each in rows] == ["", "", "b: cannot be read", "c: cannot be read"]
 
 
+def test_what_a_writer_has_not_finished_is_no_damage_without_a_run(tmp_path):
+    assert [each.get("problem") for each in read(tmp_path, {"a": b'1\n{"n": 2'}, live=True)] == [None]
+    assert "problem" in read(tmp_path, {"a": b'1\n{"n": 2\n'}, live=True)[1]
+    with pytest.raises(StoreChanged, match=r"^a: cannot be read"):
+        read(tmp_path, {"a": b"PAR1"}, "parquet", live=True)
+
+
+def test_a_compaction_under_a_reader_is_noticed(tmp_path):
+    read(tmp_path, {"a": b"1\n", "b": b"2\n"})
+    rows = STORE.open(STORE.params(path=str(tmp_path)), Place(name="rows", location="rows")).read(None)
+    next(rows)
+    (tmp_path / "a").rename(tmp_path / "c")
+    with pytest.raises(StoreChanged, match=r"^a was removed"):
+        list(rows)
+
+
 def log(folder, *names):
     return "\n".join(
         ["v1", *(json.dumps({"path": (folder / name).as_uri(), "action": "add"}) for name in names)]
@@ -118,7 +136,7 @@ def test_the_log_of_spark_says_what_is_committed(tmp_path):
     ],
 )
 def test_a_folder_that_is_not_understood_is_not_judged(tmp_path, name, says):
-    with pytest.raises(WorkloadError, match=f"^outputs.rows.file: {says}"):
+    with pytest.raises(UnreadableStore, match=f"^{says}"):
         read(tmp_path, {name: b"v2\n"})
 
 

@@ -17,10 +17,9 @@ from onceproof.harness.model.scenario import Scenario, parse
 from onceproof.harness.record import payload
 from onceproof.harness.record.events import OddRecordsSent, RowsCommittedLate
 from onceproof.harness.record.history import Events
+from onceproof.stores.table.inputs import InputTable
 from onceproof.suite import preflight
 from onceproof.workloads.load import Record
-from onceproof.workloads.processes.destinations import Table
-from onceproof.workloads.processes.late_rows import LateRows
 from onceproof.workloads.processes.odd_records import POISON, OddRecords
 from tests.unit.described_run import STEPS, TOTALS, DescribedRun
 from tests.unit.test_descriptions import judged
@@ -151,8 +150,8 @@ def test_a_late_row_is_committed_seconds_after_the_next_one(tmp_path):
     url = f"jdbc:sqlite:{tmp_path / 'db'}"
     with closing(sqlite3.connect(tmp_path / "db")) as database:
         database.execute("CREATE TABLE t (number bigint, key text, value text, sent integer)")
-        table = Table({"url": url, "input": "t", "first_number": 0})
-        table.late.append(late := LateRows(url, table.insert))
+        table = InputTable({"url": url, "input": "t", "first_number": 0})
+        late = table.commit_late()
         for number in range(3):
             table.write(number, Record(b"k", b"v"), 0, lambda *_: None)
         table.flush()

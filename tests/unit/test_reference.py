@@ -144,6 +144,9 @@ def test_the_examples_of_the_page_are_the_tested_files() -> None:
     """The page includes the files of the example package, and a formatter has not changed the markers."""
     page = (ROOT / "docs" / "python-api.md").read_text()
     extras = ROOT / "docs" / "examples" / "onceproof-extras"
-    for name in ("pyproject.toml", *(f"onceproof_extras/{part}.py" for part in ("fault", "check", "workload"))):
+    for name in (
+        "pyproject.toml",
+        *(f"onceproof_extras/{part}.py" for part in ("fault", "check", "workload", "store")),
+    ):
         assert (extras / name).is_file()
         assert f'--8<-- "examples/onceproof-extras/{name}"' in page

@@ -1,5 +1,7 @@
 """How long the outputs of an application must rest after its group has reached lag 0."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from onceproof.harness.record.events import ClusterSample, FaultBegins, Finished, Stalled
@@ -48,7 +50,7 @@ def test_a_pause_that_a_fault_makes_is_none_of_the_application():
 def test_a_relay_with_duplicates_is_not_stopped_at_the_right_number(app, sizes, last, monkeypatch, tmp_path):
     still = StillContext(app={"command": ["true"], "transactional": False} | app, outputs={"a": BY_KEY})
     looks = iter(sizes)
-    monkeypatch.setattr(rest.written, "size", lambda *_: next(looks, sizes[-1]))
+    still.context.stores["a"] = SimpleNamespace(size=lambda: next(looks, sizes[-1]))
     still.noted.append(Finished(source="generator", records=100, acknowledged=100))
     monkeypatch.setattr(rest, "_ENOUGH_S", 0.1)
     quiet = rest.Quiet(still.context, 0.0, tmp_path, "local[*]")
@@ -66,7 +68,7 @@ def test_a_relay_with_duplicates_is_not_stopped_at_the_right_number(app, sizes, 
 )
 def test_a_query_that_fails_does_not_mean_that_outputs_are_missing(answers, reasons, monkeypatch, tmp_path):
     still = StillContext(app={"command": ["true", "{state}"], "transactional": False}, outputs={"a": BY_KEY})
-    monkeypatch.setattr(rest.written, "size", lambda *_: 100)
+    still.context.stores["a"] = SimpleNamespace(size=lambda: 100)
     monkeypatch.setattr(rest, "_ENOUGH_S", 0.0)
     monkeypatch.setattr(rest, "_LAST_MISSING_S", 1.0)
     queries = iter([None, *answers])

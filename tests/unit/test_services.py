@@ -20,8 +20,8 @@ import requests
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError, WorkloadError
-from onceproof.harness.context.services import Service
 from onceproof.harness.model.outputs import OutputSpec
+from onceproof.stores.service.server import Service
 
 KEYED = {"idempotency_key": "header: Idempotency-Key"}
 
@@ -31,7 +31,10 @@ def serve():
     with ExitStack() as stack:
 
         def start(service=True, **keys):
-            return stack.enter_context(closing(Service("mails", OutputSpec(service=service, **keys))))
+            output = OutputSpec(service=service, **keys)
+            made = stack.enter_context(closing(Service("mails", output.service, output.selectors.values(), [].append)))
+            made.connect()
+            return made
 
         yield start
 

@@ -20,7 +20,8 @@ def applies(facts: Facts) -> bool:
     scenario, app, pipeline = facts.plan.scenario, facts.plan.scenario.app, facts.pipeline
     if app is None or pipeline.claim.transactional or pipeline.claim.position != "group" or not pipeline.identified:
         return False
-    stores = app.stages or pipeline.tables or pipeline.files or app.has_store or scenario.workload.database != "sqlite"
+    unseen = any(not each.traits.observed for each in pipeline.sinks)
+    stores = app.stages or unseen or app.has_store or scenario.workload.database != "sqlite"
     return not stores and pipeline.guarantee != "at-most-once"
 
 

@@ -56,7 +56,7 @@ def failures(plan: Plan, events: Events, pipeline: Pipeline) -> Iterator[Failure
             continue
         does, ends = planned.get(target.fault, traits.NONE), {each.rpartition("->")[2] for each in target.links or ()}
         of_database = target.role == DATABASE or ends == {DATABASE}
-        names = [target.role] if does.refuses_writes else pipeline.tables if of_database else ()
+        names = [target.role] if does.refuses_writes else pipeline.kept_by(DATABASE) if of_database else ()
         mode = "refused" if does.refuses_writes else "killed" if does.kills else "outage"
         for name in names:
             yield Failure(output=name, mode=mode, since=begins.at, until=healed.at, reached=begins.at)

@@ -177,7 +177,7 @@ def _different(tables: Tables, sink: Sink, groups: DataFrame) -> DataFrame:
         pipeline.guarantee != "exactly-once"
         if expectation.compare == "each"
         else (
-            expectation.compare == "final-per-key" and (sink.kind == "topic" or pipeline.guarantee == "at-least-once")
+            expectation.compare == "final-per-key" and (sink.traits.changelog or pipeline.guarantee == "at-least-once")
         )
     )
     options: dict[str, Any] = {"tolerance": expectation.tolerance, "repeats": repeats}

@@ -40,7 +40,16 @@ from onceproof.harness.record import manifest, snapshot
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.snapshot import PartitionSnapshot, RowCounts, Snapshot
 from onceproof.harness.record.tables import OUTPUTS
-from onceproof.verifiers.collect import commits, effects, final_offsets, logs, offset_snapshot, owners, records, schemas
+from onceproof.verifiers.collect import (
+    commits,
+    final_offsets,
+    logs,
+    offset_snapshot,
+    owners,
+    records,
+    schemas,
+    store_rows,
+)
 from onceproof.verifiers.collect.logs import Step
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.source import RunSource
@@ -99,8 +108,7 @@ def write_tables(
     if source.shared and source.logs and not source.logs.fetched:
         still = final_offsets.open_transactions(pipeline, source, places, commits.producers(folder))
         found = replace(found, open_transactions=found.open_transactions or still)
-    if source.calls:
-        effects.write_calls(source, folder / "tables" / "calls.parquet")
+    store_rows.write_calls(source, folder / "tables" / "calls.parquet")
     schemas.store(pipeline, source.schema_registry, folder, master)
     moved = [
         f"{old.name}: {name} {getattr(old, name)} → {getattr(new, name)}"

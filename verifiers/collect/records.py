@@ -16,14 +16,13 @@ from pyspark.sql import functions as F
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster.described import Isolation
-from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.model.numbering import NUMBER, STRIDE
 from onceproof.harness.model.pipeline import Pipeline, Sink, Source
 from onceproof.harness.model.selector import PAYLOAD
 from onceproof.harness.model.workload import CONTENT
 from onceproof.harness.record.examination import OffsetRange
 from onceproof.harness.record.tables import INPUTS, LOAD
-from onceproof.verifiers.collect import database, effects, owners, schemas, selection, topics
+from onceproof.verifiers.collect import database, owners, schemas, selection, store_rows, topics
 from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.collect.source import RunSource
 from onceproof.verifiers.spark.frames import rows
@@ -49,7 +48,7 @@ def inputs(
             *key,
         )
         for each in pipeline.sources
-        if each.kind == "topic"
+        if each.traits.log
     ]
     nothing = [f"cast(NULL AS {kind}) AS {name}" for name, kind in INPUTS.columns.items()]
     return reduce(DataFrame.unionAll, frames) if frames else spark.range(0).selectExpr(*nothing)
@@ -69,7 +68,7 @@ def outputs(
     """
     found = {}
     for sink in (each for each in pipeline.sinks if each.compared):
-        if sink.kind == "topic":
+        if sink.traits.log:
             options: dict[str, Any] = {
                 "named": sink.header,
                 "schema_ids": schemas.parts_with_ids(sink),
@@ -81,21 +80,14 @@ def outputs(
                 read = partial(inputs, spark, source.connection, pipeline, ranges, source.stored)
                 frame = _with_tombstones(frame, owners.places(spark, ledger, read))
             found[sink.name] = _of_payloads(frame, pipeline, sink) if sink.input == PAYLOAD else frame
-        elif sink.kind != "table":
-            found[sink.name] = effects.read(spark, source, sink, ledger.parent)
         elif sink.input == PAYLOAD:
             found[sink.name] = database.of_workers(spark, source.database, sink.location)
         else:
-            found[sink.name] = database.read(spark, *database_tables(pipeline, source)[sink.name])
+            staged = ledger.parent / "state" / "rows" / f"{sink.name}.parquet"  # the next call replaces it
+            found[sink.name] = store_rows.read(spark, sink.name, source.stores[sink.name], staged)
         if sink.input != PAYLOAD:
             found[sink.name] = _identified(found[sink.name], pipeline, source, sink, ledger)
     return found
-
-
-def database_tables(pipeline: Pipeline, source: RunSource) -> dict[str, tuple[str, str]]:
-    """Return the tables of databases that an application writes: the name of the sink → JDBC URL, name of the table."""
-    sinks = (each for each in pipeline.sinks if each.url)
-    return {each.name: (source.database if each.url == OF_THE_RUN else each.url, each.location) for each in sinks}
 
 
 def _of_payloads(frame: DataFrame, pipeline: Pipeline, sink: Sink) -> DataFrame:

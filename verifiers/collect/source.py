@@ -8,9 +8,8 @@ from pathlib import Path
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin import Admin
-from onceproof.harness.record.calls import Call
+from onceproof.harness.context.store import Opened
 from onceproof.harness.record.transaction_tracker import TransactionTracker
-from onceproof.verifiers.collect.file_rows import OutputFolder
 from onceproof.verifiers.collect.segments import Replica
 
 
@@ -49,8 +48,7 @@ class RunSource:
     `record_bytes`     the size of a record, for the time limit
     `named_inputs`     whether the scenario has `[inputs.NAME]` and not `[load]`, for messages
     `stored`           replicas whose segments are read in the place of their topics, which have lost records
-    `calls`            gives the calls so far of each sink that is a service
-    `folders`          those of the sinks that are files
+    `stores`           each sink in its store, by name
     """
 
     admin: Admin
@@ -68,5 +66,4 @@ class RunSource:
     record_bytes: int = 0
     named_inputs: bool = False
     stored: Sequence[Replica] = ()
-    calls: Mapping[str, Callable[[], Sequence[Call]]] = field(default_factory=dict)
-    folders: Mapping[str, OutputFolder] = field(default_factory=dict)
+    stores: Mapping[str, Opened] = field(default_factory=dict)

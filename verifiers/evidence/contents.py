@@ -88,9 +88,9 @@ def undecodable(tables: Tables) -> DataFrame | None:
         said = {
             part: F.concat(F.lit(f"{part}: "), values.problem(each, F.col(part))) for part, each in decoders.items()
         }
-        of_file = [F.expr("get_json_object(cast(header AS string), '$.problem')")] * (sink.kind == "file")
+        of_store = [F.expr("get_json_object(cast(header AS string), '$.problem')")] * sink.traits.located
         mine = odd_outputs.without(tables, outputs(tables, sink))
-        found = mine.withColumn("problem", F.coalesce(*of_file, *said.values())).where("problem IS NOT NULL")
+        found = mine.withColumn("problem", F.coalesce(*of_store, *said.values())).where("problem IS NOT NULL")
         begins = "hex(substring(IF(startswith(problem, 'key'), key, value), 1, 64)) AS bytes"
         frames.append(found.selectExpr(*PLACE, "number", "problem", begins))
     return tables.unless_empty(reduce(DataFrame.unionAll, frames)) if frames else None

@@ -72,7 +72,7 @@ class Facts:
     @cached
     def input_partitions(self) -> dict[int, snapshot.PartitionSnapshot]:
         """Return the partitions of the sources, by partition index."""
-        first = {each.location: each.first_index for each in self.pipeline.sources if each.kind == "topic"}
+        first = {each.location: each.first_index for each in self.pipeline.sources if each.traits.log}
         return {first[each.topic] + each.partition: each for each in self.snapshot.partitions if each.topic in first}
 
     def input_index(self, topic: str, partition: int) -> int | None:

@@ -51,7 +51,7 @@ def stepped(tables: Tables, sink: Sink, outputs: DataFrame) -> DataFrame:
     if compare == "steps":
         step = "cast(row_number() OVER (PARTITION BY key ORDER BY partition, offset) AS bigint) AS step"
         return outputs.selectExpr("key", step, "record")
-    if sink.kind == "topic":
+    if sink.traits.changelog:
         last = outputs.groupBy("key", "partition").agg(F.expr("max_by(record, offset) AS record"))
         outputs = last.where("record.value IS NOT NULL")
     return outputs.selectExpr("key", "0L AS step", "record")

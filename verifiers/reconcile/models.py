@@ -104,7 +104,7 @@ def wrong_keys(
     key = values.key_of_output(
         key_type, contents.locator(sink, "key"), decoders["key"], decoders["value"], F.col("record")
     )
-    last = f"place = max(place) OVER (PARTITION BY id, partition) OR {sink.kind == 'table'} AS last"
+    last = f"place = max(place) OVER (PARTITION BY id, partition) OR {not sink.traits.changelog} AS last"
     found = (
         _records(outputs, sink, schema, "key")
         .withColumn("id", key)
@@ -130,7 +130,7 @@ def _different(
 ) -> DataFrame:
     options: dict[str, Any] = {"tolerance": wanted.expectation.tolerance, **selection.decoders(sink, outputs.schemas)}
     locators = {name: contents.locator(sink, name) for name in schema.names}
-    repeats = sink.kind == "topic" or not wanted.by_key
+    repeats = sink.traits.changelog or not wanted.by_key
     found = values.differences(
         F.col("expected"), F.col("actual"), schema=schema, locators=locators, repeats=repeats, **options
     )

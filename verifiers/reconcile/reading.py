@@ -1,7 +1,8 @@
 """Read the topics of a reconciliation in an order that holds while the pipeline runs.
 
 The committed offsets are taken first, then the ends of the outputs, and then those of the inputs. So a processed input
-has its outputs in what is read, unless they are in flight, and an output has its input.
+has its outputs in what is read, unless they are in flight, and an output has its input. Other stores are read whole
+where the outputs' ends are taken, and again after a wait.
 """
 
 import time
@@ -174,7 +175,7 @@ class Reading:
                 )
             )
         numbered = list(enumerate(records.endpoints))
-        tables = [n for n, each in numbered if each.kind == "table"]
+        tables = [n for n, each in numbered if not each.traits.log]
         logs += [Log(log=records.log(records.endpoints[n], 0), first_end=_ALL_ROWS) for n in tables]
         return Side(
             names=records.names,

@@ -1,6 +1,7 @@
 """Read the inputs or the outputs of a reconciliation into a table of its folder, a range at a time."""
 
 import shutil
+import uuid
 from collections.abc import Mapping, Sequence
 from functools import reduce
 from pathlib import Path
@@ -12,8 +13,9 @@ from pyspark.sql import functions as F
 from onceproof.harness.cluster.described import Isolation, Partition
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.registry_http import Registry
+from onceproof.harness.context import stores
 from onceproof.harness.model.pipeline import Endpoint, Sink, Source
-from onceproof.verifiers.collect import database, schemas
+from onceproof.verifiers.collect import schemas, store_rows
 from onceproof.verifiers.collect import topics as source
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.reconcile import places
@@ -23,7 +25,8 @@ from onceproof.verifiers.reconcile.snapshot import ABORTED, COLUMNS, COMMITTED, 
 from onceproof.verifiers.reconcile.topics import Offsets, Topics, ranges
 from onceproof.verifiers.spark.frames import rows, small
 
-ROWS = "rows"  # the part with the rows of databases
+ROWS = "rows"  # the part with the rows of stores that are no topics
+STAGED = "staged"  # beside `tables`: rows on their way to Spark, which must be removed at the end
 _SAMPLED = 100
 _CONTENT = ("key", "value", "header")
 # JSON in the registry's wire format. No JSON begins with a zero byte, and it is read without its schema.
@@ -62,10 +65,10 @@ class Records:
         self._contents: dict[Path, DataFrame] | None = {} if contents else None
 
     def read(self, starts: Offsets, ends: Offsets, *, tables: bool = False) -> None:
-        """Add the committed records in these ranges of the topics. With `tables`, those of databases are read, anew."""
+        """Add the committed records in these ranges of the topics. With `tables`, other stores are read, anew."""
         self._add(f"part-{len(self.counts)}", self._of_topics(starts, ends, empty=not self.counts), starts, ends)
         if tables:
-            self._add(ROWS, [(each, self._of_table(each)) for each in self.endpoints if each.kind == "table"], {}, {})
+            self._add(ROWS, [(each, self._of_table(each)) for each in self.endpoints if not each.traits.log], {}, {})
 
     def read_unstable(self, stable: Offsets, high: Offsets) -> None:
         """Put the records behind the last stable offsets in the place of those that were there before."""
@@ -127,7 +130,7 @@ class Records:
 
     def logs(self, offsets: Offsets) -> dict[int, int]:
         """Return offsets by the logs of their partitions."""
-        topics = [each for each in self.endpoints if each.kind == "topic"]
+        topics = [each for each in self.endpoints if each.traits.log]
         return {
             self.log(each, p): offset for (t, p), offset in offsets.items() for each in topics if each.location == t
         }
@@ -149,7 +152,7 @@ class Records:
         pinned = ranges(first, {self.partition(log): (high & mask) + 1 for log, _, high in spans})
         contents = []
         for each in self.endpoints:
-            if each.kind == "table":
+            if not each.traits.log:
                 frame = self._row_contents(each, wanted)
             else:
                 frame = self._read(each, pinned, "read_committed", all_headers=True)
@@ -188,7 +191,7 @@ class Records:
         self, starts: Offsets, ends: Offsets, isolation: Isolation = "read_committed", *, empty: bool = False
     ) -> Frames:
         pinned, frames = ranges(starts, ends), []
-        for each in (each for each in self.endpoints if each.kind == "topic"):
+        for each in (each for each in self.endpoints if each.traits.log):
             if empty or any(one["topic"] == each.location for one in pinned):
                 header = self._selectors[each.name].header or (each.header if isinstance(each, Sink) else "")
                 frame = self._read(each, pinned, isolation, named=header, schema_ids=schemas.parts_with_ids(each))
@@ -198,7 +201,8 @@ class Records:
         return frames
 
     def _of_table(self, sink: Source | Sink) -> DataFrame:
-        frame = database.read(self._spark, sink.url, sink.location)
+        staged = self.folder.parents[1] / STAGED / f"{uuid.uuid4().hex}.parquet"  # earlier reads may be in use
+        frame = store_rows.read(self._spark, sink.name, stores.opened(sink), staged)
         return frame.withColumns({"place": self._place(sink), "timestamp_ms": F.lit(None).cast("bigint")})
 
     def _identified(self, endpoint: Source | Sink, frame: DataFrame) -> DataFrame:

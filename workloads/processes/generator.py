@@ -30,14 +30,14 @@ from confluent_kafka import Producer
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.model.input_store import CommitsLate, LateCommits, Stored
 from onceproof.harness.model.numbering import ODD
 from onceproof.harness.record import payload
 from onceproof.harness.record.tables import LEDGER, LOAD
 from onceproof.workloads import load
 from onceproof.workloads.processes.bait import Bait
 from onceproof.workloads.processes.child import Child
-from onceproof.workloads.processes.destinations import Stored, Table, Topic, destination
-from onceproof.workloads.processes.late_rows import LateRows
+from onceproof.workloads.processes.destinations import Topic, destination
 from onceproof.workloads.processes.odd_records import OddRecords
 from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.renewed_producer import RenewedProducer
@@ -92,7 +92,7 @@ class _Stream:
         self.sent, self.ended = 0, False
         self._odd: list[OddRecords] = []
         self._odd_numbers = count(ODD)
-        self._late: dict[str, LateRows] = {}
+        self._late: dict[str, LateCommits] = {}
 
     def change(self, command: Mapping[str, Any]) -> None:
         """Carry out a command `change`."""
@@ -100,14 +100,13 @@ class _Stream:
         if command["change"] == "odd-records":
             self._odd.append(OddRecords(command, self._source, self._load))
         elif command["change"] == "hold-rows":
-            assert isinstance(to, Table)
-            self._late[fault] = LateRows(self._source["url"], to.insert)
-            to.late.append(self._late[fault])
+            assert isinstance(to, CommitsLate)
+            self._late[fault] = to.commit_late()
         elif fault in self._late:
             self._late[fault].release()
 
     def report(self, child: Child, *, last: bool = False) -> None:
-        """Write the events of the changes that are complete; with `last`, of all. Raises as `LateRows.offsets`."""
+        """Write the events of the changes that are complete; with `last`, of all. Raises as `LateCommits.offsets`."""
         for odd in [each for each in self._odd if last or each.complete]:
             self._odd.remove(odd)
             child.emit(
@@ -252,7 +251,7 @@ class Generator:
         for source in self._sources:
             source["partitions"] = command["partitions"].get(source["name"], source["partitions"])
         assert isinstance(self._producer, RenewedProducer)
-        topics = (each for each in self._sources if each["kind"] == "topic")
+        topics = (each for each in self._sources if each["traits"]["log"])
         self._producer.reconnect({each["input"]: each["partitions"] for each in topics})
 
     def _flush(self) -> None:

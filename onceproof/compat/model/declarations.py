@@ -37,7 +37,7 @@ def workload_of(pipeline: Pipeline) -> Workload:
         about=pipeline.about,
         expected=expectation.outputs,
         topics=pipeline.topics,
-        tables=pipeline.tables,
+        tables=tuple(each.name for each in pipeline.sinks if each.kind == "table"),
         intermediate_topic=next((each.name for each in pipeline.traced), ""),
         claim=pipeline.claim,
         wiring=pipeline.wiring,

@@ -34,7 +34,7 @@ class NamesMembers(Names):
     @property
     def tables(self) -> tuple[str, ...]:
         """The names of the sinks that are tables."""
-        return self.pipeline.tables
+        return tuple(each.name for each in self.pipeline.sinks if each.kind == "table")
 
     @property
     def intermediate_topic(self) -> str:

@@ -23,6 +23,7 @@ MODULES: dict[str, tuple[str, ...]] = {
 }
 NAMES: dict[str, dict[str, str]] = {
     "harness.migration.pipeline_file": {"in_folder": "compat.model.functions:in_folder"},
+    "harness.model.compiler": {"generated": "compat.model.stores:generated"},
     "harness.model.contract": {
         "BAIT": "harness.model.numbering:BAIT",
         "Compare": "harness.model.pipeline:Compare",
@@ -46,7 +47,13 @@ NAMES: dict[str, dict[str, str]] = {
         "problem": "compat.model.descriptions:problem",
         "workload": "compat.model.descriptions:workload",
     },
-    "harness.model.pipeline": {"Pipeline.__getattr__": "compat.model.declarations:PipelineMembers.__getattr__"},
+    "harness.model.pipeline": {
+        "Pipeline.__getattr__": "compat.model.declarations:PipelineMembers.__getattr__",
+        **{
+            f"Pipeline.{name}": f"compat.model.stores:PipelineMembers.{name}"
+            for name in ("tables", "services", "files")
+        },
+    },
     "harness.model.registry": {"system_of": "harness.model.capabilities:system_of"},
     "harness.model.workload": {
         f"Declaration.{name}": f"compat.model.declarations:DeclarationMembers.{name}" for name in _OF_DECLARATION
@@ -67,6 +74,8 @@ NAMES: dict[str, dict[str, str]] = {
     },
 }
 HOOKS: dict[str, str] = {
+    "harness.context.context": "compat.model.stores:context_with_services",
+    "harness.model.pipeline": "compat.model.stores:traits_by_kind",
     "harness.model.names": "compat.model.hooks:name_without_pipeline",
     "harness.model.registry": "compat.model.hooks:load_old_workload_files",
 }

@@ -81,6 +81,7 @@ NAMES: dict[str, dict[str, str]] = {
     "verifiers.audit.transactions": {"judge": "judge_transactions"},
     "verifiers.collect.collect": _from("compat.collector", "collect", "collect_hidden"),
     "verifiers.collect.copied_logs": _from("compat.collector", "fetch"),
+    "verifiers.collect.database": {"read": "compat.collector:read_table"},
     "verifiers.collect.final_offsets": _from("compat.collector", "standing"),
     "verifiers.collect.internal": _from("compat.transaction_log", "records"),
     "verifiers.collect.logs": _from("compat.collector", "readable", "steps"),

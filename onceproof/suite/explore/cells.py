@@ -118,7 +118,7 @@ def of_outputs(scenario: Scenario, written: Container[str]) -> list[Cell]:
         phase = f"outputs-held/{sink.name}" if several else "outputs-held"
         for action in ACTIONS[:2]:
             cells.append(_cell(phase, action, {"name": "hold-outputs", "output": sink.name, "action": action}, 0))
-        for mode, lasts_s in FAILS_FOR_S.items() if several or sink.kind != "topic" else ():
+        for mode, lasts_s in FAILS_FOR_S.items() if several or not sink.traits.log else ():
             keys = {"name": "fail-output", "output": sink.name, "mode": mode, "lasts_s": lasts_s}
             spec = registry.fault("fail-output").params.model_validate(keys | {"at_s": 0})
             if not agreement.wrong_fault(scenario, spec):

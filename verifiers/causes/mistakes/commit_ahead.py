@@ -33,7 +33,7 @@ def _unanswered_since(run: Run, gap: Gap) -> float:
     """Return when the process of a gap sent a write of about that time that had neither answer nor effect, or inf."""
     assert gap.commit is not None
     end = run.exits[gap.commit.process].at
-    if gap.sink.kind == "table":
+    if "held" in gap.sink.traits.modes and not gap.sink.traits.observed:
         held = (each for each in run.failures_of(gap.sink) if each.mode == "held" and each.since < end < each.until)
         return min((each.reached for each in held), default=math.inf)
     unanswered = run.unanswered.get((gap.commit.process, gap.sink.location), ())

@@ -15,7 +15,7 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
     commit, failure = gap.commit, run.failed_before(gap)
     if commit is None or failure is None or not run.direct or run.refused_of(gap):
         return None
-    if commit.transaction and gap.sink.kind == "topic":  # what became of its records, the transactions tell
+    if commit.transaction and gap.sink.traits.log:  # what became of its records, the transactions tell
         return None
     says = (
         f"{commit.process} gave up writes that had failed: {failure.says} at {run.time(failure.reached)}, and "

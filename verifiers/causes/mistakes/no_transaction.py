@@ -33,7 +33,7 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
 def _rows(run: Run, surplus: Surplus) -> Episode | None:
     """Who wrote a row is not known: the process with the commit before it has ended, and another one committed it."""
     previous, commit = run.log.covering(surplus.partition, surplus.offsets[0])
-    if commit is None or surplus.sink is None or surplus.sink.kind == "topic" or not run.direct:
+    if commit is None or surplus.sink is None or surplus.sink.traits.log or not run.direct:
         return None
     held = [
         process for at, process, partitions in run.assignments if at < commit.at and surplus.partition in partitions

@@ -10,18 +10,17 @@ from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Surplus
 
-_MISSING = {"topic": "an idempotent producer", "service": "an idempotency key"}
-
 
 def _surplus(run: Run, surplus: Surplus) -> Episode | None:
     first, again = surplus.copies[:2]
     if first.transaction or first.process != again.process or first.error == 0:
         return None
     sink = run.pipeline.sink(run.pipeline.name_of(first.topic))
+    missing = "an idempotent producer" if sink.traits.log else "an idempotency key"
     says = (
         f"A write of {first.process} to {sink.name} at {run.time(first.at)} took effect, but no answer told it so; it "
         f"wrote the outputs of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} again at "
-        f"{run.time(again.at)}, and {_MISSING[sink.kind]} did not make the two one."
+        f"{run.time(again.at)}, and {missing} did not make the two one."
     )
     return Episode(says, [first.process], [first.at, again.at])
 

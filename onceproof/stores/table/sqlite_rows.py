@@ -15,7 +15,8 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.collect import jdbc, row_json
+from onceproof.harness.context import jdbc
+from onceproof.stores.table import row_json
 
 # A column @ is fetched as one column for each of SQLite's storage classes, of which one at most is not NULL, and as
 # one more for text that is JSON. Each has its condition, and its type in Spark.

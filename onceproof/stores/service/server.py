@@ -1,6 +1,6 @@
 """An HTTP service that a run provides as an output of its application, and the ways in which a fault disturbs it.
 
-    disturbance = context.services["mails"].disturb("answer-lost", worker=0, calls=1)
+    disturbance = service.disturb("answer-lost", worker=0, calls=1)
     until("a call", lambda: disturbance.taken, deadline_s=30)
     disturbance.end()
 
@@ -18,19 +18,19 @@ import json
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Literal, get_args
 
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
-from onceproof.harness.context import call_contents, upstream
-from onceproof.harness.context.http_server import Answer, Client, HttpServer, Request, Unreadable
 from onceproof.harness.model import services
 from onceproof.harness.model.databases import address
-from onceproof.harness.model.outputs import OutputSpec
+from onceproof.harness.model.services import ServiceSpec
 from onceproof.harness.record.calls import Call
+from onceproof.stores.service import call_contents, upstream
+from onceproof.stores.service.http_server import Answer, Client, HttpServer, Request, Unreadable
 
 Mode = Literal["429", "500", "unreachable", "slow", "answer-lost", "hold"]
 _JSON = (b"Content-Type", b"application/json")
@@ -63,15 +63,16 @@ class Disturbance:
 class Service:
     """The service of the output `name`. `effects` is the number of its rows so far.
 
-    `failed` is told when a call cannot be judged. Raises WorkloadError when the upstream cannot be used.
+    `selectors` are those of the output, and `failed` is told when a call cannot be judged.
     """
 
-    def __init__(self, name: str, output: OutputSpec, failed: Callable[[HarnessError], None] = lambda _: None) -> None:
-        assert output.service is not None
-        spec = output.service
-        self._name, self._failed, self._fields = name, failed, services.fields(output.selectors.values())
+    def __init__(
+        self, name: str, spec: ServiceSpec, selectors: Iterable[str], failed: Callable[[HarnessError], None]
+    ) -> None:
+        self._name, self._failed, self._fields = name, failed, services.fields(selectors)
         self._methods, self._key = spec.methods, spec.key
-        self._upstream = _upstream(name, spec.upstream) if spec.upstream else None
+        self._upstream_url = spec.upstream
+        self._upstream: upstream.Upstream | None = None
         body = b"" if spec.status in services.WITHOUT_BODY else spec.body.encode()
         self._canned = Answer(status=spec.status, headers=[(b"Content-Type", spec.content_type.encode())], body=body)
         self.effects = 0
@@ -83,6 +84,10 @@ class Service:
         self._first: dict[str, tuple[int, Answer]] = {}  # an idempotency key: the call that took effect, its answer
         self._turns = defaultdict[str, threading.Lock](threading.Lock)  # calls with one key go one after the other
         self._failure: HarnessError | None = None
+
+    def connect(self) -> None:
+        """Find the upstream, if there is one. Raises WorkloadError when it cannot be used."""
+        self._upstream = _upstream(self._name, self._upstream_url) if self._upstream_url else None
 
     def url(self, worker: int) -> str:
         """Return the base URL for a worker, which stays the same over its restarts."""

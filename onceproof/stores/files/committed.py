@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from onceproof.harness.base.errors import WorkloadError
+from onceproof.harness.base.errors import UnreadableStore
 
 _SPARK_LOG = "_spark_metadata"
 _BATCH = re.compile(r"([0-9]+)(\.compact)?")
@@ -24,11 +24,12 @@ _TABLE_FORMATS = {"_delta_log": "Delta Lake", ".hoodie": "Hudi", "metadata/*.met
 def of(folder: Path) -> Iterator[Path]:
     """Yield the committed files in a folder and below it, in the order of their names. No link is entered.
 
-    Raises WorkloadError when it is not known which files are committed.
+    Raises UnreadableStore when it is not known which files are committed.
     """
     for pattern, name in _TABLE_FORMATS.items():
         if any(folder.glob(pattern)):
-            raise WorkloadError(f"{folder.name} is a table of {name}; allowed: plain files, or those of a Spark stream")
+            allowed = "plain files, those of a Spark stream, or a table of a store that is the output's folder itself"
+            raise UnreadableStore(f"{folder.name} is a table of {name}; allowed: {allowed}")
     if (folder / _SPARK_LOG).is_dir():
         yield from sorted(_of_spark(folder))
         return
@@ -37,7 +38,7 @@ def of(folder: Path) -> Iterator[Path]:
     except FileNotFoundError:
         return
     except OSError as error:
-        raise WorkloadError(f"{folder.name} cannot be listed: {error.strerror}") from None
+        raise UnreadableStore(f"{folder.name} cannot be listed: {error.strerror}") from None
     for path in entries:
         if path.name.startswith(".") or path.name.endswith(_IN_PROGRESS):
             continue
@@ -58,6 +59,6 @@ def _of_spark(folder: Path) -> set[Path]:
         except (OSError, ValueError, LookupError, TypeError, AttributeError):
             version, paths = "", set()
         if version != "v1" or not all(each.is_relative_to(folder) and ".." not in each.parts for each in paths):
-            raise WorkloadError(f"{_SPARK_LOG}/{name} cannot be read; allowed: a log v1 of the files in its folder")
+            raise UnreadableStore(f"{_SPARK_LOG}/{name} cannot be read; allowed: a log v1 of the files in its folder")
         found |= paths
     return found

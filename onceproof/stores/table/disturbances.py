@@ -8,67 +8,48 @@ A cut, a kill and SQLite do not show whether a write has met them. They count as
 """
 
 import secrets
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import Any
 
-from onceproof.faults._disturbance import Disturbance, Mode
-from onceproof.faults._recovery import Recovery
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.cluster import topology
-from onceproof.harness.context import databases
-from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.written import database_of, rows
-from onceproof.harness.model.databases import OF_THE_RUN, SQLITE_URL, transaction
-from onceproof.harness.model.pipeline import Sink
+from onceproof.harness.cluster import protocols, topology
+from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.context.store import Disturbance, RunSite
+from onceproof.harness.model.databases import SQLITE_URL, transaction
+from onceproof.harness.model.store_traits import Mode
 
-_LOCK_S, _TIDY_S, _EVERY_S = 30, 2, 0.1
+_LOCK_S, _TIDY_S = 30, 2
 # The SQLSTATE of a server that is read-only after a failover, and of one that is shutting down.
 _STATES = {"refused": "25006", "outage": "57P03"}
 _BEFORE = "CREATE TRIGGER onceproof_{} BEFORE INSERT OR UPDATE ON {} FOR EACH STATEMENT"
 _WAITING = "FROM pg_locks WHERE NOT granted AND locktype = 'advisory' AND objid"
+_LOCKED: set[tuple[str, str]] = set()  # the databases of SQLite whose one lock a fault has, each with that fault
 
 
-def disturb(recovery: Recovery, sink: Sink, mode: Mode) -> Disturbance:
-    """Begin to treat the writes to a table so. Raises HarnessError when the database refuses that."""
-    context = recovery.context
-    url, table = database_of(context, sink), f'"{sink.location}"'
+def of_table(url: str, name: str, mode: Mode, fault: str) -> Disturbance:
+    """Begin to refuse or hold the writes to a table, or to let it be out. Raises HarnessError when that is refused."""
+    table = f'"{name}"'
     if url.startswith(SQLITE_URL):
-        return _unseen(_sqlite_refuses(url, table) if mode == "refused" else _session(url, "BEGIN IMMEDIATE")[1])
+        return Disturbance(end=_sqlite_refuses(url, table) if mode == "refused" else _sqlite_lock(url, fault))
+    return _held(url, table) if mode == "held" else _refuses(url, table, _STATES[mode])
+
+
+def of_node(run: RunSite, name: str, mode: Mode, fault: str) -> Disturbance:
+    """Begin to disturb a table of the cluster's PostgreSQL, whose process and links are the run's too."""
+    cluster = run.cluster
+    assert cluster is not None  # it has a node
+    links = [topology.link(topology.lane_name(each), topology.DATABASE) for each in range(run.workers)]
     if mode == "killed":
-        context.nodes.kill(topology.DATABASE)
-        return _unseen(lambda: context.nodes.start(topology.DATABASE))
-    if mode == "outage" and sink.url == OF_THE_RUN and databases.of_cluster(context.plan):
-        proxies, links = context.cluster.proxies, _links(context)
-        proxies.break_links(links, "cut", fault=recovery.id)
-        return _unseen(lambda: proxies.restore_links(links, fault=recovery.id, close=True))
-    return _in_doubt(context, url, table) if mode == "answer-lost" else _refuses(url, table, _STATES[mode])
-
-
-def written(recovery: Recovery, sink: Sink) -> bool:
-    """Wait until a table has a row, and return whether it has. Raises HarnessError without a connection."""
-    _execute(database_of(recovery.context, sink))
-    deadline = time.monotonic() + recovery.patience_s
-    while not (found := rows(recovery.context, sink)) and time.monotonic() < deadline:
-        recovery.idle(_EVERY_S)
-    return found > 0
-
-
-def held(context: FaultContext, sinks: Sequence[Sink]) -> Iterator[Disturbance]:
-    """Begin to hold the writes to these tables. SQLite has one lock for all of them."""
-    places = [(database_of(context, each), f'"{each.location}"') for each in sinks]
-    yield from (_held(url, table) for url, table in places if not url.startswith(SQLITE_URL))
-    for url in {url for url, _ in places if url.startswith(SQLITE_URL)}:
-        yield _unseen(_session(url, "BEGIN IMMEDIATE")[1])
-
-
-def _unseen(end: Callable[[], object]) -> Disturbance:
-    return Disturbance(reached=lambda: True, end=end)
-
-
-def _links(context: FaultContext) -> list[str]:
-    return [topology.link(topology.lane_name(each), topology.DATABASE) for each in context.workers.incarnations.workers]
+        nodes = protocols.nodes(cluster)
+        nodes.kill(topology.DATABASE)
+        return Disturbance(end=lambda: nodes.start(topology.DATABASE))
+    if mode == "outage":
+        cluster.proxies.break_links(links, "cut", fault=fault)
+        return Disturbance(end=lambda: cluster.proxies.restore_links(links, fault=fault, close=True))
+    if mode == "answer-lost":
+        return _in_doubt(cluster, links, run.database, f'"{name}"')
+    return of_table(run.database, name, mode, fault)
 
 
 def _execute(url: str, *statements: str) -> None:
@@ -86,6 +67,19 @@ def _session(url: str, *statements: str) -> tuple[Any, Callable[[], None]]:
 
 def _within(seconds: int) -> str:
     return f"SET LOCAL lock_timeout = '{seconds}s'"
+
+
+def _sqlite_lock(url: str, fault: str) -> Callable[[], None]:
+    if (url, fault) in _LOCKED:  # for another table
+        return lambda: None
+    commit = _session(url, "BEGIN IMMEDIATE")[1]
+    _LOCKED.add((url, fault))
+
+    def end() -> None:
+        _LOCKED.discard((url, fault))
+        commit()
+
+    return end
 
 
 def _sqlite_refuses(url: str, table: str) -> Callable[[], None]:
@@ -126,7 +120,7 @@ def _refuses(url: str, table: str, state: str) -> Disturbance:
     return Disturbance(reached=lambda: cursor.execute(f"SELECT is_called FROM {name}").fetchone()[0], end=end)
 
 
-def _in_doubt(context: FaultContext, url: str, table: str) -> Disturbance:
+def _in_doubt(cluster: Cluster, links: list[str], url: str, table: str) -> Disturbance:
     key = secrets.randbits(31)
     trigger = f"CREATE CONSTRAINT TRIGGER onceproof_{key} AFTER INSERT OR UPDATE ON {table} INITIALLY DEFERRED"
     cursor, release = _triggered(url, key, f"PERFORM pg_advisory_xact_lock_shared({key});", f"{trigger} FOR EACH ROW")
@@ -134,7 +128,7 @@ def _in_doubt(context: FaultContext, url: str, table: str) -> Disturbance:
 
     def end() -> None:
         try:
-            context.cluster.proxies.close_connections(_links(context))
+            cluster.proxies.close_connections(links)
         finally:
             release()
 

@@ -11,7 +11,7 @@ from contextlib import closing
 from urllib.parse import urlsplit
 
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.context.http_server import Answer, Request
+from onceproof.stores.service.http_server import Answer, Request
 
 TIMEOUT_S = 60.0
 _OF_A_CONNECTION = {

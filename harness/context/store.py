@@ -1,0 +1,203 @@
+"""What a store is: a kind of place to which a pipeline writes, such as a table, a folder or an HTTP service.
+
+    opened = STORE.open(params, place)      nothing is created or read yet
+    opened.size()                           does the pipeline still write?
+    opened.read(spark)                      what a reader sees now
+
+`Store` and `Opened` are all that a store must be. What it can do beyond that is an optional protocol each.
+`onceproof.stores.contract` tests these promises.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
+
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.model.databases import address
+from onceproof.harness.model.store import FolderSpec
+from onceproof.harness.model.store_traits import Mode, StoreTraits
+from onceproof.harness.record.calls import Call
+from onceproof.harness.record.history import History
+from onceproof.harness.record.rows import Row
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame, SparkSession
+
+
+@dataclass(frozen=True, kw_only=True)
+class RunSite:
+    """What a run offers a store. `cluster` and `history` are None in contract tests that need no cluster.
+
+    `folder`    an empty folder for this store, if it is `provided`; the run removes it
+    `database`  the JDBC URL of the run's database; `database_is_node` if that is a node of the cluster
+    `workers`   the number of the instances that write
+    `spark`     gives the run's session, and starts it if need be
+    `failed`    ends the run with an error, from any thread
+    """
+
+    folder: Path
+    database: str
+    database_is_node: bool = False
+    workers: int = 1
+    spark: Callable[[], "SparkSession"]
+    failed: Callable[[HarnessError], None]
+    cluster: Cluster | None = None
+    history: History | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Place:
+    """Which output is opened: its name in the description, and its `location` in the store, such as a table's name.
+
+    `selectors` are those of its `input` and `columns`. `run` is None for `reconcile`.
+    """
+
+    name: str
+    location: str
+    partitions: int = 1
+    selectors: Sequence[str] = ()
+    run: RunSite | None = None
+
+    def folder(self, params: FolderSpec) -> Path:
+        """Return the folder of a store that is one: the run's, or else `path`."""
+        return self.run.folder if self.run else Path(address(params.path)).absolute()
+
+
+class Opened(Protocol):
+    """One output in a store. Its methods are called from several threads."""
+
+    def size(self) -> int:
+        """Return a number that grows with each write; 0 before the first one. A run asks several times a second."""
+        ...
+
+
+class Store(Protocol):
+    """A store: `params` is the model of its keys, a `StoreSpec`. It keeps no state of a run."""
+
+    name: str
+    about: str
+    params: type[Any]
+
+    def traits(self, params: Any) -> StoreTraits:
+        """Return what holds for an output with these keys."""
+        ...
+
+    def open(self, params: Any, place: Place) -> Opened:
+        """Return an output, without creating or reading anything."""
+        ...
+
+
+# What an opened output may be
+
+
+class StoreChanged(HarnessError):
+    """What was read is no single state of a store, since a writer came between. It is read again, a few times."""
+
+
+@runtime_checkable
+class Readable(Protocol):
+    """Every output that is no Kafka log. Those are read by their offsets, since their batches are evidence too."""
+
+    def read(self, spark: "SparkSession") -> "Iterable[Row] | DataFrame":
+        """Return every row that was committed before the call: as rows, or as a frame with binary `key` and `value`.
+
+        What cannot be read must raise, never be left out: `UnreadableStore` if waiting will not help, and another
+        HarnessError if it may. Without a run, the call itself raises if there is no such output.
+        """
+        ...
+
+
+@runtime_checkable
+class Provided(Protocol):
+    """An output for which a run starts or lays out something. Without this, a `provided` one is its empty folder."""
+
+    def create(self) -> None:
+        """Make it, before the instances start. Raises HarnessError."""
+        ...
+
+    def address(self, worker: int) -> str:
+        """Return the value of its placeholder for an instance."""
+        ...
+
+    def remove(self) -> None:
+        """End what `create` has started. It may be called twice, and without `create`."""
+        ...
+
+
+@dataclass(frozen=True, kw_only=True)
+class Disturbance:
+    """`end` is called once. `reached` returns whether a write has met it; true if that cannot be seen.
+
+    One that holds writes takes only the first one, if it can, until `widen` is called. Without that call, a table
+    takes the write at the end even if its client has gone.
+    """
+
+    end: Callable[[], object]
+    reached: Callable[[], bool] = lambda: True
+    widen: Callable[[], object] = lambda: None
+
+
+def held_in_steps(hold: Callable[[bool], Disturbance]) -> Disturbance:
+    """Return a disturbance that holds one write, and then all. `hold` is told whether to take only one."""
+    parts = [hold(True)]
+    return Disturbance(
+        reached=parts[0].reached, end=lambda: [each.end() for each in parts], widen=lambda: parts.append(hold(False))
+    )
+
+
+@runtime_checkable
+class Disturbable(Protocol):
+    """An output of a run whose traits have `modes`. Unless it is `observed`, it is disturbed only once it has rows."""
+
+    def disturb(self, mode: Mode, fault: str) -> Disturbance:
+        """Begin to treat the writes of all instances so; `fault` is the id of the fault. Raises HarnessError."""
+        ...
+
+
+@runtime_checkable
+class Locking(Protocol):
+    """An output that may hold writes by a lock, which also keeps an instance from starting."""
+
+    def locks(self) -> bool:
+        """Return whether it does."""
+        ...
+
+
+@runtime_checkable
+class Serving(Protocol):
+    """An output that takes calls, which the run records. The `number` of a row is that of its call."""
+
+    def heal(self) -> None:
+        """End every disturbance."""
+        ...
+
+    def rest(self) -> None:
+        """Wait until every call is over. Raises HarnessError when one is not, or cannot be judged."""
+        ...
+
+    def calls(self) -> Sequence[Call]:
+        """Return the calls so far, in the order of their arrival."""
+        ...
+
+
+# What a store may be
+
+
+@runtime_checkable
+class Requiring(Protocol):
+    """A store that needs something that this machine may lack, such as a library."""
+
+    def require(self) -> None:
+        """Raise Unavailable, which says how to get it, before a run or a reconciliation begins."""
+        ...
+
+
+@runtime_checkable
+class Recognising(Protocol):
+    """A store whose folders have a layout of their own. An output of files that turns out to be one is read by it."""
+
+    def in_folder(self, folder: Path, place: Place) -> Readable | None:
+        """Return the output in a folder; None unless the folder has that layout."""
+        ...

@@ -1,0 +1,58 @@
+"""What a store declares of an input or output. pipeline.json has it, so a verdict needs no code of the store."""
+
+from dataclasses import dataclass
+from typing import Literal
+
+from onceproof.harness.model.selector import NO_OTHER_FIELDS
+
+Mode = Literal["refused", "outage", "answer-lost", "throttled", "slow", "killed", "held"]
+
+
+@dataclass(frozen=True, kw_only=True)
+class StoreTraits:
+    """The defaults are those of an unordered set of rows that exists outside of a run, and cannot be disturbed.
+
+    `noun`          what it is called, such as `table`
+    `row`           what one output is called, before the name of the sink: `a row of the table`
+    `placeholder`   the word of a placeholder in `[app]` that it has beside `{store:NAME}`
+    `log`           whether it is a topic of the cluster: partitions, an order, transactions, and offsets to read it by
+    `changelog`     whether a row replaces the earlier ones with its key, and one without a value deletes them
+    `provided`      whether a run gives it an empty folder, and the application must be told where the store is. Any
+                    other is shared between runs, and gets a location that is generated for the run.
+    `formatted`     whether values are bytes in a format that the application chooses, and not JSON made of columns
+    `counted`       whether its size is the number of its rows
+    `located`       whether a row says where it is, or why it cannot be read; its value must then be JSON
+    `observed`      whether the run records each write with its answer
+    `modes`         the ways in which its writes can be disturbed
+    `node`          the role of the cluster's node that may keep it, such as `database`
+    `node_modes`    those of `modes` that need that node
+    `commits_late`  whether the rows of an input can be committed out of their order
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    noun: str
+    row: str
+    placeholder: Literal["store", "topic", "table", "file", "service"] = "store"
+    log: bool = False
+    changelog: bool = False
+    provided: bool = False
+    formatted: bool = False
+    counted: bool = True
+    located: bool = False
+    observed: bool = False
+    modes: tuple[Mode, ...] = ()
+    node: str = ""
+    node_modes: tuple[Mode, ...] = ()
+    commits_late: bool = False
+
+
+KAFKA_LOG = StoreTraits(
+    noun="topic",
+    row="a record of the topic",
+    placeholder="topic",
+    log=True,
+    changelog=True,
+    formatted=True,
+    observed=True,
+    modes=("refused", "outage", "answer-lost", "held"),
+)

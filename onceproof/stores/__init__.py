@@ -1,0 +1,1 @@
+"""The stores to which a pipeline may write. `harness/context/store.py` has their protocols."""

@@ -1,0 +1,69 @@
+"""Write the inputs of a run as rows of a table."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.databases import SQLITE_URL, address, transaction
+from onceproof.harness.model.input_store import Stored
+from onceproof.stores.table.late_rows import LateRows
+
+COLUMNS = "number bigint PRIMARY KEY, key text, value text"
+_DATABASE_DEADLINE_S = 60.0
+# A server that has crashed may not know the id of a transaction that never reached its log.
+_COMMITTED = """SELECT CASE WHEN %s::xid8 < pg_snapshot_xmax(pg_current_snapshot())
+    THEN pg_xact_status(%s::xid8) = 'committed' END"""
+
+
+class InputTable:
+    """A table with the columns number, key and value, to which an application may add others.
+
+    Rows are committed in the order of their numbers, except after `commit_late`.
+    """
+
+    def __init__(self, source: Mapping[str, Any]) -> None:
+        self._source = source
+        self._rows: list[tuple[int, str | None, str | None]] = []
+        self._sqlite, self._in_doubt = address(source["url"]).startswith(SQLITE_URL), ""
+        places = ", ".join(["?" if self._sqlite else "%s"] * 3)
+        self._insert = f'INSERT INTO "{source["input"]}" (number, key, value) VALUES ({places})'
+        self._late: list[LateRows] = []
+
+    def write(self, number: int, record: Any, _timestamp_ms: int, stored: Stored, /) -> None:
+        """Take a row, which `flush` commits."""
+        try:
+            key, value = (None if each is None else each.decode() for each in (record.key, record.value))
+        except UnicodeDecodeError:
+            raise BadInput(f"{self._source['where']}.value: input {number}: allowed for a table: text") from None
+        row = self._source["first_number"] + number, key, value
+        if late := next((each for each in self._late if each.due), None):
+            self.flush()
+            late.hold(number, row)
+        else:
+            self._rows.append(row)
+        stored(0, number, True)
+
+    def commit_late(self) -> LateRows:
+        """Begin to commit a row a second after later ones."""
+        self._late.append(LateRows(self._source["url"], self._insert))
+        return self._late[-1]
+
+    def flush(self) -> None:
+        """Commit the rows, once. Raises DeadlineError when the database has refused them for a minute."""
+        if self._rows:
+            until("the database to take the inputs", self._commit, deadline_s=_DATABASE_DEADLINE_S)
+            self._rows.clear()
+            for each in self._late:
+                each.overtake()
+
+    def _commit(self) -> bool:
+        """A fault may kill PostgreSQL in a commit. The rows, which a relay may delete, do not show its effect."""
+        with transaction(self._source["url"]) as cursor:
+            if not (self._in_doubt and cursor.execute(_COMMITTED, [self._in_doubt] * 2).fetchone()[0]):
+                self._in_doubt = ""
+                cursor.executemany(self._insert, self._rows)
+                if not self._sqlite:
+                    self._in_doubt = cursor.execute("SELECT pg_current_xact_id()::text").fetchone()[0]
+        self._in_doubt = ""
+        return True

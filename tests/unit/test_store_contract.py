@@ -1,0 +1,87 @@
+"""Every store keeps the contract, and it finds one that does not. Topic and PostgreSQL are chaos tests."""
+
+import os
+from dataclasses import replace
+
+import pytest
+
+from onceproof.harness.context.store import Disturbance
+from onceproof.harness.model import registry
+from onceproof.store_contract import StoreContract
+from onceproof.stores import files
+from onceproof.stores.service import ServiceOutput
+from tests import stores
+from tests.extras import EXTRAS
+
+pytestmark = pytest.mark.usefixtures("spark")
+
+
+class TestLines(StoreContract):
+    store, write = "file", staticmethod(stores.to_lines)
+
+
+class TestParquet(StoreContract):
+    store, keys, write = "file", {"format": "parquet"}, staticmethod(stores.to_parquet)
+
+
+class TestDelta(StoreContract):
+    store, write = "delta", staticmethod(stores.to_delta)
+
+
+class TestDeltaAsFiles(TestParquet):
+    write = staticmethod(stores.to_delta)
+
+
+class TestService(StoreContract):
+    store, write = "service", staticmethod(stores.to_service)
+
+    def existing(self, address):
+        return None
+
+
+class TestSqlite(StoreContract):
+    store = "table"
+
+    def write(self, address, rows):
+        stores.to_table(self.run.database, address, rows)
+
+    def existing(self, address):
+        return {"url": "{env:CONTRACT_DATABASE}"}
+
+    @pytest.fixture(autouse=True)
+    def variable(self, place, monkeypatch):
+        monkeypatch.setitem(os.environ, "CONTRACT_DATABASE", place.run.database)
+
+
+class TestMaildirByFile(StoreContract):
+    store, write = f"{EXTRAS}/onceproof_extras/store.py:STORE", staticmethod(stores.to_maildir)
+
+
+def test_no_store_is_left_out():
+    assert {*(each.store for each in StoreContract.__subclasses__()), "topic"} >= set(registry.names("store"))
+
+
+class TestBrokenStores(TestLines):
+    """Only `place` and `output` are inherited."""
+
+    locals().update(dict.fromkeys(name for name in vars(StoreContract) if name.startswith("test_")))
+
+    def test_one_that_hides_duplicates(self, output, monkeypatch):
+        read = files._Folder.read
+        monkeypatch.setattr(files._Folder, "read", lambda *it: {replace(each, at="a") for each in read(*it)})
+        with pytest.raises(AssertionError):
+            StoreContract.test_each_row_is_read_as_often_as_it_was_written(self, output)
+
+    def test_one_that_takes_a_missing_output_for_an_empty_one(self, output, place, monkeypatch):
+        monkeypatch.setattr(files._Folder, "read", lambda folder, _: folder._rows())
+        with pytest.raises(pytest.fail.Exception, match="DID NOT RAISE"):
+            StoreContract.test_without_a_run_it_is_read_the_same_or_refused(self, output, place)
+
+
+class TestBrokenDisturbances(TestService):
+    locals().update(dict.fromkeys(name for name in vars(StoreContract) if name.startswith("test_")))
+
+    def test_one_without_effect(self, output, monkeypatch):
+        monkeypatch.setattr(ServiceOutput, "disturb", lambda *_: Disturbance(end=lambda: None))
+        with pytest.raises(AssertionError, match="refused: a write has succeeded"):
+            StoreContract.test_a_disturbance_meets_a_write_and_ends(self, output)
