@@ -19,6 +19,7 @@ from pydantic import (
     Field,
     JsonValue,
     SerializerFunctionWrapHandler,
+    WithJsonSchema,
     field_validator,
     model_serializer,
     model_validator,
@@ -33,6 +34,7 @@ from onceproof.harness.model.store import Selecting
 
 _EACH = re.compile(r"([0-9]{1,2})(?:\.\.([0-9]{1,2}))?")
 _EACH_MAX = 20
+_NAME_OR_TABLE = {"anyOf": [{"type": "string"}, {"type": "object"}]}
 _OPTIONAL = ("service", "file", "store")
 FileFormat = Literal["jsonl", "parquet"]
 
@@ -89,7 +91,7 @@ class OutputSpec(EndpointSpec):
     internal: bool = False
     service: ServiceSpec | None = None
     file: FileFormat | None = None
-    store: dict[str, JsonValue] | None = None
+    store: Annotated[dict[str, JsonValue], WithJsonSchema(_NAME_OR_TABLE)] | None = None
 
     @field_validator("store", mode="before")
     @classmethod

@@ -30,7 +30,12 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "checks.witnesses": ("unit/test_witnesses",),
     "checks.written": ("unit/test_written",),
     "collect": ("unit/test_collect", "unit/test_hidden", "unit/test_kafka_readers", "unit/test_table_writer"),
-    **{f"collect.{name}": ("unit/test_database", "unit/test_sqlite_rows") for name in ("row_json", "sqlite_rows")},
+    **{
+        f"onceproof.stores.table.{name}": ("unit/test_database", "unit/test_sqlite_rows")
+        for name in ("rows", "row_json", "sqlite_rows")
+    },
+    **{f"onceproof.stores.files.{name}": ("unit/test_file_rows",) for name in ("committed", "rows")},
+    "onceproof.stores.delta": ("unit/test_delta",),
     "evidence.intermediate": ("unit/test_intermediate",),
     "examining": ("unit/test_audit*",),
     "judge": ("unit/test_verifiers", "unit/test_broken_runs", "unit/test_audit_of_old_logs"),

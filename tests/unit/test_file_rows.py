@@ -14,7 +14,7 @@ import pytest
 
 from onceproof.harness.base.errors import UnreadableStore
 from onceproof.harness.context.store import Place, RunSite, StoreChanged
-from onceproof.stores.files import STORE
+from onceproof.stores.files.store import STORE
 from onceproof.verifiers.spark import frames
 
 

@@ -8,8 +8,8 @@ import pytest
 from onceproof.harness.context.store import Disturbance
 from onceproof.harness.model import registry
 from onceproof.store_contract import StoreContract
-from onceproof.stores import files
-from onceproof.stores.service import ServiceOutput
+from onceproof.stores.files import store as files
+from onceproof.stores.service.store import ServiceOutput
 from tests import stores
 from tests.extras import EXTRAS
 

@@ -1,0 +1,106 @@
+"""The committed files in a folder, as JSON lines or Parquet. `file = "FORMAT"` is short for it.
+
+A folder that has the layout of another store, such as a Delta table, is read by that one. Nothing stands between an
+application and its files, so their writes cannot be disturbed.
+"""
+
+# ruff: noqa: D102  # the protocols describe the methods
+
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from onceproof.harness.base.errors import BadInput, UnreadableStore
+from onceproof.harness.context.store import Place, Recognising, StoreChanged
+from onceproof.harness.model import registry
+from onceproof.harness.model.input_store import Owner
+from onceproof.harness.model.outputs import FileFormat
+from onceproof.harness.model.store import FolderSpec
+from onceproof.harness.model.store_traits import StoreTraits
+from onceproof.harness.record.rows import Row
+from onceproof.stores.files import committed, rows
+from onceproof.stores.files.inputs import InputFile
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame, SparkSession
+
+
+class FilesSpec(FolderSpec):
+    """The key of the store `file`, in addition to that of `FolderSpec`.
+
+    - `format`: `jsonl` for JSON lines, or `parquet`.
+    """
+
+    format: FileFormat = "jsonl"
+
+
+@dataclass(frozen=True)
+class _Folder:
+    path: Path
+    format: FileFormat
+    place: Place
+
+    def size(self) -> int:
+        """Return the bytes of all files."""
+        return sum(map(_bytes, self.path.rglob("*")))
+
+    def read(self, spark: "SparkSession") -> "Iterable[Row] | DataFrame":
+        if self.place.run is None and not self.path.is_dir():
+            raise UnreadableStore(f"{self.path}: no such folder")
+        for store in _recognising():
+            if (other := store.in_folder(self.path, self.place)) is not None:
+                return other.read(spark)
+        return self._rows()
+
+    def _rows(self) -> Iterator[Row]:
+        live, paths = self.place.run is None, list(committed.of(self.path))
+        for path in paths:
+            yield from rows.of_file(self.path, path, self.format, live=live)
+        # Its rows may be in a file that a compaction has written since the folder was listed.
+        if live and (gone := set(paths) - set(committed.of(self.path))):
+            raise StoreChanged(f"{min(gone).relative_to(self.path)} was removed while the folder was read")
+
+
+def _bytes(path: Path) -> int:
+    try:
+        return path.stat().st_size if path.is_file() else 0
+    except FileNotFoundError:  # it was renamed just now
+        return 0
+
+
+@cache
+def _recognising() -> list[Recognising]:
+    found = []
+    for name in registry.names("store"):
+        with suppress(BadInput):  # a broken package is reported to those who name its store
+            found.append(registry.store(name))
+    return [each for each in found if isinstance(each, Recognising)]
+
+
+class FilesStore:
+    """Lines or rows of files."""
+
+    name: ClassVar = "file"
+    about: ClassVar = "The committed files in a folder, as JSON lines or Parquet."
+    params: ClassVar = FilesSpec
+
+    def traits(self, _params: FilesSpec) -> StoreTraits:
+        return StoreTraits(
+            noun="file", row="a row in the folder", placeholder="file", provided=True, counted=False, located=True
+        )
+
+    def open(self, params: FilesSpec, place: Place) -> _Folder:
+        return _Folder(place.folder(params), params.format, place)
+
+    def create_input(self, source: Mapping[str, Any], _owner: Owner) -> None:
+        Path(source["path"]).parent.mkdir(parents=True, exist_ok=True)
+        Path(source["path"]).touch()
+
+    def destination(self, source: Mapping[str, Any]) -> InputFile:
+        return InputFile(source)
+
+
+STORE = FilesStore()

@@ -1,0 +1,104 @@
+"""An HTTP service that the run provides. `service = true`, or a table with its keys, is short for it.
+
+Each call that takes effect is a row. `server` has the ways in which calls are disturbed.
+"""
+
+# ruff: noqa: D102  # the protocols describe the methods
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from onceproof.harness.context.store import Disturbance, Place, held_in_steps
+from onceproof.harness.model import selector, services
+from onceproof.harness.model.selector import Selector
+from onceproof.harness.model.services import ServiceSpec
+from onceproof.harness.model.store_traits import Mode, StoreTraits
+from onceproof.harness.record.calls import Call
+from onceproof.harness.record.rows import Row
+from onceproof.stores.service.server import Service
+
+if TYPE_CHECKING:
+    from pyspark.sql import SparkSession
+
+_OF_SERVER: Mapping[Mode, str] = {
+    "refused": "500",
+    "outage": "unreachable",
+    "answer-lost": "answer-lost",
+    "throttled": "429",
+    "slow": "slow",
+    "held": "hold",
+}
+_SLOW_MAX_S = 600.0
+
+
+class ServiceOutput:
+    """The service of one output. `server` can disturb the calls of a single instance too."""
+
+    def __init__(self, params: ServiceSpec, place: Place) -> None:
+        assert place.run is not None  # `ServiceSpec.problem`
+        self.server = Service(place.name, params, place.selectors, place.run.failed)
+
+    def create(self) -> None:
+        self.server.connect()
+
+    def address(self, worker: int) -> str:
+        return self.server.url(worker)
+
+    def remove(self) -> None:
+        self.server.close()
+
+    def size(self) -> int:
+        return self.server.effects
+
+    def read(self, _spark: "SparkSession") -> Iterator[Row]:
+        return (Row(key=each.key, value=each.value, number=each.number) for each in self.calls() if each.effect)
+
+    def disturb(self, mode: Mode, _fault: str) -> Disturbance:
+        def begin(once: bool) -> Disturbance:
+            calls = self.server.disturb(_OF_SERVER[mode], calls=int(once), delay_s=_SLOW_MAX_S)
+            return Disturbance(reached=lambda: calls.taken > 0, end=calls.end)
+
+        return held_in_steps(begin) if mode == "held" else begin(mode in ("answer-lost", "slow"))
+
+    def heal(self) -> None:
+        self.server.heal()
+
+    def rest(self) -> None:
+        self.server.rest()
+
+    def calls(self) -> list[Call]:
+        return self.server.calls()
+
+
+class ServiceStore:
+    """Calls of a service."""
+
+    name: ClassVar = "service"
+    about: ClassVar = "An HTTP service that the run provides."
+    params: ClassVar = ServiceSpec
+
+    def traits(self, _params: ServiceSpec) -> StoreTraits:
+        return StoreTraits(
+            noun="service",
+            row="a call of the service",
+            placeholder="service",
+            provided=True,
+            formatted=True,
+            observed=True,
+            modes=tuple(_OF_SERVER),
+        )
+
+    def open(self, params: ServiceSpec, place: Place) -> ServiceOutput:
+        return ServiceOutput(params, place)
+
+    def wrong_selector(self, text: str) -> str:
+        return services.wrong_selector(text)
+
+    def selector(self, text: str, selectors: Sequence[str]) -> Selector | None:
+        """The key of a call's row has the parts of the call, so `key` is a field of the body."""
+        if part := services.part(text):
+            return Selector(kind="key", text=f"$.{services.fields(selectors)[part]}")
+        return Selector(kind="value", text="$.key") if selector.parse(text).kind == "key" else None
+
+
+STORE = ServiceStore()

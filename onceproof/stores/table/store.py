@@ -1,0 +1,112 @@
+"""A table of PostgreSQL or SQLite, read through JDBC. `jdbc = "URL"` is short for it.
+
+mode          PostgreSQL                                   SQLite
+refused       an error of each statement                   the same
+outage        no connection; in one of yours, an error     a lock
+answer-lost   the connection is closed after a commit
+killed        the server is killed
+held          a statement waits                            a lock
+"""
+
+# ruff: noqa: D102  # the protocols describe the methods
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, ClassVar
+
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.cluster import topology
+from onceproof.harness.context.store import Disturbance, Place
+from onceproof.harness.model.databases import OF_THE_RUN, SQLITE_URL, address, transaction
+from onceproof.harness.model.endpoints import Jdbc
+from onceproof.harness.model.input_store import Owner
+from onceproof.harness.model.store import StoreSpec
+from onceproof.harness.model.store_traits import Mode, StoreTraits
+from onceproof.stores.table import disturbances, inputs
+
+if TYPE_CHECKING:
+    from pyspark.sql import DataFrame, SparkSession
+
+
+class TableSpec(StoreSpec):
+    """The key of the store `table`.
+
+    - `url`: as `jdbc` of an output (default: the database of the run).
+    """
+
+    url: Jdbc = ""
+
+    @property
+    def of_the_run(self) -> bool:
+        """Whether it is in the database of the run."""
+        return self.url in ("", OF_THE_RUN)
+
+    def problem(self, *, run: bool) -> str:
+        return "url: allowed here: the URL of a database that exists" if self.of_the_run and not run else ""
+
+
+@dataclass(frozen=True)
+class _Table:
+    params: TableSpec
+    place: Place
+
+    @property
+    def _url(self) -> str:
+        return self.place.run.database if self.place.run and self.params.of_the_run else self.params.url
+
+    def size(self) -> int:
+        """Return the number of rows; 0 if the table does not exist, or the run's database does not answer."""
+        run, connected = self.place.run, False
+        try:
+            with transaction(self._url) as cursor:
+                connected = True
+                return int(cursor.execute(f'SELECT count(*) FROM "{self.place.location}"').fetchone()[0])
+        except HarnessError:
+            if connected or self.params.of_the_run or run is None:
+                return 0
+        return self.read(run.spark()).count()  # a user's URL may have parameters that only the JDBC driver knows
+
+    def read(self, spark: "SparkSession") -> "DataFrame":
+        from onceproof.stores.table import rows
+
+        return rows.read(spark, self._url, self.place.location)
+
+    def disturb(self, mode: Mode, fault: str) -> Disturbance:
+        run = self.place.run
+        if run and run.database_is_node and self.params.of_the_run:
+            return disturbances.of_node(run, self.place.location, mode, fault)
+        return disturbances.of_table(address(self._url), self.place.location, mode, fault)
+
+    def locks(self) -> bool:
+        return address(self._url).startswith(SQLITE_URL)
+
+
+class TableStore:
+    """Rows of a table."""
+
+    name: ClassVar = "table"
+    about: ClassVar = "A table of PostgreSQL or SQLite."
+    params: ClassVar = TableSpec
+
+    def traits(self, params: TableSpec) -> StoreTraits:
+        return StoreTraits(
+            noun="table",
+            row="a row of the table",
+            placeholder="table",
+            modes=("refused", "outage", "answer-lost", "killed", "held"),
+            node=topology.DATABASE if params.of_the_run else "",
+            node_modes=("answer-lost", "killed"),
+            commits_late=True,
+        )
+
+    def open(self, params: TableSpec, place: Place) -> _Table:
+        return _Table(params, place)
+
+    def create_input(self, source: Mapping[str, Any], owner: Owner) -> None:
+        owner.table(source["url"], source["input"], inputs.COLUMNS)
+
+    def destination(self, source: Mapping[str, Any]) -> inputs.InputTable:
+        return inputs.InputTable(source)
+
+
+STORE = TableStore()
