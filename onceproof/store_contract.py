@@ -170,6 +170,7 @@ class StoreContract:
         modes = [each for each in traits.modes if self.run.database_is_node or each not in traits.node_modes]
         for number, mode in enumerate(modes, 1):
             acknowledged = self._disturbed(cast(Disturbable, output), mode, _fields(number))
+            until(f"the store to be back after {mode}", output.size, deadline_s=_DEADLINE_S)
             self.write(self._address, _fields(-number))
             numbers = [each["number"] for each in self._values(output)]
             assert numbers.count(-number) == numbers.count(0) == 1, f"{mode}: other writes must be as they were"

@@ -51,11 +51,11 @@ def read(folder: Path) -> Pipeline:
 
 
 def released_store(kind: str, url: str) -> dict[str, Any]:
-    """Return `params` and `traits` of an endpoint of 0.3.0 or earlier. Raises BadInput for a kind that none had."""
+    """Return the fields that an endpoint of 0.3.0 or earlier lacks. Raises BadInput for a kind that none had."""
     if kind not in _RELEASED:
         raise BadInput(f"kind: {kind!r:.80}; allowed: {', '.join(_RELEASED)}")
-    store, params = registry.store(kind), {"url": url} if kind == "table" else {}
-    return {"params": params, "traits": store.traits(store.params.model_construct(**params))}  # type: ignore[arg-type]
+    store = registry.store(kind)
+    return compiler.table_at(url) if kind == "table" else {"traits": store.traits(store.params())}
 
 
 def _with_traits(file: Path, pipeline: Pipeline) -> Pipeline:

@@ -187,11 +187,10 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
             )
     if len(set(named)) < len(named):
         return "app.files: an input or output that is a file has the same name; allowed: different names"
-    for sink in (
-        each for each in pipeline.sinks if each.traits.provided and not any(map(app.names, each.placeholders))
-    ):
-        allowed = f"{{{sink.placeholders[0]}}} in [app] or a template"
-        return f"outputs.{sink.name}: the application is not told where it is; allowed: {allowed}"
+    for sink in pipeline.sinks:
+        if sink.traits.provided and not any(map(app.names, sink.placeholders)):
+            allowed = f"{{{sink.placeholders[0]}}} in [app] or a template"
+            return f"outputs.{sink.name}: the application is not told where it is; allowed: {allowed}"
     if app.stages and work.workers != len(app.schedule):
         return f"workload.workers: {work.workers}; allowed: {len(app.schedule)}, the instances of all stages"
     if app.port and work.workers > 1:

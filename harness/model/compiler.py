@@ -43,6 +43,13 @@ def in_store(spec: EndpointSpec) -> dict[str, Any]:
     return {"kind": spec.kind, "params": spec.params, "traits": spec.traits, "url": str(spec.params.get("url", ""))}
 
 
+def table_at(url: str = "") -> dict[str, Any]:
+    """Return the same for a table of a workload; without a JDBC URL it is in the database of the run."""
+    store = registry.store("table")
+    traits = store.traits(store.params.model_construct(url=url))  # type: ignore[call-arg]
+    return {"kind": store.name, "params": {"url": url}, "traits": traits, "url": url}
+
+
 def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: AppSpec | None = None) -> Pipeline:
     """Return the pipeline of a workload that a scenario names by `key`. `app` runs in the place of its workers."""
     first, middle = _stage("", app, ("input",)), workload.intermediate_topic
@@ -60,8 +67,7 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
 
     made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",)}
     topics = (Sink(**topic(name), compared=name != middle, **made) for name in workload.topics)
-    table = in_store(OutputSpec(store={"name": "table"})) if workload.tables else {}
-    tables = (Sink(name=name, location=generated_identifier(name), **table, **made) for name in workload.tables)
+    tables = (Sink(name=name, location=generated_identifier(name), **table_at(), **made) for name in workload.tables)
     pipeline = Pipeline(
         name=workload.name,
         about=workload.about,
@@ -91,7 +97,7 @@ def _with_contract(pipeline: Pipeline, contract: Contract) -> Pipeline:
         due = [each for each in selects if each.startswith(f"SELECT '{sink.name}' ")]
         return replace(
             sink,
-            url=contract.databases.get(sink.name, ""),
+            **(table_at(contract.databases[sink.name]) if sink.name in contract.databases else {}),
             input=contract.ids[sink.name].selector if sink.name in contract.ids else None,
             least=sum("'least', 0" not in each for each in due) if due else 1,
             most=len(due) or 1,

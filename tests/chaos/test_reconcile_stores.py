@@ -43,7 +43,7 @@ def test_a_loss_and_a_duplicate(past, kind):  # noqa: F811
     write(folder, rows(inputs[:41] + inputs[42:]))
     write(folder, rows([inputs[7]]))
     found = past.reconcile(*given, "--no-payloads")
-    assert ({cls: each["count"] for cls, each in found.findings.items()}, found.reasons) == (
+    assert ({cls: each["inputs"] for cls, each in found.findings.items()}, found.reasons) == (
         {"lost": 1, "duplicate": 1},
         "",
     )

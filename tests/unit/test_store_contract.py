@@ -58,7 +58,8 @@ class TestMaildirByFile(StoreContract):
 
 
 def test_no_store_is_left_out():
-    assert {*(each.store for each in StoreContract.__subclasses__()), "topic"} >= set(registry.names("store"))
+    tested = {each.store for name, each in globals().items() if name.startswith("Test")}
+    assert tested | {"topic"} >= set(registry.names("store"))
 
 
 class TestBrokenStores(TestLines):
