@@ -137,7 +137,7 @@ def judge(
     reasons += vacuity.vacuous(planned, events) + troubles + run_summary.other_client(versions)
     reasons.sort(key=lambda each: not each.cause)
     if counts.get("outputs") == 0:
-        reasons.append(Reason(kind="vacuous", says="no output was written"))
+        reasons.append(Reason(kind="vacuous", code="no-output", says="no output was written"))
     findings = [finding for check in judged for finding in check.findings]
     word = decide(findings, reasons)
     came = RunOutcome(word=word, findings=findings, reasons=reasons, events=events, versions=versions)
@@ -180,7 +180,9 @@ def judge(
 
 
 def _damage(folder: Path) -> list[Reason]:
-    return [Reason(kind="harness-error", says=f"damaged: {each}") for each in manifest.damage(folder)]
+    return [
+        Reason(kind="harness-error", code="damaged-folder", says=f"damaged: {each}") for each in manifest.damage(folder)
+    ]
 
 
 def _of_audit(folder: Path, master: str, say: Callable[[str], None] | None, at: Storage | None) -> Results:
@@ -267,7 +269,9 @@ def _without_workload(check: Check) -> Check:
 def _workload_needed(name: str) -> Reason:
     remedy = "`onceproof verify --workload FILE.py:NAME` loads it"
     return Reason(
-        kind="indeterminate", says=f"the outputs were not judged: the folder lacks the workload {name}; {remedy}"
+        kind="indeterminate",
+        code="workload-missing",
+        says=f"the outputs were not judged: the folder lacks the workload {name}; {remedy}",
     )
 
 
@@ -297,7 +301,7 @@ def _guarded(check: Check, tables: Tables, watch: Watch, kept: ResultCache | Non
         return result if kept is None else kept.keep(check, result)
     except Overdue as error:
         says = f"the check {check.name} was not judged: {error}"
-        reason = Reason(kind="indeterminate", says=says)
+        reason = Reason(kind="indeterminate", code="check-overdue", says=says)
         return CheckResult(name=check.name, claim=check.claim, reasons=[reason], not_judged=str(error))
     except (Exception, SystemExit) as error:  # the verdict must not be valid, whatever the error is
         return _failed(check.name, check.claim, error)
@@ -314,7 +318,9 @@ def _left_out(wanted: Sequence[str], given: Sequence[str]) -> list[CheckResult]:
         CheckResult(
             name=name,
             claim="a check of the scenario",
-            reasons=[Reason(kind="indeterminate", says=f"the check {name} was not judged: {says}")],
+            reasons=[
+                Reason(kind="indeterminate", code="check-not-judged", says=f"the check {name} was not judged: {says}")
+            ],
             not_judged=says,
         )
         for name in wanted
@@ -323,5 +329,5 @@ def _left_out(wanted: Sequence[str], given: Sequence[str]) -> list[CheckResult]:
 
 
 def _failed(name: str, claim: str, error: BaseException) -> CheckResult:
-    reason = Reason(kind="harness-error", says=f"check {name} failed: {in_a_line(error)}")
+    reason = Reason(kind="harness-error", code="check-failed", says=f"check {name} failed: {in_a_line(error)}")
     return CheckResult(name=name, claim=claim, reasons=[reason])

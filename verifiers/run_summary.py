@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 
 from onceproof.harness.artifacts import clients
+from onceproof.harness.judge import recorded_failures
 from onceproof.harness.record.events import (
     ClientFailed,
     FaultFailed,
@@ -25,18 +26,14 @@ _LIBRARY = "workers' client"
 
 def recorded_reasons(events: Events) -> list[Reason]:
     """Return reasons that the run recorded itself: stalls, failures of the harness and failures of faults."""
-    reasons = [Reason(kind="stalled", says=each.reason) for each in events.of(Stalled)]
-    reasons += [Reason(kind="harness-error", says=each.reason) for each in events.of(HarnessFailed)]
-    reasons += [
-        Reason(kind="unplanned-failure", says=f"{each.node} exited with status {each.code}, and no fault caused it")
-        for each in events.of(NodeExited)
-    ]
-    reasons += [Reason(kind="interrupted", says=each.reason) for each in events.of(Interrupted)]
-    reasons += [Reason(kind="workload-error", says=each.reason) for each in events.of(WorkloadFailed)]
-    reasons += [Reason(kind="harness-error", says=each.reason) for each in events.of(FaultFailed)]
+    reasons = recorded_failures.reasons(events, Stalled, HarnessFailed)
+    for each in events.of(NodeExited):
+        says = f"{each.node} exited with status {each.code}, and no fault caused it"
+        reasons.append(Reason(kind="unplanned-failure", code="node-exit", says=says, first_at=each.at, last_at=each.at))
+    reasons += recorded_failures.reasons(events, Interrupted, WorkloadFailed, FaultFailed)
     if events.first(Quiesced) is None:
         says = "the run ended before it came to rest, so its tables do not show its final state"
-        reasons.append(Reason(kind="harness-error", says=says))
+        reasons.append(Reason(kind="harness-error", code="not-at-rest", says=says))
     return reasons
 
 
@@ -52,7 +49,7 @@ def other_client(versions: Mapping[str, str]) -> list[Reason]:
     if not asked or not told or asked in told.split():
         return []
     says = f"the workers' client is {told}, but the run asked for version {asked}"
-    return [Reason(kind="harness-error", says=says)]
+    return [Reason(kind="harness-error", code="other-client", says=says)]
 
 
 def counts(tables: Tables) -> dict[str, int]:

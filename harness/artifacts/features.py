@@ -83,5 +83,5 @@ def _said(text: str) -> str:
     """Return the message of the storage tool, or of the exception that it ended with."""
     lines = [line for line in text.splitlines() if line.strip() and not line.lstrip().startswith("at ")]
     thrown = [line for line in lines if re.match(r"Exception in thread|[\w.]+(Exception|Error)\b", line)]
-    says = (thrown or lines or ["(nothing on stderr)"])[-1 if not thrown else 0]
-    return re.sub(r"^(Exception in thread \S+ )?([\w.$]+(Exception|Error): )?", "", says)[:300]
+    line = (thrown or lines or ["(nothing on stderr)"])[-1 if not thrown else 0]
+    return re.sub(r"^(Exception in thread \S+ )?([\w.$]+(Exception|Error): )?", "", line)[:300]

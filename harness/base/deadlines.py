@@ -2,7 +2,7 @@
 
 import threading
 import time
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TypeVar
 
@@ -48,6 +48,21 @@ class Deadline:
         now = time.monotonic()
         return f"waited {now - self._began:.0f} s for {what} (the last progress was {now - self._renewed:.0f} s ago)"
 
+    def missed(self, what: str, rest: str) -> DeadlineError:
+        """Return the error for a deadline that has passed. Its message ends with `rest`."""
+        return DeadlineError(self.waited(what) + rest, since=self._renewed)
+
+
+@contextmanager
+def coded(code: str, partitions: Callable[[], Iterable[tuple[str, int]]] = tuple) -> Iterator[None]:
+    """Give a DeadlineError of the block this code, and the `partitions` that were still awaited, unless it has one."""
+    try:
+        yield
+    except DeadlineError as error:
+        if not error.code:
+            error.code, error.partitions = code, sorted(partitions())
+        raise
+
 
 def until(
     what: str,
@@ -82,7 +97,7 @@ def until(
         except Exception as error:  # quoted below if the deadline passes
             seen = f"{type(error).__name__}: {error}"
         if deadline.left_s() <= 0:
-            raise DeadlineError(f"{deadline.waited(what)}; last seen: {str(seen)[:300]}")
+            raise deadline.missed(what, f"; last seen: {str(seen)[:300]}")
         time.sleep(every_s)
 
 

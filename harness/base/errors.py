@@ -6,7 +6,7 @@ Neither says anything about Kafka.
 
 import difflib
 import traceback
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 _LINE_MAX = 300
 
@@ -28,6 +28,15 @@ def in_a_line(error: BaseException, redact: Callable[[str], str] = str) -> str:
     """
     told = redact("".join(traceback.format_exception_only(error))).splitlines()
     return " ".join(told[:2])[:_LINE_MAX]
+
+
+def code_of(error: BaseException) -> str:
+    """Return the code of a wait. That of any other error is its class and the function in which it arose."""
+    if isinstance(error, DeadlineError) and error.code:
+        return error.code
+    frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+    functions = [each.f_code.co_name for each in frames if each.f_globals.get("__package__") != __package__]
+    return "@".join([type(error).__name__, *functions[-1:]])
 
 
 class BadInput(Exception):
@@ -62,7 +71,21 @@ class UnreadableStore(WorkloadError):
 
 
 class DeadlineError(HarnessError):
-    """A wait reached its deadline; the message names the awaited condition."""
+    """A wait reached its deadline; the message names the awaited condition.
+
+    `code` and `partitions` become those of the run's reason. `since` is the time of the last progress, as `at` in the
+    history.
+    """
+
+    code = ""
+    partitions: Sequence[tuple[str, int]] = ()
+    since: float | None = None
+
+    def __init__(
+        self, *says: object, code: str = "", partitions: Sequence[tuple[str, int]] = (), since: float | None = None
+    ) -> None:
+        super().__init__(*says)
+        self.code, self.partitions, self.since = code, partitions, since
 
 
 class UndecodableRecord(HarnessError, ValueError):

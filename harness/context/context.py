@@ -110,7 +110,8 @@ class FaultContext:
         if self.aborted.is_set() or events.first(Finished, source="generator"):
             return False
         if events.first(Stalled) is None:
-            self.note(Stalled(reason=f"{self.standstill()}: {error}; {self.workers.whereabouts()}"))
+            says = f"{self.standstill()}: {error}; {self.workers.whereabouts()}"
+            self.note(Stalled(reason=says, code="no-commit", since=error.since))
         return True
 
     def standstill(self) -> str:

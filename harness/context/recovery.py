@@ -38,7 +38,6 @@ E = TypeVar("E", bound=Event)
 _EVERY_S, _OFFSETS_EVERY_S, _LAG_EVERY_S = 0.01, 0.2, 1.0
 _TRANSACTION_MAX_S = 120.0
 _IDLE_S = 10.0  # for so long a worker must have no partitions, before no commit of it is waited for
-_OF_PARTITIONS = "no commit for the input partitions"
 _LOAD_S = 600.0  # optional faults are left out after this time, since the load of a run ends after 900 s
 
 
@@ -142,9 +141,10 @@ class RecoveryWatch:
         With `caught_up`, the committed offsets must also pass all inputs that there are now.
         """
         hung = self._await_commits(_Offsets(self.context, caught_up=caught_up))
-        if hung:
-            self._restart_all(hung)
-        return hung
+        if hung is None:
+            return ""
+        self._restart_all(hung)
+        return str(hung)
 
     def record(self, says: str, *, missing: str | None, hung: str = "", recovered: bool) -> None:
         """Record the outcome of the fault. `says` is the fault in words, and `missing` why it did not fire."""
@@ -161,12 +161,15 @@ class RecoveryWatch:
         )
         self.context.note(outcome)
 
-    def _await_commits(self, offsets: "_Offsets | None") -> str:
-        """Wait for commits of all workers, and for the offsets. Return where the workers hang, or nothing."""
+    def _await_commits(self, offsets: "_Offsets | None") -> DeadlineError | None:
+        """Wait for commits of all workers, and for the offsets. Return where the workers hang; None if they do not."""
         context, since = self.context, time.monotonic()
         everyone = range(context.plan.scenario.workload.workers)
+        still: dict[int, Partition] = {}  # what is awaited once all workers have committed
 
         def remaining() -> str:
+            nonlocal still
+            still = {}
             begun = {(each.source, each.transaction) for each in self.of(Began) if each.at > since}
             commits = [e for e in self.of(Outcome) if e.type == "ok" and (e.source, e.transaction) in begun]
             silent = set(everyone) - {each.worker for each in commits}
@@ -176,8 +179,8 @@ class RecoveryWatch:
                 offsets.begin()
             if silent:
                 return f"no commit of {', '.join(f'worker-{each}' for each in sorted(silent))}"
-            still = offsets.remaining(commits) if offsets else ()
-            return f"{_OF_PARTITIONS} {', '.join(map(str, still))}" if still else ""
+            still = offsets.remaining(commits) if offsets else {}
+            return f"no commit for the input partitions {', '.join(map(str, still))}" if still else ""
 
         def patience_s() -> float:
             tracker, commits = context.workers.tracker, context.names.pipeline.claim.position != "none"
@@ -187,18 +190,20 @@ class RecoveryWatch:
             until_none("the workers to commit again", remaining, deadline_s=patience_s, every_s=0.03, abort=self.follow)
         except DeadlineError as error:
             context.check_aborted()
-            return "" if _load_ended(context) else f"{error}; {context.workers.whereabouts()}"
-        return ""
+            if not _load_ended(context):
+                says = f"{error}; {context.workers.whereabouts()}"
+                return DeadlineError(says, code="no-commit", partitions=list(still.values()), since=error.since)
+        return None
 
     def _has_work(self, worker: int) -> bool:
         return self.context.workers.assignments(self.context.names.pipeline.stage_of(worker)).get(worker) != set()
 
-    def _restart_all(self, hung: str) -> None:
+    def _restart_all(self, hung: DeadlineError) -> None:
         """Kill workers that hang and start them again, as an operator would, so that their outputs can be judged."""
         context = self.context
         if not self._optional:
             partly = "the application commits, but not every partition"
-            context.note(Stalled(reason=f"{partly if _OF_PARTITIONS in hung else context.standstill()}: {hung}"))
+            context.note(Stalled.of(hung, f"{partly if hung.partitions else context.standstill()}: {hung}"))
         everyone = range(context.plan.scenario.workload.workers)
         for worker in everyone:
             context.workers.kill(worker)
@@ -206,7 +211,7 @@ class RecoveryWatch:
         for worker in everyone:
             context.workers.incarnations.release(worker)
         if still := self._await_commits(None):
-            context.note(Stalled(reason=f"{context.standstill()}, also after a restart: {still}"))
+            context.note(Stalled.of(still, f"{context.standstill()}, also after a restart: {still}"))
 
 
 class _Offsets:
@@ -231,8 +236,8 @@ class _Offsets:
                 if each in self._indexes
             }
 
-    def remaining(self, commits: Iterable[Outcome]) -> list[int]:
-        """Return the indexes of the partitions that are still awaited after these commits. Raises AdminError."""
+    def remaining(self, commits: Iterable[Outcome]) -> dict[int, Partition]:
+        """Return the partitions that are still awaited after these commits, by their indexes. Raises AdminError."""
         moved = set() if self._caught_up else {int(index) for each in commits for index in each.sources}
         wanted = {each: at for each, at in (self._wanted or {}).items() if self._indexes[each] not in moved}
         if wanted and time.monotonic() - self._asked_at > _OFFSETS_EVERY_S:
@@ -242,7 +247,7 @@ class _Offsets:
             lags, self._lag_asked_at = settled.lags(self._context), time.monotonic()
             wanted = {each: at for each, at in wanted.items() if each in lags}
         self._wanted = wanted
-        return sorted(self._indexes[each] for each in wanted)
+        return dict(sorted((self._indexes[each], each) for each in wanted))
 
 
 def _load_ended(context: FaultContext) -> bool:

@@ -1,6 +1,6 @@
 """Queries that show whether a run has come to rest: consumer lag, last stable offsets and in-sync replicas."""
 
-from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.deadlines import coded, until_none
 from onceproof.harness.cluster import protocols, topology
 from onceproof.harness.cluster.described import INTERNAL_TOPICS, Partition
 from onceproof.harness.cluster.remaining import remaining
@@ -94,10 +94,14 @@ def lso_behind(context: FaultContext) -> dict[Partition, tuple[int, int]]:
 
 def not_in_sync(context: FaultContext) -> list[str]:
     """Return the partitions of the run's and the internal topics that have no leader or a replica out of sync."""
+    return [f"{topic}/{partition}" for topic, partition in _out_of_sync(context)]
+
+
+def _out_of_sync(context: FaultContext) -> list[Partition]:
     internal = context.cluster.admin.topics() & set(own_internal_topics(context))
     topics = (*context.names.topics.values(), *sorted(internal))
     return [
-        f"{topic}/{partition}"
+        (topic, partition)
         for topic in topics
         for partition, state in context.cluster.admin.partitions(topic).items()
         if state.leader is None or set(state.isr) != set(state.replicas)
@@ -106,4 +110,11 @@ def not_in_sync(context: FaultContext) -> list[str]:
 
 def await_in_sync(context: FaultContext, what: str, *, deadline_s: float) -> None:
     """Wait until `not_in_sync` returns nothing. Raises DeadlineError after `deadline_s` seconds without a change."""
-    until_none(what, lambda: ", ".join(not_in_sync(context)), deadline_s=deadline_s)
+    last: list[Partition] = []
+
+    def remaining() -> str:
+        last[:] = _out_of_sync(context)
+        return ", ".join(f"{topic}/{partition}" for topic, partition in last)
+
+    with coded("replica-out-of-sync", lambda: last):
+        until_none(what, remaining, deadline_s=deadline_s)

@@ -56,25 +56,32 @@ def witnessed(plan: Plan, events: Events) -> list[FaultWitnessed]:
 
 def vacuous(plan: Plan, events: Events) -> list[Reason]:
     """Return every reason for which the run is vacuous; none if it is not."""
-    found = [problem for planned in plan.faults for problem in _problems(planned, plan, events)]
+    found: list[tuple[str, str]] = []
     if events.first(Outcome, type="ok") is None and not _halted(plan, events):
-        found.append("no worker ever committed")
+        found.append(("never-committed", "no worker ever committed"))
     if plan.scenario.cluster.aged and not _halted(plan, events):
         awaited = events.first(AgeingAwaited)
         unseen = plan.scenario.cluster.aged if awaited is None else awaited.unseen
-        found += [f"the cluster was not seen to age: no {each}" for each in unseen]
+        found += [("not-aged", f"the cluster was not seen to age: no {each}") for each in unseen]
     least = plan.scenario.workload.records
     for each in events.of(Finished, source="generator"):
         if (each.acknowledged or 0) < least:
-            found.append(f"only {each.acknowledged} of at least {least} inputs were acknowledged")
+            found.append(("too-few-inputs", f"only {each.acknowledged} of at least {least} inputs were acknowledged"))
         if any(load.aborted for load in plan.scenario.loads.values()) and not each.bait:
-            found.append("no input was aborted, although the scenario asks for bait")
-    return [Reason(kind="vacuous", says=says) for says in found]
+            found.append(("no-bait", "no input was aborted, although the scenario asks for bait"))
+    of_faults = [reason for planned in plan.faults for reason in _of_fault(planned, plan, events)]
+    return [*of_faults, *(Reason(kind="vacuous", code=code, says=says) for code, says in found)]
 
 
-def _problems(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> list[str]:
-    excused = planned.spec.optional and events.first(FaultFailed, fault=planned.id) is None
-    return [] if excused else not_shown(planned, plan, events)
+def _of_fault(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> list[Reason]:
+    if planned.spec.optional and events.first(FaultFailed, fault=planned.id) is None:
+        return []
+    begun, healed = (events.first(kind, fault=planned.id) for kind in (FaultBegins, FaultHealed))
+    first_at, last_at = begun.at if begun else None, healed.at if healed else None
+    return [
+        Reason(kind="vacuous", code="fault-not-shown", says=says, first_at=first_at, last_at=last_at)
+        for says in not_shown(planned, plan, events)
+    ]
 
 
 def not_shown(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> list[str]:

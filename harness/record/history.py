@@ -15,7 +15,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import Deadline, Seconds
-from onceproof.harness.base.errors import DeadlineError, HarnessError
+from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.record import long_history
 from onceproof.harness.record.events import (
     Event,
@@ -177,7 +177,7 @@ class History:
                 continue
             abort()
             if left <= 0:
-                raise DeadlineError(f"{deadline.waited(what)}, which did not occur")
+                raise deadline.missed(what, ", which did not occur")
             with self._changed:
                 if index >= len(self):
                     self._changed.wait(min(left, 0.5))

@@ -102,7 +102,8 @@ class Reason:
     - `kind`: the kind of reason, as in the verdict.
     - `says`: a description.
     - `cause`: the mistake behind a `stalled` or a `workload-error`; null if the run has no evidence of one.
-    - `code`: what went wrong, such as `open-transaction`. It stays when `says` is reworded. Empty if it is not known.
+    - `code`: what went wrong, such as `open-transaction`, which stays when `says` is reworded. For an unexpected error,
+      its class and function. Empty in results of earlier releases, or if a check of your own gives none.
     - `partitions`: the topic and the number of each partition that it is about; empty if it names none.
     - `first_at`: when it began, as `at` in the history; null if that is not known.
     - `last_at`: when it was last seen.
@@ -116,6 +117,9 @@ class Reason:
     partitions: Sequence[tuple[str, int]] = ()
     first_at: float | None = None
     last_at: float | None = None
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "partitions", tuple(self.partitions))  # so that it equals, and hashes as, a stored one
 
     @property
     def summary(self) -> str:
@@ -156,6 +160,7 @@ class CheckResult:
     - `compared`: the number of compared records, transactions and so on, by unit.
     - `not_judged`: why the check did not run; empty if it ran.
     - `limits`: what it could not have found.
+    - `not_recorded`: whether it did not run because the release that recorded the run did not keep its evidence.
     """
 
     __pydantic_config__ = _CONFIG
@@ -166,6 +171,7 @@ class CheckResult:
     compared: dict[str, int] = field(default_factory=dict)
     not_judged: str = ""
     limits: Sequence[Limit] = ()
+    not_recorded: bool = False
 
     @property
     def says(self) -> str:

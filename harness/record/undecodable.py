@@ -81,6 +81,10 @@ def reasons(table: Path) -> list[Reason]:
                 counts[what] += 1
                 errors.setdefault(what, json.loads(row[direction])[KEY])
     return [
-        Reason(kind="indeterminate", says=f"{count:,} {what} could not be decoded: {errors[what]!s:.200}")
+        Reason(
+            kind="indeterminate",
+            code="undecodable-requests",
+            says=f"{count:,} {what} could not be decoded: {errors[what]!s:.200}",
+        )
         for what, count in counts.items()
     ]

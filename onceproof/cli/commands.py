@@ -135,7 +135,7 @@ def print_results(results: Results) -> None:
     for limit in results.limits:
         unproved = f"; not proved: {', '.join(limit.classes)}" if limit.classes else ""
         console.print(shown(f"  note: {limit.says}{unproved}"), markup=False, soft_wrap=True)
-    if older := [check.name for check in results.checks if check.not_judged == NOT_RECORDED]:
+    if older := [check.name for check in results.checks if check.not_recorded]:
         console.print(shown(f"  not judged: {', '.join(older)}: {NOT_RECORDED}"), markup=False, soft_wrap=True)
     for lint in results.lints or ():
         waived = f" (waived: {lint.waived})" if lint.waived else ""

@@ -88,7 +88,9 @@ def _message(run: Sequence[Request], names: Names) -> Message:
         brokers=tuple(sorted({each.link.partition("->")[2] for each in run})),
         says=f"{name}: {fields}" if fields else name,
         answer=answer,
-        failed=not _ROUTINE.issuperset(first.errors) or answer == "no answer" or first.dropped,
+        failed=not _ROUTINE.issuperset(first.errors)
+        or (first.answered is None and _has_answer(first))
+        or first.dropped,
         takes_over=first.api in (api.INIT_PRODUCER_ID, api.SYNC_GROUP, api.OFFSET_FETCH),
     )
 
@@ -132,8 +134,12 @@ def _subject(run: Sequence[Request], names: Names) -> str:
     return first.transactional_id if first.api == api.INIT_PRODUCER_ID else ""
 
 
+def _has_answer(each: Request) -> bool:
+    return each.api != api.FETCH and each.body.get("acks") != 0  # the one's is not recorded, and the other has none
+
+
 def _answer(each: Request, names: Names) -> str:
-    if each.api == api.FETCH or each.body.get("acks") == 0:  # the one's is not recorded, and the other has none
+    if not _has_answer(each):
         return ""
     if each.answered is None:
         return "no answer"

@@ -100,7 +100,7 @@ class Ageing:
             while not self._stopped.wait(_EVERY_S):
                 self.link()
         except OSError as error:
-            self._context.history.append("harness", HarnessFailed(reason=f"segments could not be kept: {error}"))
+            self._context.history.append("harness", HarnessFailed.of(error, f"segments could not be kept: {error}"))
 
     def _watch(self) -> None:
         steps = {

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.deadlines import Seconds, until, until_none
+from onceproof.harness.base.deadlines import Seconds, coded, until, until_none
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.described import Partition
@@ -53,14 +53,17 @@ def wait(context: FaultContext, folder: Path, master: str) -> None:
         except NotCommitted:
             raise
         except DeadlineError as error:
-            raise DeadlineError(f"{context.standstill()}: {error}; {context.workers.whereabouts()}") from None
+            error.args = (f"{context.standstill()}: {error}; {context.workers.whereabouts()}",)
+            raise
 
 
+@coded("outputs-not-at-rest")
 def _wait(context: FaultContext, folder: Path, master: str, deadline_s: Seconds) -> None:
     done, abort = context.plan.scenario.done, context.workers.failures.check
     if done.by == "sentinel":
         what = "an output of the last input of each partition on every topic"
-        until_none(what, Sentinel(context, folder / "ledger", master).remaining, deadline_s=deadline_s, abort=abort)
+        with coded("last-outputs-missing"):
+            until_none(what, Sentinel(context, folder / "ledger", master).remaining, deadline_s=deadline_s, abort=abort)
         rest.wait_for_earlier(context, Quiet(context, 0.0, folder, master), deadline_s=deadline_s)
     elif done.by != "group":
         quiet_s = done.quiet_s or 0.0
@@ -68,10 +71,14 @@ def _wait(context: FaultContext, folder: Path, master: str, deadline_s: Seconds)
         until(f"no new output for {quiet_s:g} s", quiet.reached, deadline_s=deadline_s, abort=abort)
     elif context.names.pipeline.in_database:
         what = "positions in the database that are the ends of the input"
-        until_none(what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=deadline_s, abort=abort)
+        with coded("lag"):
+            until_none(
+                what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=deadline_s, abort=abort
+            )
     else:
         groups = _GroupLag(context, folder, master)
-        until_none("lag 0", groups.remaining, deadline_s=deadline_s, abort=groups.check)
+        with coded("lag", groups.partitions):
+            until_none("lag 0", groups.remaining, deadline_s=deadline_s, abort=groups.check)
         if context.plan.scenario.app is not None:
             rest.wait(context, Quiet(context, 0.0, folder, master), groups.last_written, deadline_s=deadline_s)
 
@@ -98,6 +105,10 @@ class _GroupLag:
             self._lags, self._since = found, time.monotonic()
         return f"a lag of {sum(found.values()):,} over {counted(len(found), 'partition')}" if found else ""
 
+    def partitions(self) -> list[Partition]:
+        """Return the partitions that had a lag when it was last asked for."""
+        return sorted(self._lags)
+
     def _shrinking(self) -> dict[Partition, int]:
         """Return a large lag that has moved, after a pause: `lags` starts a consumer, which slows the workers down."""
         if sum(self._lags.values()) < _LARGE:
@@ -121,7 +132,10 @@ class _GroupLag:
         if len(every) > 1 and self._lags == dict.fromkeys(every, 1):
             raise NotCommitted(
                 f"every committed offset is one too low: group {group} stays 1 record behind on each of "
-                f"{len(every)} partitions; the offset to commit is that of the next record to read"
+                f"{len(every)} partitions; the offset to commit is that of the next record to read",
+                code="offsets-one-too-low",
+                partitions=self.partitions(),
+                since=self._since,
             )
         if not (tracker.profile.usual_interval_s or self._loaded_s() > FIRST_COMMIT_S) or not pipeline.identified:
             return
@@ -133,7 +147,10 @@ class _GroupLag:
             raise NotCommitted(
                 f"the application has written the outputs of its last inputs, but does not commit them: group {group} "
                 f"has stayed {counted(sum(self._lags.values()), 'record')} behind on "
-                f"{counted(len(self._lags), 'partition')} for {rested_s:.0f} s"
+                f"{counted(len(self._lags), 'partition')} for {rested_s:.0f} s",
+                code="no-commit",
+                partitions=self.partitions(),
+                since=self._since,
             )
         self._since = time.monotonic()
 

@@ -1,11 +1,12 @@
 """What a run leaves that ends before its verdict: an event in its history, and results that are `unknown`."""
 
+import time
 from collections.abc import Callable, Mapping, Sequence
 
-from onceproof.harness.base.errors import UndecodableRecord, WorkloadError
+from onceproof.harness.base.errors import DeadlineError, UndecodableRecord, WorkloadError, code_of
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.events import HarnessFailed, Interrupted, WorkloadFailed
-from onceproof.harness.record.results import Mode, Reason, Results
+from onceproof.harness.record.results import Mode, Reason, ReasonKind, Results
 
 Failed = Interrupted | WorkloadFailed | HarnessFailed
 
@@ -15,19 +16,26 @@ def reason(error: BaseException, crashes: Sequence[str], redact: Callable[[str],
 
     `crashes` are those of its processes, and `redact` hides secrets.
     """
+    kind: ReasonKind
     if isinstance(error, KeyboardInterrupt):
-        return Reason(kind="interrupted", says="the run was interrupted before its verdict")
-    if isinstance(error, WorkloadError):
-        return Reason(kind="workload-error", says=redact(str(error)))
-    if isinstance(error, UndecodableRecord):
-        return Reason(kind="indeterminate", says=str(error))
-    return Reason(kind="harness-error", says=redact("; ".join([f"{type(error).__name__}: {error}", *crashes])))
+        kind, code, says = "interrupted", "interrupted", "the run was interrupted before its verdict"
+    elif isinstance(error, WorkloadError):
+        kind, code, says = "workload-error", "workload-failed", redact(str(error))
+    elif isinstance(error, UndecodableRecord):
+        kind, code, says = "indeterminate", "undecodable-record", str(error)
+    else:
+        kind, code = "harness-error", code_of(error)
+        says = redact("; ".join([f"{type(error).__name__}: {error}", *crashes]))
+    now = time.monotonic()
+    partitions, since = (error.partitions, error.since) if isinstance(error, DeadlineError) else ((), None)
+    return Reason(kind=kind, says=says, code=code, partitions=partitions, first_at=since or now, last_at=now)
 
 
 def event(why: Reason) -> Failed:
     """Return the event that says so."""
     kinds: Mapping[str, type[Failed]] = {"interrupted": Interrupted, "workload-error": WorkloadFailed}
-    return kinds.get(why.kind, HarnessFailed)(reason=why.says)
+    kind = kinds.get(why.kind, HarnessFailed)
+    return kind(reason=why.says, code=why.code, partitions=list(why.partitions), since=why.first_at)
 
 
 def results(plan: Plan, why: Reason, *, command: str, versions: dict[str, str], mode: Mode) -> Results:

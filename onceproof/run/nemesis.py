@@ -111,7 +111,7 @@ class Nemesis:
         except DeadlineError as error:
             context.note(FaultMissed(fault=planned.id, reason=str(error)))
         except (Exception, SystemExit) as error:  # the run records it and continues to its end
-            context.note(FaultFailed(fault=planned.id, reason=f"{type(error).__name__}: {error}"))
+            context.note(FaultFailed.of(error, f"{type(error).__name__}: {error}", fault=planned.id))
         finally:
             self._ended[planned.id].set()
             for moment, when in planned.spec.stops.items():

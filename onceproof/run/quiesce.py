@@ -14,11 +14,11 @@ stall: it is recorded as such, for `hung-transaction`.
 """
 
 import time
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from onceproof.harness.base.deadlines import until, until_none
+from onceproof.harness.base.deadlines import coded, until, until_none
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
@@ -45,17 +45,16 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     timeout_s = context.workers.transaction_timeout_s + context.cluster.cleanup_s
     if context.plan.scenario.app is not None and _abort_open_transactions(context):
         timeout_s = _ABORTED_S
-    _or_stalled(
-        context,
-        lambda: until_none("no open transaction", lambda: ", ".join(_open_transactions(context)), deadline_s=timeout_s),
-    )
+    with _or_stalled(context), coded("open-transaction"):
+        until_none("no open transaction", lambda: ", ".join(_open_transactions(context)), deadline_s=timeout_s)
     left_s = max(1.0, alive_until + timeout_s - time.monotonic())
     behind: dict[Partition, tuple[int, int]] = {}
     try:
         until("LSO = HW on every judged partition", lambda: not lso_behind(context), deadline_s=left_s)
     except DeadlineError:
         behind = lso_behind(context)
-    _or_stalled(context, lambda: await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S))
+    with _or_stalled(context):
+        await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S)
     if context.plan.scenario.app is None and not context.plan.scenario.cluster.bootstrap:
         _await_coordinators(context)
     context.workers.processes.stop_observers(_empty_topics(context))
@@ -70,18 +69,18 @@ def _finish(context: FaultContext, wait: Callable[[], None]) -> None:
     except done.NotCommitted as error:
         context.workers.stop_workers()
         if lags(context):
-            context.note(Stalled(reason=str(error)))
+            context.note(Stalled.of(error))
         return
     except DeadlineError as error:
-        context.note(Stalled(reason=str(error)))
+        context.note(Stalled.of(error))
     context.workers.stop_workers()
 
 
 def _await_coordinators(context: FaultContext) -> None:
     """Wait until every group coordinator has loaded. A cluster on which our workers have stalled gets no other run."""
     cluster = context.cluster
-    listed = partial(until, "the group coordinators to answer", lambda: [cluster.admin.groups()])
-    _or_stalled(context, partial(listed, deadline_s=_ISR_DEADLINE_S))
+    with _or_stalled(context), coded("group-coordinator-silent"):
+        until("the group coordinators to answer", lambda: [cluster.admin.groups()], deadline_s=_ISR_DEADLINE_S)
     cluster.used_up |= context.history.events().first(Stalled) is not None
 
 
@@ -113,9 +112,10 @@ def _abort_open_transactions(context: FaultContext) -> bool:
     return True
 
 
-def _or_stalled(context: FaultContext, wait: Callable[[], object]) -> None:
-    """Wait, and record `stalled` if the deadline passes."""
+@contextmanager
+def _or_stalled(context: FaultContext) -> Iterator[None]:
+    """Record `stalled` if a deadline passes in the block."""
     try:
-        wait()
+        yield
     except DeadlineError as error:
-        context.note(Stalled(reason=str(error)))
+        context.note(Stalled.of(error))

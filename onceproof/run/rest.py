@@ -88,10 +88,12 @@ def wait(context: FaultContext, quiet: Quiet, last_written: Callable[[], bool], 
 
     until_none("the outputs to come to rest", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
     if stored and (why := unread.get(quiet.says)):
-        context.note(Stalled(reason=f"the outputs cannot be read {last_missing_s:g} s after lag 0: {why}"))
+        says = f"the outputs cannot be read {last_missing_s:g} s after lag 0: {why}"
+        context.note(Stalled(reason=says, code="outputs-unreadable"))
     elif stored and not complete.get(quiet.says, True):
         later = 'if the application keeps inputs and writes them later, say by = "sentinel" in [done]'
-        context.note(Stalled(reason=f"the last inputs have no outputs {last_missing_s:g} s after lag 0; {later}"))
+        says = f"the last inputs have no outputs {last_missing_s:g} s after lag 0; {later}"
+        context.note(Stalled(reason=says, code="last-outputs-missing"))
 
 
 def wait_for_earlier(context: FaultContext, quiet: Quiet, *, deadline_s: Seconds) -> None:

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from onceproof.harness.base import listening
+from onceproof.harness.base.deadlines import coded
 from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.cluster import pool, protocols, topology
@@ -308,7 +309,7 @@ class Run:
             self.workers.failures.end(HarnessError(says))
 
     def _on_blind(self, says: str) -> None:
-        self.history.append("harness", HarnessFailed(reason=says))
+        self.history.append("harness", HarnessFailed(reason=says, code="exits-not-watched"))
 
     def heal(self) -> None:
         """Undo whatever may still be broken. Raises DeadlineError when the brokers do not all come back."""
@@ -317,7 +318,8 @@ class Run:
         for service in self._serving:
             service.heal()
         self.cluster.heal()
-        self.cluster.await_brokers("all brokers to be registered after the heal")
+        with coded("brokers-not-registered"):
+            self.cluster.await_brokers("all brokers to be registered after the heal")
 
     def quiesce(self) -> None:
         """Bring the run to rest (`run.quiesce`). Raises the failure of the workers if there is one."""
@@ -333,7 +335,7 @@ class Run:
         for service in self._serving:
             service.rest()
         for crash in self.workers.failures.crashes:
-            self.history.append("harness", HarnessFailed(reason=crash))
+            self.history.append("harness", HarnessFailed(reason=crash, code="process-crash"))
         for witnessed in vacuity.witnessed(self.plan, self.history.events()):
             self.history.append("harness", witnessed)
         self._ageing.stop()

@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
-from onceproof.suite.matrix_cell import SKIPPED, Cell, columns, is_open, own, read_json, write_json
+from onceproof.suite.matrix_cell import Cell, columns, is_open, own, read_json, write_json
 
 Kind = tuple[str, ...]
 
@@ -146,4 +146,4 @@ def _by_kind(cells: Sequence[Cell]) -> dict[Kind, list[Cell]]:
 
 def _results(cells: Sequence[Cell]) -> dict[str, Cell]:
     """Return each different result with a cell that has it. Reasons for skipping are alike: one may name free space."""
-    return {"skipped" if cell.result.startswith(SKIPPED) else cell.result: cell for cell in cells if not is_open(cell)}
+    return {"skipped" if cell.status == "skipped" else cell.result: cell for cell in cells if not is_open(cell)}

@@ -18,7 +18,7 @@ from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record.results import Results
 from onceproof.suite import preflight
 from onceproof.suite.finished_run import FinishedRun
-from onceproof.suite.matrix_cell import SKIPPED, Cell, columns, write_json
+from onceproof.suite.matrix_cell import Cell, columns, write_json
 from onceproof.suite.matrix_page import write_junit, write_page
 from onceproof.suite.runner import Runner
 
@@ -78,7 +78,7 @@ def cells(scenarios: Sequence[Scenario], axes: Axes) -> Iterator[tuple[Cell, Sce
 
 def skipped(cell: Cell, refusal: str) -> Cell:
     """Return a cell with the reason for which it cannot be run here as its result, unless it has a result."""
-    return replace(cell, result=f"{SKIPPED}{refusal}") if refusal and not cell.result else cell
+    return replace(cell, result=f"skipped: {refusal}", status="skipped") if refusal and not cell.result else cell
 
 
 def run_cells(

@@ -2,17 +2,18 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
+from typing import Literal
 
 from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.base import files
+from onceproof.harness.migration import old_sentences
 from onceproof.harness.record import documents
 
 COLUMNS = ("scenario", "kafka", "client", "features", "group protocol", "transaction.version in force", "result")
-# How the result of a cell begins that cannot be run here, of one that should have been run, and of another shard's.
-SKIPPED, NOT_RUN, OTHER_SHARD = "skipped: ", "not run: ", "left to "
+SCHEMA_VERSION = 2
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,6 +32,10 @@ class Cell:
     - `seed`: the seed of the run; null if the cell was not run.
     - `expectation`: the comparison with the scenario's expectation, in words.
     - `report`: the path of the report relative to the page; empty if the cell was not run.
+    - `status`: `skipped` if it cannot be run on this machine, `other-shard` if it is left to another shard, and
+      `not-run` if no shard ran it; otherwise empty.
+    - `shard`: that other shard, such as 2/4.
+    - `schema_version`: the version of this document.
     """
 
     __pydantic_config__ = ConfigDict(extra="forbid")
@@ -45,6 +50,9 @@ class Cell:
     seed: int | None = None
     expectation: str = ""
     report: str = ""
+    status: Literal["", "skipped", "other-shard", "not-run"] = ""
+    shard: str = ""
+    schema_version: int = SCHEMA_VERSION
 
 
 _CELLS = TypeAdapter(list[Cell])
@@ -52,12 +60,12 @@ _CELLS = TypeAdapter(list[Cell])
 
 def is_open(cell: Cell) -> bool:
     """Return whether a cell still needs a run. One that is impossible or skipped does not: its reason is its result."""
-    return not cell.result or cell.result.startswith((NOT_RUN, OTHER_SHARD))
+    return not cell.result or cell.status in ("not-run", "other-shard")
 
 
 def own(table: Sequence[Cell]) -> list[Cell]:
     """Return the cells that are not left to another shard."""
-    return [cell for cell in table if not cell.result.startswith(OTHER_SHARD)]
+    return [cell for cell in table if cell.status != "other-shard"]
 
 
 def columns(cell: Cell) -> tuple[str, ...]:
@@ -74,4 +82,7 @@ def write_json(table: Sequence[Cell], path: Path) -> None:
 
 def read_json(path: Path) -> list[Cell]:
     """Return the cells that a matrix wrote as JSON. Raises BadInput when the file has other content."""
-    return documents.read_list(path, _CELLS, what="the cells of a matrix")
+    cells = documents.read_list(path, _CELLS, what="the cells of a matrix")
+    for each in cells:
+        documents.check_version(str(path), each.schema_version, [SCHEMA_VERSION])
+    return [replace(each, status="skipped") if old_sentences.was_skipped(each.result) else each for each in cells]

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenario import Scenario
-from onceproof.suite.matrix_cell import NOT_RUN, OTHER_SHARD, Cell, columns, is_open, read_json
+from onceproof.suite.matrix_cell import Cell, columns, is_open, read_json
 
 _CLUSTER_S = 30  # to start a cluster and to remove it
 _RUN_S = 20  # if no scenario was measured
@@ -38,7 +38,8 @@ def share(
     for (_, index), owner in zip(order, _split(runs, shards), strict=True):
         if owner != shard:
             cell, scenario = wanted[index]
-            shared[index] = replace(cell, result=f"{OTHER_SHARD}shard {owner}/{shards}"), scenario
+            other = f"{owner}/{shards}"
+            shared[index] = replace(cell, result=f"left to shard {other}", status="other-shard", shard=other), scenario
     return shared
 
 
@@ -88,12 +89,12 @@ def merge(folder: Path) -> list[Cell]:
 
 def _rank(cell: Cell) -> tuple[bool, ...]:
     """Order what shards say of one cell: it was run, it cannot be run, it is still open, it is another's."""
-    return cell.as_expected is None, is_open(cell), cell.result.startswith(OTHER_SHARD)
+    return cell.as_expected is None, is_open(cell), cell.status == "other-shard"
 
 
 def _merged(cell: Cell, name: str) -> Cell:
     if not cell.result:
-        return replace(cell, result=f"{NOT_RUN}{name} was cut short")
-    if cell.result.startswith(OTHER_SHARD):
-        return replace(cell, result=f"{NOT_RUN}{cell.result.removeprefix(OTHER_SHARD)} is missing")
+        return replace(cell, result=f"not run: {name} was cut short", status="not-run")
+    if cell.status == "other-shard":
+        return replace(cell, result=f"not run: shard {cell.shard} is missing", status="not-run")
     return replace(cell, report=f"{name}/{cell.report}") if cell.report else cell

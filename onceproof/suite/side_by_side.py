@@ -311,5 +311,5 @@ def confirmed(first: FinishedRun, alone: FinishedRun) -> FinishedRun:
         f"beside other runs it was {first.results.headline}, and alone {alone.results.headline}: that is a race, or "
         "runs of the application share something, which --jobs 1 prevents"
     )
-    reasons = [Reason(kind="indeterminate", says=says)]
+    reasons = [Reason(kind="indeterminate", code="differs-beside-others", says=says)]
     return replace(first, results=replace(first.results, verdict="unknown", findings=[], reasons=reasons))

@@ -7,17 +7,24 @@ from pathlib import Path
 from onceproof.harness.base.memory import collector_paused
 
 ROOT = Path(__file__).parents[2]
+FAILURES = {"Reason", "Stalled", "HarnessFailed", "WorkloadFailed", "FaultFailed", "Interrupted"}
 MATCHING = {"startswith", "endswith", "removeprefix", "removesuffix", "partition", "rpartition", "split", "rsplit"}
 MATCHING |= {"replace", "find", "rfind", "index", "count", "search", "match", "fullmatch", "findall", "finditer", "sub"}
 
 
 class Module:
-    """`constants` are its assignments, and `matches` the expressions of each comparison and each search in a text."""
+    """A file of source.
+
+    `constants` are its assignments, `matches` the expressions of each comparison and each search in a text, and
+    `failures` the calls that make a reason or an event that becomes one.
+    """
 
     def __init__(self, source):
         tree = ast.parse(source)
+        nodes = list(ast.walk(tree))
         self.constants = [each for each in tree.body if isinstance(each, ast.Assign)]
-        self.matches = [(node.lineno, parts) for node in ast.walk(tree) if (parts := _matched(node))]
+        self.matches = [(node.lineno, parts) for node in nodes if (parts := _matched(node))]
+        self.failures = [each for each in nodes if type(each) is ast.Call and getattr(each.func, "id", "") in FAILURES]
 
 
 @cache

@@ -164,9 +164,9 @@ def test_shards_are_one_matrix_and_what_none_ran_is_listed(matrix, tmp_path):
     (night / "shard-1" / "latest").symlink_to(run_of(night, KILLED))
     assert section(analysis(night.parent), "## Conclusion") == whole
     ran, cut = (Cell(scenario=e, kafka="4.4.0", client="java", features={}, group_protocol="classic") for e in "ab")
-    left = "left to shard 2 of 2"
-    write_json([replace(ran, result="valid", report="a"), replace(cut, result=left)], night / "shard-1" / "matrix.json")
-    write_json([replace(ran, result=left), cut], night / "shard-2" / "matrix.json")
+    left = {"result": "left to shard 2/2", "status": "other-shard", "shard": "2/2"}
+    write_json([replace(ran, result="valid", report="a"), replace(cut, **left)], night / "shard-1" / "matrix.json")
+    write_json([replace(ran, **left), cut], night / "shard-2" / "matrix.json")
     (run_of(night, KILLED) / "results.json").unlink()
     text = analysis(night)
     assert "2 further runs were skipped, cut short or unreadable." in text

@@ -178,6 +178,8 @@ def test_offsets_one_too_low_explain_a_stall_only_at_the_end_of_the_input(tmp_pa
     causes = run.attribution(tmp_path)
     assert name(causes.of_reason(Reason(kind="stalled", says=STALLED)).cause) == cause
     assert causes.of_reason(Reason(kind="stalled", says="replicas are not in sync")).cause is None
+    first = Reason(kind="stalled", says="in other words", last_at=run.events[-1].at)
+    assert name(causes.of_reason(first).cause) == cause
 
 
 def stalled_behind(committed, without_input):

@@ -1,5 +1,6 @@
 """What a hunt makes of runs that were recorded on real clusters, and of these with a part of the evidence changed."""
 
+import json
 import math
 import shutil
 import tarfile
@@ -9,7 +10,9 @@ import pyarrow.parquet as pq
 import pytest
 
 from onceproof.cli.main import main
-from onceproof.harness.record.events import NodeExited
+from onceproof.harness.judge import recorded_failures
+from onceproof.harness.record import history
+from onceproof.harness.record.events import NodeExited, Stalled
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.suite.hunt import excerpt, known, search, state, triage, write_up
@@ -95,7 +98,7 @@ def test_a_known_bug_is_new_where_it_is_fixed(runs):
     assert kinds(run)["aborted-read"] == "new"
     plan = runs / "last-epoch" / "plan.json"
     plan.write_text(plan.read_text().replace('"4.1.0"', '"4.4.0"'))
-    assert kinds(RunEvidence(plan.parent))["stalled: waited for lag 0"] == "new"
+    assert kinds(RunEvidence(plan.parent))["stalled: lag"] == "new"
 
 
 def test_a_known_bug_hides_neither_another_finding_nor_an_exit(runs):
@@ -103,15 +106,15 @@ def test_a_known_bug_hides_neither_another_finding_nor_an_exit(runs):
     other = Finding(cls="replica-divergence", count=1, says="replicas differ")
     run.results = replace(run.results, findings=[*run.results.findings, other])
     run.events = Events([*run.events, NodeExited(node="broker1", code=1, at=run.events[-1].at)])
-    assert kinds(run) == {"KAFKA-17754": "known bug", "replica-divergence": "new", "a broker exits: status 1": "new"}
+    assert kinds(run) == {"KAFKA-17754": "known bug", "replica-divergence": "new", "node-exit: broker 1": "new"}
 
 
 @pytest.mark.parametrize("name", ["upgrade", "late-end"])
 @pytest.mark.parametrize("kind", ["harness-error", "indeterminate"])
 def test_a_check_that_failed_is_undecided(runs, name, kind):
     run = RunEvidence(runs / name)
-    run.results = replace(run.results, reasons=[Reason(kind=kind, says="check order failed at output/3")])
-    assert kinds(run) == SHOWN[name] | {f"{kind}: check order failed at N": "undecided"}
+    run.results = replace(run.results, reasons=[Reason(kind=kind, code="check-failed", says="no order")])
+    assert kinds(run) == SHOWN[name] | {f"{kind}: check-failed": "undecided"}
 
 
 def test_runs_are_grouped_and_what_led_to_a_known_bug_is_avoided(runs):
@@ -190,10 +193,95 @@ def test_errors_are_not_explained_without_the_logs_that_show_their_mechanism(run
         assert sorted(kind for signature, kind in found.items() if signature not in SHOWN[name]) == left
 
 
-def test_a_known_stall_does_not_hide_a_check_that_failed(runs):
+@pytest.mark.parametrize("exits", [False, True])
+def test_a_stall_or_an_exit_hides_only_the_reasons_that_follow_from_it(runs, exits):
     run = RunEvidence(runs / "last-epoch")
-    run.results = replace(run.results, reasons=[*run.results.reasons, Reason(kind="harness-error", says="no Spark")])
-    assert kinds(run) == {"KAFKA-20090": "known bug", "harness-error: no Spark": "undecided"}
+    at = run.events[-1].at
+    more = [
+        Reason(kind="harness-error", code="check-failed", says="no Spark"),
+        Reason(kind="indeterminate", code="incomplete-history", says="an event is missing"),
+        Reason(kind="harness-error", code="before", says="a fault failed", last_at=at - 1),
+        Reason(kind="harness-error", code="after", says="a broker does not answer", last_at=at + 1),
+    ]
+    run.results = replace(run.results, reasons=[*run.results.reasons, *more])
+    run.events = Events([*run.events, *[NodeExited(node="broker1", code=1, at=at)] * exits])
+    first = SHOWN["last-epoch"] | ({"node-exit: broker 1": "new"} if exits else {})
+    assert kinds(run) == first | {f"{each.kind}: {each.code}": "undecided" for each in more[: 4 - exits]}
+
+
+def reworded(value):
+    """Return a document with other words in each of our messages. The `text` of an error is the client's."""
+    if isinstance(value, dict):
+        ours = {"says", "reason", "missing", "claim", "expectation", "not_judged"}
+        return {key: "other words" if key in ours and each else reworded(each) for key, each in value.items()}
+    return list(map(reworded, value)) if isinstance(value, list) else value
+
+
+def test_rewording_every_message_changes_no_recognition(runs):
+    def recognised(run):
+        found = known.sightings(run).items()
+        return {name: (each.kind, each.requests, replace(each.symptom, says="")) for name, each in found}
+
+    for folder in (runs / name for name in SHOWN):
+        before = recognised(run := RunEvidence(folder))
+        run.results.write(results := folder / "results.json")  # in today's formats, which have the codes
+        results.write_text(json.dumps(reworded(json.loads(results.read_text()))))
+        codes = {each.last_at: each.code for each in recorded_failures.reasons(run.events, Stalled)}
+        events = [json.loads(each) for each in (folder / "history.jsonl").read_text().splitlines()]
+        events[0]["schema_version"] = history.SCHEMA_VERSION
+        events = [each | {"code": codes[each["at"]]} if each["event"] == "stalled" else each for each in events]
+        (folder / "history.jsonl").write_text("".join(json.dumps(reworded(each)) + "\n" for each in events))
+        assert recognised(RunEvidence(folder)) == before
+    assert {each.says for each in RunEvidence(runs / "last-epoch").results.reasons} == {"other words"}
+
+
+def test_a_symptom_has_its_partitions_and_its_interval(runs):
+    run = RunEvidence(runs / "late-end")
+    read = known.sightings(run)["KAFKA-17754"].symptom
+    sample = run.results.findings[0].samples[0]
+    assert (read.code, read.partitions) == ("aborted-read", [(sample["topic"], sample["partition"])])
+    assert 0 < read.first_at < read.last_at < read.first_at + 10
+    stalled = Stalled(reason="", code="lag", partitions=[("a", 1)], since=run.start + 5, at=run.start + 9)
+    run.events = Events([run.events[0].model_copy(update={"schema_version": 6}), *run.events[1:], stalled])
+    stall = known.sightings(run)["stalled: lag"].symptom
+    assert (stall.partitions, stall.first_at, stall.last_at) == ([("a", 1)], pytest.approx(5), pytest.approx(9))
+
+
+OLD_SIGNATURES = {
+    "last-epoch": ("stalled: waited for lag 0", "stalled: lag"),
+    "fenced-abort": ("a client fails at abort: PRODUCER_FENCED", "client-error: abort PRODUCER_FENCED"),
+    "cut-off": (
+        "indeterminate: N records of N are not in the ledger, the first at partition N offset N",
+        "indeterminate: not-in-ledger",
+    ),
+    "fence-race": (
+        "a broker fails a request: IllegalStateException in TransactionMetadata.prepareTransitionTo",
+        "request-failed: IllegalStateException TransactionMetadata.prepareTransitionTo",
+    ),
+}
+
+
+def test_the_results_of_a_hunt_of_version_1_are_found_again_in_their_runs(runs, monkeypatch):
+    monkeypatch.setattr(known, "KNOWN", ())
+    today = hunted(runs, *OLD_SIGNATURES)
+    text = today.model_dump_json(exclude={"runs": {"__all__": {"verdict"}}})
+    for old, new in OLD_SIGNATURES.values():
+        assert new in today.results
+        text = text.replace(json.dumps(new), json.dumps(old))
+    (runs / "hunt.json").write_text(text.replace('"schema_version":2', '"schema_version":1'))
+    assert state.read(runs) == today
+
+
+def test_old_results_with_one_code_become_one(runs):
+    hunt = hunted(runs, "last-epoch", "last-epoch")
+    [result] = hunt.results.values()
+    old = ["stalled: waited for full ISR", "stalled: the replica of N on N is not in the ISR"]
+    hunt.results = {each: result.model_copy(update={"signature": each, "runs": 1}) for each in old}
+    hunt.schema_version, hunt.runs[0].signatures, hunt.runs[1].signatures = 1, old[:1], old[1:]
+    hunt.write(runs)
+    now = state.read(runs)
+    assert {name: each.runs for name, each in now.results.items()} == {"stalled: replica-out-of-sync": 2}
+    assert [each.signatures for each in now.runs] == [list(now.results)] * 2
 
 
 def test_only_the_folders_of_examples_and_of_new_results_stay(runs):
@@ -226,13 +314,13 @@ def test_the_runs_on_the_previous_release_tell_the_age_of_a_result(runs, before,
 def test_a_fenced_abort_is_new_if_the_transaction_before_it_was_complete(runs):
     run = RunEvidence(runs / "fenced-abort")
     run.states = [replace(each, name=each.name.replace("Prepare", "Complete")) for each in run.states]
-    assert kinds(run) == {"a client fails at abort: PRODUCER_FENCED": "new"}
+    assert kinds(run) == {"client-error: abort PRODUCER_FENCED": "new"}
 
 
 def test_an_unknown_producer_id_is_new_unless_a_time_out_has_used_up_its_epochs(runs):
     run = RunEvidence(runs / "renewed-id")
     run.states = [replace(each, epoch=min(each.epoch, 7)) for each in run.states]
-    assert kinds(run)["a client fails at commit: INVALID_PRODUCER_ID_MAPPING"] == "new"
+    assert kinds(run)["client-error: commit INVALID_PRODUCER_ID_MAPPING"] == "new"
 
 
 def test_a_gap_in_the_sequence_explains_no_duplicate_without_a_repeated_batch(runs):

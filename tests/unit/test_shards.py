@@ -5,7 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
-from dataclasses import replace
+from dataclasses import asdict, replace
 from itertools import pairwise
 from pathlib import Path
 from xml.etree import ElementTree
@@ -30,7 +30,8 @@ FOUR = ["copy-broker-killed", "copy-broker-paused", "copy-ring", "copy-minority"
 def cell(result, name="s", **more):
     ran = {"valid": True, "lost": False, "duplicate": False}.get(result)
     made = Cell(scenario=name, kafka="4.3.1", client="java", features={}, group_protocol="classic")
-    return replace(made, result=result, as_expected=ran, **more)
+    status = {"skipped": "skipped", "not": "not-run", "left": "other-shard"}.get(result.split(" ")[0].rstrip(":"), "")
+    return replace(made, result=result, as_expected=ran, status=status, shard="2/2" * (status == "other-shard"), **more)
 
 
 @pytest.mark.parametrize("count", [1, 2, 4, 7])
@@ -241,3 +242,10 @@ def test_the_script_merges_a_shard_only_once(nightly, tmp_path):
 def test_the_script_refuses_in_one_line(nightly, words):
     refused = nightly(*words.split())
     assert (refused.returncode, refused.stderr.count("\n")) == (2, 1) and "allowed: --quick" in refused.stderr
+
+
+def test_a_cell_that_an_earlier_release_skipped_is_known_as_skipped(tmp_path):
+    old = asdict(now := cell("skipped: needs root"))
+    (tmp_path / "a.json").write_text(json.dumps([{key: old[key] for key in list(old)[:-3]}]))
+    assert list(old)[-3:] == ["status", "shard", "schema_version"]
+    assert read_json(tmp_path / "a.json") == [now]

@@ -92,7 +92,7 @@ def _without_unread(copies: LogCopies) -> LogCopies:
         batches=copies.batches.where(others),
         damage=copies.damage.where(others),
         noted={replica: each for replica, each in copies.noted.items() if replica not in unread},
-        reasons=[*copies.reasons, unknown(says)],
+        reasons=[*copies.reasons, unknown(says, "replicas-not-compared", (place for place, _ in unread))],
     )
 
 
@@ -152,10 +152,11 @@ def _audit(copies: LogCopies, count: int) -> Audit:
         if copies.keys:
             limits.append(Limit(says=f"{says}; the last values of their keys were"))
         else:
-            reasons.append(unknown(f"{says}; audit again after further writes"))
+            reasons.append(unknown(f"{says}; audit again after further writes", "all-cleaned"))
+    reasons += [unknown(f"damaged: {each['segment']}: {each['damage']}", "damaged-segment") for each in damage]
     return Audit(
         findings=sorted(findings, key=lambda each: each.cls),
-        reasons=[*reasons, *(unknown(f"damaged: {each['segment']}: {each['damage']}") for each in damage)],
+        reasons=reasons,
         compared={
             "spans": tally.spans,
             "decisions": tally.decisions,

@@ -121,7 +121,9 @@ def _out_of_sync(placed: Mapping[Place, PartitionState]) -> Iterator[Reason]:
     ]
     if names:
         those = counted(len(names), "replica|replicas is|are")
-        yield unknown(f"{those} not in the ISR, and so not compared: {first_of(names)}; {LEADERS_ONLY}")
+        says = f"{those} not in the ISR, and so not compared: {first_of(names)}; {LEADERS_ONLY}"
+        behind = (place for place, state in placed.items() if set(state.replicas) - set(state.isr))
+        yield unknown(says, "replica-out-of-sync", behind)
 
 
 def _read_keys(
@@ -149,7 +151,7 @@ def _hidden(connection: Connection, listed: Set[str], names: Set[str]) -> Iterat
 
 def _refused(names: Sequence[str]) -> Reason:
     says = f"{counted(len(names), 'topic|topics is|are')} not judged, since {acl(first_of(names))} is missing"
-    return unknown(f"{says}; --topics names those to judge")
+    return unknown(f"{says}; --topics names those to judge", "topics-refused")
 
 
 def _say_what_is_missing(
@@ -157,7 +159,7 @@ def _say_what_is_missing(
 ) -> None:
     if coordinators.exists and not coordinators.readable:
         says = "without it no marker is compared with a decision, so torn and hung transactions are not judged"
-        copies.reasons.append(unknown(f"{acl(COORDINATORS)} is missing; {says}"))
+        copies.reasons.append(unknown(f"{acl(COORDINATORS)} is missing; {says}", "states-unread"))
     if refused := [name for name, each in wanted.items() if not each.readable and name != OFFSETS]:
         copies.reasons.append(_refused(refused))
     if offsets is not None and offsets.exists and not offsets.readable:

@@ -69,14 +69,11 @@ def overdue(judged: TransactionLogs) -> Iterator[Reason]:
     due = f"timestamp_ms > 0 AND timestamp_ms + timeout_ms + {_LATE_MS} < {now}"
     late = judged.states.where(f"next_state IS NULL AND state IN {_OPEN} AND {due}")
     found = late.selectExpr("explode(partitions)", "transactional_id", "state", "timestamp_ms")
-    places = {f"{topic}/{partition}" for topic, partition in judged.partitions}
-    names = [
-        f"{name} in {place} ({state} since {iso(since_ms)})"
-        for place, name, state, since_ms in rows(found.orderBy("timestamp_ms").limit(IDS_MAX))
-        if place in places
-    ]
-    if names:
-        yield unknown(f"coordinators have not ended transactions that are past their time-outs: {first_of(names)}")
+    places = {f"{topic}/{partition}": (topic, partition) for topic, partition in judged.partitions}
+    shown = [each for each in rows(found.orderBy("timestamp_ms").limit(IDS_MAX)) if each[0] in places]
+    if names := [f"{name} in {place} ({state} since {iso(since_ms)})" for place, name, state, since_ms in shown]:
+        says = f"coordinators have not ended transactions that are past their time-outs: {first_of(names)}"
+        yield unknown(says, "open-transaction", (places[each[0]] for each in shown))
 
 
 def ids(records: DataFrame) -> list[dict[str, Any]]:

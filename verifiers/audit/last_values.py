@@ -91,7 +91,7 @@ def _ranges(
             ranges += [Range(place=place, start=start, end=end, brokers=among)] * (start < end)
     names = [f"{topic}/{number} on {broker}: {why}" for ((topic, number), broker), why in sorted(broken.items())]
     says = f"the keys of {counted(len(names), 'replica')} were not compared: {first_of(names)}"
-    return ranges, [unknown(says)] * bool(names)
+    return ranges, [unknown(says, "keys-not-compared", (place for place, _ in broken))] * bool(names)
 
 
 def judge(copies: LogCopies, held: Held, states: DataFrame) -> tuple[list[Finding], list[Reason], list[Limit]]:

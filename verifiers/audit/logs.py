@@ -186,17 +186,24 @@ def uncompared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]], range
     silent = []
     for place, of in sorted(held.items()):
         if len(of) > 1 and any(limit(copies, place, broker, log) is None for broker, log in of.items()):
-            silent.append(f"{place[0]}/{place[1]}")
+            silent.append(place)
         for broker, log in sorted(of.items()):
             hw, where = noted_of(copies, place, broker).hw, f"{place[0]}/{place[1]} on {broker}"
             if copies.stopped and hw is not None and hw > log.last + 1:
-                yield unknown(f"{where} ends at {log.last + 1}, below its high watermark {hw}")
+                yield unknown(
+                    f"{where} ends at {log.last + 1}, below its high watermark {hw}", "log-too-short", [place]
+                )
             # A finding has it if it was compared, and `reasons` if the partition would be judged by it.
             if log.damaged is not None and broker != chosen(of) and not _inside(ranges, place, broker, log.damaged):
-                yield unknown(f"{where} offset {log.damaged}: the bytes do not have their CRC")
+                says = f"{where} offset {log.damaged}: the bytes do not have their CRC"
+                yield unknown(says, "damaged-batch", [place])
     if silent:
         says = f"replicas of {counted(len(silent), 'partition')} were not compared, since it is not known how far"
-        yield unknown(f"{says}: {first_of(silent)}")
+        yield unknown(f"{says}: {_first_places(silent)}", "replicas-not-compared", silent)
+
+
+def _first_places(places: Sequence[Place]) -> str:
+    return first_of([f"{topic}/{partition}" for topic, partition in places])
 
 
 def _inside(ranges: Sequence[Range], place: Place, broker: str, offset: int) -> bool:
@@ -223,9 +230,10 @@ def reasons(held: Mapping[Place, Mapping[str, Log]], judged: Container[Place]) -
     best = {place: of[chosen(of)] for place, of in sorted(held.items())}
     for (topic, partition), log in best.items():
         if log.damaged is not None:
-            yield unknown(f"{topic}/{partition} offset {log.damaged}: the bytes do not have their CRC")
+            says = f"{topic}/{partition} offset {log.damaged}: the bytes do not have their CRC"
+            yield unknown(says, "damaged-batch", [(topic, partition)])
     with_holes = (place for place in best if place in judged and any(log.holed for log in held[place].values()))
-    if holed := [f"{topic}/{partition}" for topic, partition in with_holes]:
+    if holed := list(with_holes):
         says = "offsets are missing, and no cleaner-offset-checkpoint has them"
         those = counted(len(holed), "partition|partitions was|were")
-        yield unknown(f"{those} judged only in part, since {says}: {first_of(holed)}")
+        yield unknown(f"{those} judged only in part, since {says}: {_first_places(holed)}", "offsets-missing", holed)

@@ -14,6 +14,7 @@ from typing import NamedTuple, TypeVar
 
 from onceproof.harness.base.errors import in_a_line
 from onceproof.harness.judge import power_failures
+from onceproof.harness.migration import old_sentences
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
 from onceproof.verifiers.causes import ahead, symptoms
@@ -112,7 +113,7 @@ class Attribution:
         stall = self._facts.events.first(Stalled)
         if reason.kind == "workload-error":
             return replace(reason, cause=self._guarded(reason.kind, lambda run: _first(lambda m: m.crash(run))))
-        if reason.kind == "stalled" and stall is not None and stall.reason == reason.says:
+        if reason.kind == "stalled" and stall and (reason.last_at == stall.at or old_sentences.repeats(reason, stall)):
             return replace(reason, cause=self._guarded(reason.kind, lambda run: _first(lambda m: m.stall(run))))
         return reason
 

@@ -28,25 +28,28 @@ CLAIM = "every offset of every judged partition is accounted for as a visible, a
 
 def _judge(tables: Tables) -> Judged:
     reasons = [
-        Reason(kind="indeterminate", says=f"the table of a partition is incomplete: {each}")
-        for each in incomplete_partitions.incomplete(tables).values()
+        _reason(code, f"the table of a partition is incomplete: {each.name}: {says}", each.place)
+        for each, code, says in incomplete_partitions.problems(tables)
     ]
     reasons += [
-        Reason(
-            kind="indeterminate", says=f"the offsets of a partition moved, so somebody wrote while it was read: {moved}"
-        )
+        _reason("offsets-moved", f"the offsets of a partition moved, so somebody wrote while it was read: {moved}")
         for moved in tables.snapshot.moved
     ]
     reasons += [
-        Reason(
-            kind="indeterminate",
-            says=f"{each.name} starts at {each.start}: no fault deleted its records beyond {to}",
+        _reason(
+            "unexplained-deletion",
+            f"{each.name} starts at {each.start}: no fault deleted its records beyond {to}",
+            each.place,
         )
         for each in tables.input_partitions.values()
         if each.start > (to := incomplete_partitions.deleted_to(tables, tables.role(each.topic), each.partition))
     ]
     compared = tables.sizes("partitions", "offsets", "batches", "commits")
     return Judged(compared=compared, reasons=reasons + _positions(tables))
+
+
+def _reason(code: str, says: str, *partitions: tuple[str, int]) -> Reason:
+    return Reason(kind="indeterminate", code=code, says=says, partitions=partitions)
 
 
 def _positions(tables: Tables) -> list[Reason]:
@@ -60,30 +63,40 @@ def _positions(tables: Tables) -> list[Reason]:
     in_log = {(row["topic"], row["partition"]): row["last"]["position"] for row in rows(last)}
     shown = tables.snapshot.committed
     gone = tables.gone_from("__consumer_offsets")
-    reasons = [f"the group's log was compacted: {counted(gone, 'record|records of it is|are')} gone"] if gone else []
+    compacted = f"the group's log was compacted: {counted(gone, 'record|records of it is|are')} gone"
+    reasons = [_reason("group-log-compacted", compacted)] if gone else []
     reasons += [
-        f"the LSO {each.end} of {each.name} is below the high watermark {each.high_watermark}"
+        _reason(
+            "lso-behind",
+            f"the LSO {each.end} of {each.name} is below the high watermark {each.high_watermark}",
+            each.place,
+        )
         for each in tables.snapshot.internal or ()
         if each.end != each.high_watermark
     ]
     of_group = tables.pipeline.claim.position != "database" and INTERNAL_TOPICS.met(tables)
     reasons += [
-        f"the group's committed offset on {topic}/{partition} is {shown.get((topic, partition))}, but the last one in "
-        f"its log is {in_log.get((topic, partition))}"
+        _reason(
+            "positions-differ",
+            f"the group's committed offset on {topic}/{partition} is {shown.get((topic, partition))}, but the last "
+            f"one in its log is {in_log.get((topic, partition))}",
+            (topic, partition),
+        )
         for topic, partition in sorted(shown.keys() | in_log.keys())
         if of_group and shown.get((topic, partition)) != in_log.get((topic, partition))
     ]
-    return [Reason(kind="indeterminate", says=each) for each in reasons + _damaged(tables)]
+    return reasons + _damaged(tables)
 
 
-def _damaged(tables: Tables) -> list[str]:
+def _damaged(tables: Tables) -> list[Reason]:
     """Return a reason if the bytes of batches from which this run is judged do not have the CRC of their header."""
     wrong = tables.leader_batches(tables.snapshot.logs).where("NOT intact")
     found = rows(wrong.select("topic", "partition", "first").orderBy("topic", "partition", "first"))
     if not found:
         return []
     first = f"the first in {found[0]['topic']}/{found[0]['partition']} at offset {found[0]['first']}"
-    return [f"the bytes of {counted(len(found), 'batch|batches')} do not have their CRC, {first}"]
+    says = f"the bytes of {counted(len(found), 'batch|batches')} do not have their CRC, {first}"
+    return [_reason("damaged-batch", says, *sorted({(each["topic"], each["partition"]) for each in found}))]
 
 
 CHECK = Check(name="completeness", claim=CLAIM, run=_judge, needs=(LOG,))

@@ -28,7 +28,7 @@ def _judge(tables: Tables) -> Judged:
     hidden = hidden_records.frame(tables)
     if hidden is None:
         says = "the scenario asks for read_uncommitted, but the hidden records were not read"
-        return Judged(compared={}, reasons=[Reason(kind="indeterminate", says=says)])
+        return Judged(compared={}, reasons=[Reason(kind="indeterminate", code="hidden-not-read", says=says)])
     ends = small(
         tables.spark,
         [(tables.role(each.topic), each.partition, each.end) for each in tables.snapshot.partitions],
@@ -40,8 +40,10 @@ def _judge(tables: Tables) -> Judged:
     reasons = [
         Reason(
             kind="indeterminate",
+            code="hidden-records-differ",
             says=f"{each.name}: {aborted} aborted in the log, a "
             f"read_uncommitted reader saw {records} that are not visible to a read_committed reader",
+            partitions=[each.place],
         )
         for each in tables.snapshot.partitions
         if (role := tables.role(each.topic)) in tables.pipeline.judged

@@ -31,7 +31,10 @@ _SEEN = ("log", "begin", "outcome")
 
 def _judge(tables: Tables) -> Judged:
     says = [*_gaps(tables), *_silent(tables), *_untold(tables)]
-    reasons = [Reason(kind="indeterminate", says=f"the history is incomplete: {each}") for each in says]
+    reasons = [
+        Reason(kind="indeterminate", code="incomplete-history", says=f"the history is incomplete: {each}")
+        for each in says
+    ]
     numbered = sum(map(len, tables.numbered.values()))
     return Judged(compared={"events": numbered, **tables.sizes("transactions", "commits")}, reasons=reasons)
 

@@ -61,7 +61,9 @@ def _strange(tables: Tables) -> list[Reason]:
     first = tables.input_place(row["partition"], row["offset"])
     those = counted(strange.count(), f"record|records of {first['topic']} is|are")
     says = f"{those} not in the ledger, the first at partition {first['partition']} offset {first['offset']}"
-    return [Reason(kind="indeterminate", says=says)]
+    places = (tables.input_place(each["partition"], 0) for each in rows(strange.select("partition").distinct()))
+    partitions = sorted((each["topic"], each["partition"]) for each in places)
+    return [Reason(kind="indeterminate", code="not-in-ledger", says=says, partitions=partitions)]
 
 
 CHECK = Check(name="inputs", claim=CLAIM, run=_judge, needs=(LOG, INPUT_TOPIC, SOURCE_TOPIC))

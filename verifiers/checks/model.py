@@ -54,9 +54,9 @@ _UNDECODABLE = "outputs are not in the format of their topic"
 _EACH = "outputs are none of those that the model gives for their input"
 _REPEATED = "inputs lack one of the outputs that the model gives for them, and have another one more than once"
 _BY_KEY = "outputs of a key are not what the model gives for it, or are missing"
-_LEFT: tuple[tuple[ReasonKind, str], ...] = (
-    ("stalled", "is|are at or above the committed offset"),
-    ("indeterminate", "has|have no known offset"),
+_LEFT: tuple[tuple[ReasonKind, str, str], ...] = (
+    ("stalled", "unprocessed-inputs", "is|are at or above the committed offset"),
+    ("indeterminate", "inputs-without-offset", "has|have no known offset"),
 )
 
 
@@ -240,7 +240,9 @@ def _unstable(tables: Tables) -> Iterator[Reason]:
         if reference.unstable is not None:
             those = counted(reference.unstable.count(), f"{what} has|have")
             says = f"{those} another number of outputs on {name} in each reference run"
-            yield Reason(kind="indeterminate", says=f"{says}, so the application is not deterministic")
+            yield Reason(
+                kind="indeterminate", code="not-deterministic", says=f"{says}, so the application is not deterministic"
+            )
 
 
 def _left(tables: Tables) -> list[Reason]:
@@ -253,9 +255,10 @@ def _left(tables: Tables) -> list[Reason]:
     return [
         Reason(
             kind=kind,
+            code=code,
             says=counted(count, f"input|inputs {says}, so it is not known whether the outputs must have it|them"),
         )
-        for count, (kind, says) in zip(row, _LEFT, strict=True)
+        for count, (kind, code, says) in zip(row, _LEFT, strict=True)
         if count
     ]
 

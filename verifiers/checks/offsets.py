@@ -87,7 +87,9 @@ def _open(tables: Tables) -> list[Reason]:
     if not still:
         return []
     first = f"the first at __consumer_offsets/{still[0]['log']} offset {still[0]['offset']}"
-    return [Reason(kind="stalled", says=f"{len(still)} committed offsets are in transactions that are open, {first}")]
+    says = f"{len(still)} committed offsets are in transactions that are open, {first}"
+    partitions = sorted({("__consumer_offsets", each["log"]) for each in still})
+    return [Reason(kind="stalled", code="open-transaction", says=says, partitions=partitions)]
 
 
 def _above(tables: Tables) -> list[Finding]:

@@ -40,7 +40,11 @@ def _unwatched(tables: Tables) -> list[Reason]:
         return []
     there, seen = ({topic for topic, _ in fingerprints.of_kind(tables, kind)} for kind in ("outputs", "observed"))
     return [
-        Reason(kind="vacuous", says=f"the live observer saw nothing of {tables.topic(topic)}, which has outputs")
+        Reason(
+            kind="vacuous",
+            code="observer-saw-nothing",
+            says=f"the live observer saw nothing of {tables.topic(topic)}, which has outputs",
+        )
         for topic in sorted(there - seen - set(tables.pipeline.outside_kafka))
     ]
 

@@ -51,14 +51,20 @@ def _judge(tables: Tables) -> Judged:
 def _of_batches(tables: Tables) -> Judged:
     compared, logs = tables.sizes("replicas", "batches"), fingerprints.logs(tables)
     reasons = [
-        Reason(kind="stalled", says=f"the replica of {each.name} on {broker} is not in the ISR")
+        Reason(
+            kind="stalled",
+            code="replica-out-of-sync",
+            says=f"the replica of {each.name} on {broker} is not in the ISR",
+            partitions=[each.place],
+        )
         for each in tables.snapshot.partitions
         for broker in each.replicas
         if broker not in each.isr
     ]
     if reasons and tables.plan.scenario.cluster.bootstrap:
         says = "they are not in the ISR, or followers do not serve consumers (KIP-392)"
-        reasons = [Reason(kind="indeterminate", says=f"{len(reasons)} replicas were not compared: {says}")]
+        says, places = f"{len(reasons)} replicas were not compared: {says}", {each.partitions[0] for each in reasons}
+        reasons = [Reason(kind="indeterminate", code="replicas-not-compared", says=says, partitions=sorted(places))]
     differ = [
         each for each in tables.snapshot.partitions if len(_held(logs, each)) != 1
     ]  # speed: the batches themselves decide

@@ -27,7 +27,9 @@ def _judge(tables: Tables) -> Judged:
     reasons = [
         Reason(
             kind="stalled",
+            code="open-transaction",
             says=f"the transaction of {each.known_as} is still open in {each.topic}/{each.partition}",
+            partitions=[(each.topic, each.partition)],
         )
         for each in still
         if each.known_as is not None

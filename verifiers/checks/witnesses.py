@@ -88,9 +88,14 @@ def _judge(tables: Tables) -> Judged:
     ]
     differ = ((key, each) for key, events in seen.each() for each in _differences(key, theirs.get(key, {}), events))
     says += [each for _, each in sorted(differ, key=itemgetter(0))]
-    reasons = [Reason(kind="indeterminate", says=f"the witnesses differ: {each}") for each in says[:_SHOWN]]
+    reasons = [
+        Reason(kind="indeterminate", code="witnesses-differ", says=f"the witnesses differ: {each}")
+        for each in says[:_SHOWN]
+    ]
     if len(says) > _SHOWN:
-        reasons.append(Reason(kind="indeterminate", says=f"the witnesses differ in {len(says)} places"))
+        reasons.append(
+            Reason(kind="indeterminate", code="witnesses-differ", says=f"the witnesses differ in {len(says)} places")
+        )
     return Judged(compared={"transactions": len(seen), "requests": tables.snapshot.rows.requests}, reasons=reasons)
 
 

@@ -58,7 +58,13 @@ def _unassigned(tables: Tables) -> list[Reason]:
         says = f"{names} committed offsets without having reported an assignment of the partition"
     else:
         return []
-    return [Reason(kind="indeterminate", says=f"{says}, so commits of members without a partition are not known")]
+    return [
+        Reason(
+            kind="indeterminate",
+            code="assignment-not-reported",
+            says=f"{says}, so commits of members without a partition are not known",
+        )
+    ]
 
 
 def _batch(tables: Tables, row: Any) -> Sample:

@@ -64,10 +64,10 @@ class Check:
         """Return the result for these tables, `not judged` if a need is not met. Raises whatever `run` raises."""
         for need in sorted(self.needs, key=lambda each: each.essential):  # a claim that does not apply is no gap
             if need.since and tables.version < need.since:
-                return CheckResult(name=self.name, claim=self.claim, not_judged=NOT_RECORDED)
+                return CheckResult(name=self.name, claim=self.claim, not_judged=NOT_RECORDED, not_recorded=True)
             if not need.met(tables):
                 says = f"the check {self.name} was not judged: {need.says}"
-                reasons = [Reason(kind="indeterminate", says=says)] if need.essential else []
+                reasons = [Reason(kind="indeterminate", code="check-not-judged", says=says)] if need.essential else []
                 return CheckResult(name=self.name, claim=self.claim, reasons=reasons, not_judged=need.says)
         judged = self.run(tables)
         nothing = "" if any(judged.compared.values()) or judged.findings or judged.reasons else "nothing to compare"

@@ -13,18 +13,18 @@ from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import small
 
 
-@cached
 def incomplete(tables: Tables) -> dict[tuple[str, int], str]:
     """Return the incomplete partitions: (the workload's own name of the topic, partition) → the problem, in words."""
-    found = {}
-    for each in tables.snapshot.partitions:
-        problem = _problem(tables, each)
-        if problem:
-            found[tables.role(each.topic), each.partition] = f"{each.name}: {problem}"
-    return found
+    return {(tables.role(each.topic), each.partition): f"{each.name}: {says}" for each, _, says in problems(tables)}
 
 
-def _problem(tables: Tables, each: PartitionSnapshot) -> str | None:
+@cached
+def problems(tables: Tables) -> list[tuple[PartitionSnapshot, str, str]]:
+    """Return each incomplete partition with the code of its problem, and that in words."""
+    return [(each, *problem) for each in tables.snapshot.partitions if (problem := _problem(tables, each))]
+
+
+def _problem(tables: Tables, each: PartitionSnapshot) -> tuple[str, str] | None:
     """Return why the tables do not hold a partition completely; None if they do."""
     role, partition = tables.role(each.topic), each.partition
     length = each.end - each.start
@@ -33,17 +33,17 @@ def _problem(tables: Tables, each: PartitionSnapshot) -> str | None:
     index = tables.input_index(each.topic, partition)
     between = index is None and role not in tables.pipeline.compared
     if index is None and each.start > (deleted_to(tables, role, partition) if between else 0):
-        return f"it starts at {each.start}: somebody deleted records that no fault deleted"
+        return "unexplained-deletion", f"it starts at {each.start}: somebody deleted records that no fault deleted"
     if each.end != each.high_watermark:
-        return f"the LSO {each.end} is below the high watermark {each.high_watermark}"
+        return "lso-behind", f"the LSO {each.end} is below the high watermark {each.high_watermark}"
     if sum(offsets.values()) != length:
-        return f"{length} offsets, the log's batches account for {sum(offsets.values())}"
+        return "incomplete-partition", f"{length} offsets, the log's batches account for {sum(offsets.values())}"
     if between or (index is not None and not tables.full):
         return None  # the topic was not read, so there is no count of records to compare
     read = ("outputs", role, partition) if index is None else ("inputs", "input", index)
     seen = fingerprints.contents(tables).get(read, fingerprints.NOTHING).rows
     if seen != offsets["visible"]:
-        return f"{offsets['visible']} visible in the log, the reader saw {seen} records"
+        return "incomplete-partition", f"{offsets['visible']} visible in the log, the reader saw {seen} records"
     return None
 
 

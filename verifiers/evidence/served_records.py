@@ -19,19 +19,24 @@ def judge(tables: Tables) -> tuple[list[Finding], list[Reason], int]:
     read = {
         (row[0], row[1], row[2]): row[3:] for row in rows(log.groupBy(*REPLICA).agg(F.sum("records"), first_damage))
     }
-    ranges, problems = [], []
+    ranges, reasons = [], []
+
+    def left_out(place: tuple[str, int], code: str, why: str) -> None:
+        says = f"last values were not compared in {place[0]}/{place[1]}: {why}"
+        reasons.append(Reason(kind="indeterminate", code=code, says=says, partitions=[place]))
+
     for each in tables.snapshot.compacted or ():
         held = {broker: read.get((*each.place, broker), (0, None)) for broker in (AS_WRITTEN, *each.isr)}
         if damaged := [f"on {broker} offset {at}" for broker, (_, at) in held.items() if at is not None]:
-            problems.append(f"{each.name}: the batch {damaged[0]} cannot be read")
+            left_out(each.place, "damaged-batch", f"the batch {damaged[0]} cannot be read")
         elif held[AS_WRITTEN][0] < each.high_watermark - each.start:
-            problems.append(f"{each.name}: segments were removed before they were kept")
+            left_out(each.place, "segments-not-kept", "segments were removed before they were kept")
         else:
             ranges.append(Range(place=each.place, start=each.start, end=each.high_watermark, brokers=tuple(held)))
-            problems += [f"{each.name}: {broker} is not in the ISR" for broker in each.replicas if broker not in held]
+            for broker in (broker for broker in each.replicas if broker not in held):
+                left_out(each.place, "replica-out-of-sync", f"{broker} is not in the ISR")
     compared = differences.compare(log, ranges)
     found, _ = findings.judge(compared.differences, samples_max=tables.samples_max) if compared.differ else ([], [])
-    reasons = [Reason(kind="indeterminate", says=f"last values were not compared in {each}") for each in problems]
     return found, reasons, compared.keys
 
 

@@ -103,10 +103,10 @@ def _analysed(named: str, name: str, make: Callable[[], T]) -> T:
     try:
         return make()
     except (PySparkException, BadInput) as error:
-        says = _PLACE.sub("", str(error).strip().splitlines()[0])
-        if "_NOT_LOADED_SQL_FUNCTIONS_UNUSABLE" in says:
-            says = f"this module of Spark {pyspark.__version__} could not be downloaded; allowed: {_BY_FORMAT}"
-        raise BadInput(f"{named}{name}: {says[:300]}") from None
+        told = _PLACE.sub("", str(error).strip().splitlines()[0])
+        if "_NOT_LOADED_SQL_FUNCTIONS_UNUSABLE" in told:
+            told = f"this module of Spark {pyspark.__version__} could not be downloaded; allowed: {_BY_FORMAT}"
+        raise BadInput(f"{named}{name}: {told[:300]}") from None
 
 
 def _require(named: str, name: str, kind: str, allowed: tuple[str, ...]) -> None:

@@ -34,4 +34,8 @@ def reasons(tables: Tables) -> list[Reason]:
     both = needed.join(there, KEY, "full").groupBy("number")
     of_inputs = both.agg(F.expr("count(there) > 0 AND max(coalesce(there, 0) < coalesce(needed, 0)) AS partly"))
     count = of_inputs.where("partly").count()
-    return [Reason(kind="indeterminate", says=counted(count, f"input|inputs {_SAYS}"))] if count else []
+    return (
+        [Reason(kind="indeterminate", code="unacknowledged-inputs", says=counted(count, f"input|inputs {_SAYS}"))]
+        if count
+        else []
+    )

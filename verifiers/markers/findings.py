@@ -2,7 +2,7 @@
 
 import json
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from operator import itemgetter
 
@@ -65,18 +65,20 @@ def judge(logs: TransactionLogs, matched: DataFrame, tally: Tally, *, samples_ma
         for kind, each in sorted(samples.items())
         if each
     ]
-    reasons = [unknown(each) for each in _reasons(logs, tally, fates)]
+    reasons = list(_reasons(logs, tally, fates))
     limits = list(_limits(logs, matched, tally, len(fates["recent"])))
     if (alike := _alike(matched, tally)) and logs.of_run:  # whose history says how each transaction ended
         limits.append(Limit(classes=("torn-transaction", "hung-transaction"), says=alike))
     elif alike:
-        reasons.append(unknown(f"{alike}; clocks that agree decide that, and --topics leaves these out"))
+        reasons.append(
+            unknown(f"{alike}; clocks that agree decide that, and --topics leaves these out", "clocks-disagree")
+        )
     return MarkerOutcome(findings=findings, reasons=reasons, limits=limits)
 
 
-def unknown(says: str) -> Reason:
+def unknown(says: str, code: str = "", partitions: Iterable[tuple[str, int]] = ()) -> Reason:
     """Return a reason for which the logs do not determine the answer."""
-    return Reason(kind="indeterminate", says=says)
+    return Reason(kind="indeterminate", code=code, says=says, partitions=sorted(set(partitions)))
 
 
 def first_of(places: Sequence[str]) -> str:
@@ -115,26 +117,29 @@ def _older_coordinators(matched: DataFrame) -> DataFrame:
     return highest.selectExpr(*PARTITION, "last AS offset", "'zombie' AS kind", sample)
 
 
-def _reasons(logs: TransactionLogs, tally: Tally, fates: Mapping[Fate, Sequence[Sample]]) -> Iterator[str]:
+def _reasons(logs: TransactionLogs, tally: Tally, fates: Mapping[Fate, Sequence[Sample]]) -> Iterator[Reason]:
     if count := tally.without_states * logs.missing + len(fates["without-states"]):
         why = f"states of transactional ids are missing, since not all of {COORDINATORS} could be read"
-        yield _not_judged(count, why, fates["without-states"])
+        yield _not_judged("states-unread", count, why, fates["without-states"])
     elif tally.before and logs.of_run:  # the window of a run is all of it
         removed = sum(log.removed for log in logs.coordinators.values())
-        yield _not_judged(tally.before, f"compaction removed {counted(removed, 'record')} of {COORDINATORS}")
+        why = f"compaction removed {counted(removed, 'record')} of {COORDINATORS}"
+        yield _not_judged("states-gone", tally.before, why)
     elif tally.before and not tally.spans:
-        yield f"no transaction can be judged: the states of all {tally.before:,} are gone from {COORDINATORS}"
+        says = f"no transaction can be judged: the states of all {tally.before:,} are gone from {COORDINATORS}"
+        yield unknown(says, "states-gone")
     if tally.unaligned:
-        yield _not_judged(tally.unaligned, UNALIGNED)
+        yield _not_judged("markers-unaligned", tally.unaligned, UNALIGNED)
     if undecided := fates["undecided"]:
         why = "the ends of the logs may be missing, since a segment is cut off or brokers ran when they were read"
-        yield _not_judged(len(undecided), why, undecided)
+        yield _not_judged("log-ends-missing", len(undecided), why, undecided)
 
 
-def _not_judged(count: int, why: str, still_open: Sequence[Sample] = ()) -> str:
+def _not_judged(code: str, count: int, why: str, still_open: Sequence[Sample] = ()) -> Reason:
     places = [f"{each['topic']}/{each['partition']} offset {each['offset']}" for each in still_open]
     where = f"; open, and perhaps hung: {first_of(places)}" if places else ""
-    return f"{counted(count, 'transaction')} cannot be judged: {why}{where}"
+    says = f"{counted(count, 'transaction')} cannot be judged: {why}{where}"
+    return unknown(says, code, ((each["topic"], each["partition"]) for each in still_open))
 
 
 def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int) -> Iterator[Limit]:

@@ -206,4 +206,5 @@ def _cause(cls: str, sample: Mapping[str, Any]) -> Cause:
 def _reason(why: str, found: list[Row]) -> Reason:
     places = [f"{row['topic']}/{row['partition']} offset {row['at']} on {row['broker']}" for row in found]
     count = found[0]["count"]
-    return unknown(f"replicas differ on {count:,} record{'s' * (count != 1)} ({first_of(places)}), but {why}")
+    says = f"replicas differ on {count:,} record{'s' * (count != 1)} ({first_of(places)}), but {why}"
+    return unknown(says, "replica-difference-undecided", ((row["topic"], row["partition"]) for row in found))

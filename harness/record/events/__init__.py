@@ -16,6 +16,7 @@ from pydantic import ValidationError
 
 from onceproof.harness.record.events.base import (
     Event,
+    FailureEvent,
     FaultEvent,
     ProcessEvent,
     Scalar,
@@ -119,6 +120,7 @@ __all__ = [
     "Event",
     "Exited",
     "Expired",
+    "FailureEvent",
     "FaultBegins",
     "FaultEvent",
     "FaultFailed",

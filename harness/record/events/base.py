@@ -2,13 +2,16 @@
 
 import json
 from functools import cache
-from typing import Annotated, ClassVar, Self
+from typing import Annotated, Any, ClassVar, Self
 
 from pydantic import BaseModel, ConfigDict, Field
+
+from onceproof.harness.base.errors import DeadlineError, code_of
 
 # JSON has no tuples; a list of this length is read as one.
 Range = Annotated[tuple[int, int], Field(strict=False)]
 Placed = Annotated[tuple[int, int, int], Field(strict=False)]
+Partition = Annotated[tuple[str, int], Field(strict=False)]
 # The number of an event among those of its process.
 Number = Annotated[int, Field(ge=1, lt=1 << 62)]
 Scalar = str | int | float | bool | None
@@ -76,3 +79,21 @@ class FaultEvent(Event):
     """An event about a fault; `fault` is the id of the fault in the plan."""
 
     fault: str
+
+
+class FailureEvent(Event):
+    """An event that keeps a run from being valid, as `reason` says.
+
+    `code` and `partitions` are those of the reason in its results. `since` is when it began, if that was earlier.
+    """
+
+    reason: str
+    code: str = ""
+    partitions: list[Partition] = Field(default_factory=list)
+    since: float | None = None
+
+    @classmethod
+    def of(cls, error: BaseException, reason: str = "", **keys: Any) -> Self:
+        """Return the event with the code, the partitions and the time of an error; by default with its message too."""
+        partitions, since = (error.partitions, error.since) if isinstance(error, DeadlineError) else ((), None)
+        return cls(reason=reason or str(error), code=code_of(error), partitions=list(partitions), since=since, **keys)

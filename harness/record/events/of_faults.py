@@ -4,7 +4,7 @@ from typing import ClassVar
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from onceproof.harness.record.events.base import FaultEvent, Scalar
+from onceproof.harness.record.events.base import FailureEvent, FaultEvent, Scalar
 
 
 class FaultBegins(FaultEvent):
@@ -66,7 +66,7 @@ class FaultMissed(FaultNotDone):
     kind: ClassVar = "fault-missed"
 
 
-class FaultFailed(FaultNotDone):
+class FaultFailed(FaultNotDone, FailureEvent):
     """A fault raised an exception."""
 
     kind: ClassVar = "fault-failed"

@@ -4,7 +4,7 @@ from typing import ClassVar, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from onceproof.harness.record.events.base import Event
+from onceproof.harness.record.events.base import Event, FailureEvent
 
 
 class HistoryBegins(Event):
@@ -24,11 +24,10 @@ class RunDescribed(Event):
     names: dict[str, str]
 
 
-class Stalled(Event):
+class Stalled(FailureEvent):
     """The run did not come to rest: a wait reached its deadline, as `reason` says."""
 
     kind: ClassVar = "stalled"
-    reason: str
 
 
 class Behind(BaseModel):
@@ -48,11 +47,10 @@ class Quiesced(Event):
     lso_behind: list[Behind]
 
 
-class HarnessFailed(Event):
+class HarnessFailed(FailureEvent):
     """The harness failed; the verdict is `unknown: harness-error`."""
 
     kind: ClassVar = "harness-error"
-    reason: str
 
 
 class NodeExited(Event):
@@ -63,18 +61,16 @@ class NodeExited(Event):
     code: int
 
 
-class Interrupted(Event):
+class Interrupted(FailureEvent):
     """Somebody interrupted the run; the verdict is `unknown: interrupted`."""
 
     kind: ClassVar = "interrupted"
-    reason: str
 
 
-class WorkloadFailed(Event):
+class WorkloadFailed(FailureEvent):
     """The code of the workload fails again and again; the verdict is `unknown: workload-error`."""
 
     kind: ClassVar = "workload-error"
-    reason: str
 
 
 class NotTidied(Event):

@@ -158,7 +158,7 @@ def _versions_to_use(problem: Problem) -> Iterator[str]:
         yield f"Of release, client and transaction version, only the {apart[0]} sets those runs apart."
     exposed = _values(problem.runs, "client") - _values(problem.held, "client")
     if exposed - {""}:
-        yield f"No run with {listed(sorted(exposed)).replace(' and ', ' or ')} held."
+        yield f"No run with {listed(sorted(exposed), last='or')} held."
 
 
 def _values(runs: Sequence[Run], part: str) -> set[str]:

@@ -31,12 +31,12 @@ CLASSES: Mapping[str, tuple[str, str]] = {
 }
 
 
-def listed(items: Iterable[str], most: int = 0) -> str:
+def listed(items: Iterable[str], most: int = 0, *, last: str = "and") -> str:
     """Return texts as `a, b and c`, each once; with `most`, only so many of them and the number of the others."""
     shown = list(dict.fromkeys(items))
     if most and len(shown) > most + 1:
         shown[most:] = [f"{len(shown) - most} more"]
-    return " and ".join(filter(None, [", ".join(shown[:-1]), *shown[-1:]]))
+    return f" {last} ".join(filter(None, [", ".join(shown[:-1]), *shown[-1:]]))
 
 
 def noun(cls: str) -> str:

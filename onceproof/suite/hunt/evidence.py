@@ -5,7 +5,7 @@ Times are seconds since the run's start, as in its report.
 
 import re
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cached_property
@@ -15,8 +15,9 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from onceproof.faults.late_requests import ACTIONS, LateRequestsSpec
+from onceproof.harness.migration import old_sentences
 from onceproof.harness.model import plan
-from onceproof.harness.record import long_history, results
+from onceproof.harness.record import long_history
 from onceproof.harness.record.events import (
     HistoryBegins,
     RequestAnswered,
@@ -38,7 +39,7 @@ _COORDINATED = re.compile(r"\[TransactionCoordinator id=\d+\] .*?[Tt]ransactiona
 _OWN_EFFECT_S = 0.005  # the proxy may report a delivery after the coordinator has recorded its effect
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, slots=True)
 class State:
     """A record of `__transaction_state`."""
 
@@ -82,14 +83,26 @@ class RunEvidence:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.plan, self.results = plan.read(folder / "plan.json"), results.read(folder / "results.json")
+        self.plan, self.results = plan.read(folder / "plan.json"), old_sentences.read_results(folder / "results.json")
         self.events = long_history.read(folder / "history.jsonl")
         self.start = self.events[0].at
-        self.transactions = timeline.transactions(self.events)
         described = self.events.first(RunDescribed)
         self.described = described.versions if described else {}
         self._began = datetime.fromisoformat(self.events.the(HistoryBegins).wall).timestamp()
         self.errors = node_errors.read(folder, self._began)
+
+    def transactions(self) -> Iterator[timeline.Transaction]:
+        """Yield the workers' transactions, in no order. Those of a long history are read from its file each time."""
+        return timeline.each_transaction(self.events)
+
+    @cached_property
+    def last_transactions(self) -> dict[tuple[str, int | None], timeline.Transaction]:
+        """The last transaction of each process of a worker."""
+        found: dict[tuple[str, int | None], timeline.Transaction] = {}
+        for each in self.transactions():
+            if each.begin >= found.get((each.source, each.incarnation), each).begin:
+                found[each.source, each.incarnation] = each
+        return found
 
     @cached_property
     def states(self) -> list[State]:

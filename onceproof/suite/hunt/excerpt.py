@@ -2,6 +2,8 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from functools import partial
+from operator import attrgetter
 
 from onceproof.harness.base.text import counted
 from onceproof.report import sequence, timeline
@@ -46,13 +48,14 @@ def steps(run: RunEvidence, sighting: Sighting) -> list[Step]:
     requests = requests[: 1 if sighting.known else _REQUESTS_MAX]
     met = [
         each
-        for each in run.transactions
+        for each in run.transactions()
         for one in requests
         if any(each.begin < at < each.end + _MARKERS_S for at in (one.sent, one.arrived))
         and run.producers_of(each.source, each) & {*one.producers}
     ]
-    last = {each.source: each for each in run.transactions}.values() if symptom.kind == "stall" else ()
-    shown = list(timeline.by_name([*symptom.transactions, *met, *last]).values())[:_TRANSACTIONS_MAX]
+    by_begin = partial(sorted, key=attrgetter("begin"))
+    last = {each.source: each for each in by_begin(run.last_transactions.values()) if symptom.kind == "stall"}
+    shown = list(timeline.by_name([*symptom.transactions, *by_begin(met), *last.values()]).values())[:_TRANSACTIONS_MAX]
     found = [step for each in shown for step in _of_transaction(each)]
     found += [step for each in requests for step in _of_request(each)]
     found += [

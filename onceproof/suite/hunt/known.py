@@ -183,11 +183,7 @@ KNOWN = (
     Known(
         name="the commit during a fence",
         about="A commit that arrives between the two steps of a time-out's abort fails with UNKNOWN_SERVER_ERROR.",
-        shown=partial(
-            mechanisms.logged,
-            pattern="(?i)to prepare_?commit while it already a pending state prepare_?epoch_?fence",
-            signatures="a broker fails a request: IllegalStateException",
-        ),
+        shown=mechanisms.commit_during_fence,
     ),
     Known(
         name="the fenced abort",
@@ -216,18 +212,14 @@ KNOWN = (
         name="KAFKA-20322",
         about="An upgraded coordinator sends markers in a version that the other brokers cannot read.",
         fixed=(FixedSpec(kafka="!=4.2.0"),),
-        shown=partial(
-            mechanisms.logged, pattern="WRITE_TXN_MARKERS|WriteTxnMarkers", signatures="a broker logs|stalled"
-        ),
+        shown=mechanisms.unreadable_markers,
         avoid=("theme: upgrade",),
     ),
     Known(
         name="KAFKA-19862",
         about="A group coordinator cannot load a log that was compacted meanwhile.",
         scenario="group-log-compacted",
-        shown=partial(
-            mechanisms.logged, pattern="IllegalStateException: Cannot (set|remove) the epoch", signatures="stalled"
-        ),
+        shown=mechanisms.group_log_unloadable,
     ),
     Known(
         name="KAFKA-15591",
@@ -238,8 +230,6 @@ KNOWN = (
     Known(
         name="a replica fails after DeleteRecords",
         about="A replica that truncates to a log start offset within a batch cannot append, and stays out of the ISR.",
-        shown=partial(
-            mechanisms.logged, pattern="UnexpectedAppendOffsetException", signatures="stalled: waited for full ISR"
-        ),
+        shown=mechanisms.replica_cannot_append,
     ),
 )

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from math import inf
 
 from onceproof.harness.artifacts import clients
 from onceproof.harness.record.events import FaultTarget, PowerLost
@@ -41,27 +42,31 @@ def _accepted_late(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateR
 
 
 def _wrong_state(symptom: Symptom) -> bool:
-    return symptom.kind == "client" and bool(re.search("INVALID_TXN_STATE|in an invalid state", symptom.says))
+    return symptom.met("INVALID_TXN_STATE|in an invalid state")
+
+
+def _logged(run: RunEvidence, pattern: str) -> bool:
+    """Return whether a node has logged an error with this pattern."""
+    return any(re.search(pattern, str(each)) for each in run.errors)
 
 
 def late_end(run: RunEvidence, symptom: Symptom, *, api: str) -> Shown:
     """Return the requests of this API that ended a later transaction than their own."""
-    fits = symptom.signature in _OF_TRANSACTIONS or (api == "EndTxn" and _wrong_state(symptom))
+    fits = symptom.cls in _OF_TRANSACTIONS or (api == "EndTxn" and _wrong_state(symptom))
     return fits and [each for each in _accepted_late(run, symptom, api) if not each.state.startswith("Complete")]
 
 
 def stale_sequence(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a leader refused the producer's batch because of a sequence that it had seen before."""
-    if symptom.kind != "client" or "OUT_OF_ORDER_SEQUENCE_NUMBER" not in symptom.says:
+    if symptom.code != "client-error" or not symptom.met("OUT_OF_ORDER_SEQUENCE_NUMBER"):
         return False
-    pattern = f"producer ({'|'.join(map(str, symptom.producers))}) .*earliest seen sequence"
-    return logged(run, symptom, pattern=pattern, signatures="a client")
+    return _logged(run, f"producer ({'|'.join(map(str, symptom.producers))}) .*earliest seen sequence")
 
 
 def late_write(run: RunEvidence, symptom: Symptom, *, apis: Sequence[str], hangs: bool) -> Shown:
     """Return the writes that were appended after their transaction; with `hangs`, those that joined no other one."""
-    hung = symptom.signature == "hung-transaction" or symptom.kind == "stall"
-    fits = symptom.signature in _OF_TRANSACTIONS or (hangs and hung)
+    hung = symptom.cls == "hung-transaction" or symptom.kind == "stall"
+    fits = symptom.cls in _OF_TRANSACTIONS or (hangs and hung)
     late = (each for each in _accepted_late(run, symptom, *apis) if each.fault.path == "clients")
     return fits and [each for each in late if not hangs or each.state != "Ongoing" or each.outdated]
 
@@ -70,12 +75,12 @@ def commit_after_timeout(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a commit failed after the transaction's time-out."""
     timeout_s = run.plan.scenario.workload.transaction_timeout_ms / 1000
     expired = any(each.asked and each.end - each.begin > timeout_s for each in symptom.transactions)
-    return expired and symptom.signature == "a client fails at commit: INVALID_TXN_STATE"
+    return expired and symptom.failed("commit", "INVALID_TXN_STATE")
 
 
 def abort_of_nothing(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether an abort failed whose transaction the coordinator had not begun."""
-    if symptom.signature != "a client fails at abort: INVALID_TXN_STATE" or not run.states:
+    if not symptom.failed("abort", "INVALID_TXN_STATE") or not run.states:
         return False
     opened = [each.at for each in run.states if each.producer in symptom.producers and each.name == "Ongoing"]
     return not any(each.begin < at < each.end for each in symptom.transactions for at in opened)
@@ -83,24 +88,23 @@ def abort_of_nothing(run: RunEvidence, symptom: Symptom) -> Shown:
 
 def verification_cut(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a producer was told of a network error between brokers."""
-    fits = symptom.kind == "client" and "TxnOffsetCommitResponse: The server disconnected" in symptom.says
-    return fits and (
-        [each for each in near(run, symptom, "AddPartitionsToTxn") if each.fault.path == "brokers"] or True
-    )
+    cut = [each for each in near(run, symptom, "AddPartitionsToTxn") if each.fault.path == "brokers"]
+    return symptom.met("TxnOffsetCommitResponse: The server disconnected") and (cut or True)
 
 
 def cleaned(run: RunEvidence, symptom: Symptom, *, cause: str) -> Shown:
     """Return whether a finding has this cause, or follows from one that has: the replica may have become the leader."""
     classes = {each.cls for each in run.results.findings if each.cause and each.cause.name == cause}
-    follows = symptom.signature in classes or (symptom.kind == "stall" and "hung-transaction" in classes)
+    follows = symptom.cls in classes or (symptom.kind == "stall" and "hung-transaction" in classes)
     return symptom.cause == cause or (follows and not symptom.cause)
 
 
 def power_lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Shown:
     """Return whether acknowledged records were lost. That excuses no node's failure, and no client's before it."""
-    if symptom.signature.startswith(("a broker", "a controller")):
+    if symptom.kind == "node" or symptom.thrown:
         return False
-    lost = [each for each in run.events.of(PowerLost) if each.unprotected and each.at < run.start + symptom.at]
+    before = run.start + symptom.last_at if symptom.kind == "client" else inf
+    lost = [each for each in run.events.of(PowerLost) if each.unprotected and each.at < before]
     alone = any(len(each.brokers) == 1 and not each.eligible_leaders for each in lost)
     return alone and bool(run.results.findings) if last_replica else bool(lost)
 
@@ -111,15 +115,33 @@ def open_at_last_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     return bool(stuck) if symptom.kind == "stall" else symptom.kind == "client" and bool(stuck & set(symptom.producers))
 
 
-def logged(run: RunEvidence, symptom: Symptom, *, pattern: str, signatures: str) -> Shown:
-    """Return whether a symptom has one of these signatures, and a node has logged an error with this pattern."""
-    return bool(re.match(signatures, symptom.signature)) and any(re.search(pattern, str(each)) for each in run.errors)
+def commit_during_fence(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a coordinator failed a commit because the transaction's epoch was being fenced."""
+    fits = symptom.thrown is not None and symptom.thrown.exception == "IllegalStateException"
+    return fits and _logged(run, "(?i)to prepare_?commit while it already a pending state prepare_?epoch_?fence")
+
+
+def unreadable_markers(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a broker cannot read a request, or the run stalls, and markers have failed."""
+    unread = symptom.code == "unreadable-request" and symptom.node.startswith("broker")
+    return (unread or symptom.kind == "stall") and _logged(run, "WRITE_TXN_MARKERS|WriteTxnMarkers")
+
+
+def group_log_unloadable(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether the run stalls, and a group coordinator could not load its log."""
+    return symptom.kind == "stall" and _logged(run, "IllegalStateException: Cannot (set|remove) the epoch")
+
+
+def replica_cannot_append(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a replica stays out of the ISR, and one has failed to append."""
+    fits = (symptom.kind, symptom.code) == ("stall", "replica-out-of-sync")
+    return fits and _logged(run, "UnexpectedAppendOffsetException")
 
 
 def first_batch_refused(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a batch with sequence 0 was refused and expired, so that the worker sent its records again."""
     expired = run.plan.scenario.workload.name == "produce" and any(each.errors for each in symptom.transactions)
-    return expired and logged(run, symptom, pattern=r": 0 \(incoming seq", signatures="duplicate|reordered")
+    return expired and symptom.cls in ("duplicate", "reordered") and _logged(run, r": 0 \(incoming seq")
 
 
 def verification_cleared(run: RunEvidence, symptom: Symptom) -> Shown:
@@ -137,7 +159,7 @@ def stale_coordinator(run: RunEvidence, symptom: Symptom) -> Shown:
     if not _wrong_state(symptom):
         return False
     cuts = {each.id for each in run.plan.faults if getattr(each.spec, "links", "") == "controllers"}
-    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.at < each.end + _NEAR_S}
+    during = {each.id for each in timeline.faults(run.events) if each.begin < symptom.last_at < each.end + _NEAR_S}
     nodes = {each.node for each in run.events.of(FaultTarget) if each.node and each.fault in cuts & during}
     return any(run.coordinated_by(each) & set(symptom.producers) for each in nodes)
 
@@ -149,21 +171,22 @@ def sent_again_in_new_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     """
     work, gap = run.plan.scenario.workload, r"Out of order sequence number for producer .* in partition \S+"
     of_workers = work.name == "produce" and clients.family(work.client) == "librdkafka"
-    for topic, signatures in {"input": "indeterminate: .* not in the ledger", "output": "duplicate$"}.items():
-        shown = logged(run, symptom, pattern=f"{gap}-{topic}-", signatures=signatures)
-        if shown and (topic == "input" or of_workers) and run.repeats_batch_in_new_epoch(f"-{topic}"):
-            return shown
-    return False
+    topic = (
+        "input" if symptom.code == "not-in-ledger" else "output" if symptom.cls == "duplicate" and of_workers else ""
+    )
+    return bool(topic) and _logged(run, f"{gap}-{topic}-") and run.repeats_batch_in_new_epoch(f"-{topic}")
 
 
 def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether an abort was fenced while the coordinator still had the state of the transaction before it."""
-    if symptom.signature != "a client fails at abort: PRODUCER_FENCED":
+    if not symptom.failed("abort", "PRODUCER_FENCED"):
         return False
     begun = min((each.begin for each in symptom.transactions), default=0)
     before = [each for each in run.states if each.producer in symptom.producers and each.at < begun]
     opened = any(
-        each.producer in symptom.producers and begun < each.at < symptom.at and not each.name.startswith("Complete")
+        each.producer in symptom.producers
+        and begun < each.at < symptom.last_at
+        and not each.name.startswith("Complete")
         for each in run.states
     )
     return not opened and any(each.name.startswith("Prepare") for each in before[-1:])
@@ -172,5 +195,5 @@ def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
 def expiry_in_abort(run: RunEvidence, symptom: Symptom) -> Shown:
     """Return whether a producer waits for an epoch after an abort that took long enough for a batch to expire."""
     timeout_s = run.plan.scenario.workload.message_timeout_ms / 1000
-    expired = any(not each.asked and symptom.at - each.begin > timeout_s for each in symptom.transactions)
-    return symptom.kind == "client" and expired and "from state INITIALIZING to state IN_TRANSACTION" in symptom.says
+    expired = any(not each.asked and symptom.last_at - each.begin > timeout_s for each in symptom.transactions)
+    return expired and symptom.met("from state INITIALIZING to state IN_TRANSACTION")

@@ -84,9 +84,10 @@ def add(hunt: Hunt, run: RunEvidence, chosen: list[str]) -> HuntRun:
         seed=run.plan.seed,
         ingredients=chosen,
         headline=run.results.headline,
+        verdict=run.results.verdict,
         signatures=list(found),
         novel=sorted(novel),
-        transactions=sum(each.begin < healed for each in run.transactions),
+        transactions=sum(each.begin < healed for each in run.transactions()),
         folder=run.folder.name,
     )
     hunt.runs.append(entry)

@@ -8,9 +8,10 @@ from pydantic import BaseModel, ConfigDict, Field, TypeAdapter
 from onceproof.harness.artifacts import versions
 from onceproof.harness.base import files
 from onceproof.harness.base.text import counted
+from onceproof.harness.migration import old_sentences
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2
 FILE = "hunt.json"
 Kind = Literal["new", "undecided", "known bug", "documented limit"]
 Name = Annotated[str, Field(pattern=r"^([a-z0-9][\w.-]*)?$")]  # in the hunt's folder
@@ -27,6 +28,7 @@ class HuntRun(_Model):
     - `seed`: its seed.
     - `ingredients`: what was drawn for it.
     - `headline`: its verdict in one line.
+    - `verdict`: its verdict in one word.
     - `signatures`: the results that it has shown.
     - `novel`: the ingredients that led to a combination that no earlier run had.
     - `transactions`: how many transactions its workers began before its last fault was healed.
@@ -36,6 +38,7 @@ class HuntRun(_Model):
     seed: int
     ingredients: list[str]
     headline: str
+    verdict: str = ""
     signatures: list[str]
     novel: list[str]
     transactions: int
@@ -62,7 +65,7 @@ class Triage(_Model):
 class HuntResult(_Model):
     """All that has one signature.
 
-    - `signature`: the name of a known bug or limit, or the symptom without its numbers.
+    - `signature`: the name of a known bug or limit, the class of a finding, or the codes of another symptom.
     - `kind`: what it is. `undecided` is a run that onceproof could not judge.
     - `says`: the symptom in its example.
     - `minutes`: how long the search had taken when it was first seen.
@@ -132,5 +135,20 @@ class Hunt(_Model):
 
 def read(folder: Path) -> Hunt:
     """Return the hunt in a folder. Raises BadInput when there is none, or a damaged one."""
-    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="`onceproof soak --hunt` writes it")
-    return documents.parse(folder / FILE, raw, TypeAdapter(Hunt))
+    path, missing = folder / FILE, "`onceproof soak --hunt` writes it"
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[old_sentences.HUNT_VERSION])
+    hunt = documents.parse(path, raw, TypeAdapter(Hunt))
+    return hunt if hunt.schema_version == SCHEMA_VERSION else _migrated(hunt)
+
+
+def _migrated(hunt: Hunt) -> Hunt:
+    """Give an old hunt today's signatures. Of results that now have the same one, the first stays the example."""
+    old, hunt.results, hunt.schema_version = hunt.results, {}, SCHEMA_VERSION
+    for run in hunt.runs:
+        run.verdict = old_sentences.verdict(run.headline)
+        run.signatures = list(dict.fromkeys(map(old_sentences.signature, run.signatures)))
+    for result in old.values():
+        result.signature = old_sentences.signature(result.signature)
+        if (first := hunt.results.setdefault(result.signature, result)) is not result:
+            first.runs += result.runs
+    return hunt

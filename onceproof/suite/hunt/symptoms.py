@@ -8,157 +8,229 @@ undecided   onceproof has failed, or could not judge all of the run
 """
 
 import re
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from math import inf
 from typing import Any, Literal
 
 from onceproof.harness.cluster import topology
+from onceproof.harness.judge import recorded_failures
 from onceproof.harness.record import own_errors
 from onceproof.harness.record.events import ClientFailed, Died, NodeExited, Stalled
-from onceproof.harness.record.results import Finding
+from onceproof.harness.record.results import Finding, Reason
 from onceproof.report import timeline
 from onceproof.suite.hunt.evidence import FENCING_EPOCH, RunEvidence
+from onceproof.suite.hunt.node_errors import NodeError
 
 _OF_PRODUCER = ("init-transactions", "begin", "produce", "flush", "send-offsets", "commit", "abort")
 _FENCED = re.compile("FENCED|PRODUCER_EPOCH")
 _UNREADABLE = ("UnsupportedVersionException", "InvalidRequestException")
-_WAIT = re.compile(r"waited [\d.]+ s for (.*?)(?: \(the last progress.*?\))?(?:;|$)")
+# What cannot be judged while a transaction is open, or a replica is behind.
+_OF_STANDSTILL = ("lso-behind", "inputs-undecided", "replica-out-of-sync")
 _CLOCKS_S, _SHUTDOWN_S = 0.3, 30.0
+_TEXT_MAX, _SIGNED_MAX = 200, 130
 
 
 @dataclass(frozen=True, kw_only=True)
 class Symptom:
     """One thing that went wrong.
 
-    `transactions` are those that it concerns, `producers` their producer ids, and `cause` the name of the cause that
-    the verdict gives it. Each is empty if it is not known. `expect` has the keys of `[expect]` for its scenario.
-    `at` is the time at which a client gave up.
+    - `code`: the class of a finding, the code of a reason, `client-error`, `request-failed` (a broker's exception has
+      reached a client), `node-exit` or `unreadable-request`.
+    - `signature`: its code with what else tells it from others. It is stored, and never taken apart.
+    - `partitions`, `transactions`, `producers`, `node`: those that it concerns; empty if they are not known.
+    - `first_at`, `last_at`: when it began and was last seen, in seconds since the run's start; infinite if not known.
+    - `cause`: the name of the cause that the verdict gives it.
+    - `errors`: what a client has met, up to the error with which it gave up.
+    - `thrown`: the broker's exception behind these.
+    - `expect`: the keys of `[expect]` for its scenario.
     """
 
     kind: Literal["finding", "stall", "client", "node", "undecided"]
+    code: str
     signature: str
     says: str
+    partitions: Collection[tuple[str, int]] = ()
     transactions: tuple[timeline.Transaction, ...] = ()
     producers: Collection[int] = ()
+    node: str = ""
+    first_at: float = -inf
+    last_at: float = inf
     cause: str = ""
-    at: float = inf
+    errors: Sequence[ClientFailed | Died] = ()
+    thrown: NodeError | None = None
     expect: Mapping[str, Any] = field(default_factory=dict)
+
+    @property
+    def cls(self) -> str:
+        """Its class of anomaly; empty if it is no finding."""
+        return self.code if self.kind == "finding" else ""
+
+    def failed(self, call: str, code: str) -> bool:
+        """Return whether a client gave up in this call with this error, and no broker threw an exception."""
+        return self.code == "client-error" and any((each.call, each.code) == (call, code) for each in self.errors[-1:])
+
+    def met(self, pattern: str) -> bool:
+        """Return whether a client has met an error with this pattern, in the words of its library or of Kafka."""
+        texts = [text for each in self.errors for text in (each.code, each.text[:_TEXT_MAX])]
+        return any(re.search(pattern, text) for text in (*texts, str(self.thrown or "")))
 
 
 def of(run: RunEvidence) -> list[Symptom]:
     """Return the symptoms of a run."""
-    findings = [_of_sample(run, each, sample) for each in run.results.findings for sample in each.samples or [{}]]
-    found = [*findings, *(list(_exits(run)) or _stalls(run))]
+    found = [*_findings(run), *(list(_exits(run)) or _stalls(run))]
     return [*found, *_undecided(run, found), *_unreadable(run), *_client_errors(run)]
 
 
-def _of_sample(run: RunEvidence, finding: Finding, sample: Mapping[str, Any]) -> Symptom:
-    known = timeline.by_name(run.transactions)
-    named = tuple(known[name] for name in dict.fromkeys(timeline.named_by(sample)) if name in known)
+def _findings(run: RunEvidence) -> list[Symptom]:
+    samples = [(each, sample) for each in run.results.findings for sample in each.samples or [{}]]
+    names = {name for _, sample in samples for name in timeline.named_by(sample)}
+    every = run.transactions() if names else ()
+    known = timeline.by_name(each for each in every if (each.source, each.incarnation, each.number) in names)
+    return [
+        _of_sample(run, each, sample, [known[n] for n in dict.fromkeys(timeline.named_by(sample)) if n in known])
+        for each, sample in samples
+    ]
+
+
+def _of_sample(
+    run: RunEvidence, finding: Finding, sample: Mapping[str, Any], named: Sequence[timeline.Transaction]
+) -> Symptom:
     producers = {each for one in named for each in run.producers_of(one.source, one)}
     where = f", as at {sample['topic']}/{sample['partition']} offset {sample['offset']}" if "offset" in sample else ""
     return Symptom(
         kind="finding",
+        code=finding.cls,
         signature=finding.cls,
         says=finding.line + where,
-        transactions=named,
+        partitions=[(sample["topic"], sample["partition"])] if where else [],
+        transactions=tuple(named),
         producers=producers if sample.get("producer_id") is None else {sample["producer_id"]},
+        first_at=min((each.begin for each in named), default=-inf),
+        last_at=max((each.end for each in named), default=inf),
         cause=finding.cause.name if finding.cause else "",
         expect={"verdict": "invalid"},
     )
 
 
+def _of_reason(run: RunEvidence, reason: Reason) -> Symptom:
+    return Symptom(
+        kind="undecided",
+        code=reason.code,
+        signature=": ".join(filter(None, (reason.kind, reason.code))),
+        says=reason.line,
+        partitions=reason.partitions,
+        first_at=-inf if reason.first_at is None else reason.first_at - run.start,
+        last_at=inf if reason.last_at is None else reason.last_at - run.start,
+    )
+
+
+def _is_stall(reason: Reason) -> bool:
+    return reason.kind == "stalled" or reason.code == "brokers-not-registered"
+
+
 def _stalls(run: RunEvidence) -> Iterator[Symptom]:
-    """Yield the first stall, from which the others follow."""
-    reasons = [each.reason for each in run.events.of(Stalled)]
-    reasons += [each.says for each in run.results.reasons if each.kind == "stalled" or "after the heal" in each.says]
-    for says in reasons[:1]:
-        yield Symptom(
+    """Yield the first stall, with the partitions of the others, which follow from it."""
+    reasons = [*recorded_failures.reasons(run.events, Stalled), *filter(_is_stall, run.results.reasons)]
+    for first in reasons[:1]:
+        yield replace(
+            _of_reason(run, replace(first, kind="stalled")),
             kind="stall",
-            signature=f"stalled: {_general(says)}",
-            says="; ".join(dict.fromkeys(reasons)),
+            says="; ".join(dict.fromkeys(each.says for each in reasons)),
+            partitions=sorted({place for each in reasons for place in each.partitions}),
             expect={"verdict": "stalled"},
         )
 
 
+def _of_node(code: str, node: str, why: object, *, at: float, says: str) -> Symptom:
+    signature = f"{code}: {node[:-1]} {why}"
+    return Symptom(kind="node", code=code, signature=signature, says=says, node=node, first_at=at, last_at=at)
+
+
 def _exits(run: RunEvidence) -> Iterator[Symptom]:
     for event in (each for each in run.events.of(NodeExited) if each.node in topology.NODES):
-        recent = (each for each in reversed(run.errors) if 0 < event.at - run.start - each.at < _SHUTDOWN_S)
+        at = event.at - run.start
+        recent = (each for each in reversed(run.errors) if 0 < at - each.at < _SHUTDOWN_S)
         last = next((each for each in recent if each.node == event.node and each.frame), None)
-        why = last.exception if last else f"status {event.code}"
         says = f"{event.node} exited with status {event.code}, and no fault caused it" + (f"; {last}" if last else "")
-        yield Symptom(kind="node", signature=f"a {event.node[:-1]} exits: {why}", says=says)
+        yield _of_node("node-exit", event.node, last.exception if last else event.code, at=at, says=says)
 
 
 def _unreadable(run: RunEvidence) -> Iterator[Symptom]:
     for each in {each.text: each for each in run.errors if each.exception in _UNREADABLE}.values():
-        yield Symptom(kind="node", signature=f"a {each.node[:-1]} logs {each.exception}", says=str(each))
+        yield _of_node("unreadable-request", each.node, each.exception, at=each.at, says=str(each))
 
 
 def _undecided(run: RunEvidence, found: list[Symptom]) -> Iterator[Symptom]:
-    """Yield the first reason for `unknown` that does not follow from what was found."""
-    if any(each.kind == "node" for each in found):
-        return
-    stalls = " ".join(each.says for each in found if each.kind == "stall")
-    hung = any(each.signature == "hung-transaction" for each in found)  # what is behind it cannot be read
-    follow = ("vacuous", "indeterminate") if hung or stalls else ("vacuous",)
-    for reason in [each for each in run.results.reasons if each.kind not in follow and each.says not in stalls][:1]:
-        yield Symptom(kind="undecided", signature=f"{reason.kind}: {_general(reason.says)}", says=reason.line)
+    """Yield the reasons for `unknown` that do not follow from what was found.
+
+    A stall, a hung transaction or an exit explains what a standstill leaves undecided. An exit also explains itself and
+    the failures that the run has recorded since.
+    """
+    exited = min((each.first_at for each in found if each.kind == "node"), default=inf) + run.start
+    stands = exited < inf or any(each.kind == "stall" or each.cls == "hung-transaction" for each in found)
+    for reason in run.results.reasons:
+        of_exit = exited < inf and (reason.code in ("node-exit", "not-at-rest") or (reason.last_at or 0) > exited)
+        if not (reason.kind == "vacuous" or _is_stall(reason) or of_exit or (stands and reason.code in _OF_STANDSTILL)):
+            yield _of_reason(run, reason)
 
 
 def _client_errors(run: RunEvidence) -> Iterator[Symptom]:
     for died in run.events.of(Died):
         if died.call not in _OF_PRODUCER and not died.fatal:
             continue
-        own = [each for each in run.transactions if (each.source, each.incarnation) == died.process]
-        before = run.events.of(ClientFailed, process=died.process, transaction=own[-1].number) if own else []
-        errors = [each for each in (*before, died) if each.code != own_errors.ABORTED_ON_PURPOSE]
-        fenced = any(_FENCED.search(each.code) or _renewed(run, died, own, each.code) for each in errors)
-        if not _has_a_reason(run, died, own, fenced=fenced):
-            said = "; then ".join(dict.fromkeys(f"{each}: {each.text[:200]}" for each in errors))
-            # The Java client has one class for all answers that it does not expect, and repeats it at the abort.
-            what = f": {_general(died.text)}" if died.code == "KafkaException" else f" at {died.call}: {died.code}"
-            signature, client = f"a client fails{what}", f"={died.source}-{died.incarnation},"
-            if thrown := next((each for each in run.errors if client in each.message and each.frame), None):
-                signature, said = (
-                    f"a broker fails a request: {thrown.exception} in {thrown.method}",
-                    f"{said}; {thrown}",
-                )
-            yield Symptom(
-                kind="client",
-                signature=signature,
-                says=f"{died.source} cannot go on at {died.at - run.start:.2f} s: {said}",
-                at=died.at - run.start,
-                transactions=tuple(own[-1:]),
-                producers=run.producers_of(died.source, *own[-1:]),
-                expect={"client_error": {"call": died.call, "code": died.code, "fatal": died.fatal}},
-            )
+        last = run.last_transactions.get(died.process)
+        before = run.events.of(ClientFailed, process=died.process, transaction=last.number) if last else []
+        met: list[ClientFailed | Died] = [*before, died]
+        errors = [each for each in met if each.code != own_errors.ABORTED_ON_PURPOSE]
+        fenced = any(_FENCED.search(each.code) or _renewed(run, died, last, each.code) for each in errors)
+        if not _has_a_reason(run, died, last, fenced=fenced):
+            yield _of_client(run, died, errors, (last,) if last else ())
 
 
-def _renewed(run: RunEvidence, died: Died, own: list[timeline.Transaction], code: str) -> bool:
+def _of_client(
+    run: RunEvidence, died: Died, errors: list[ClientFailed | Died], last: tuple[timeline.Transaction, ...]
+) -> Symptom:
+    said, at = "; then ".join(dict.fromkeys(f"{each}: {each.text[:_TEXT_MAX]}" for each in errors)), died.at - run.start
+    client = f"={died.source}-{died.incarnation},"
+    if thrown := next((each for each in run.errors if client in each.message and each.frame), None):
+        code, what, said = "request-failed", f"{thrown.exception} {thrown.method}", f"{said}; {thrown}"
+    elif died.code == "KafkaException":  # the Java client's one class for all answers that it does not expect
+        text = re.sub(r"\S*\d\S*", "N", died.text)[:_SIGNED_MAX].rstrip(".")
+        code, what = "client-error", f"{died.code} {text}"
+    else:
+        code, what = "client-error", f"{died.call} {died.code}"
+    return Symptom(
+        kind="client",
+        code=code,
+        signature=f"{code}: {what}",
+        says=f"{died.source} cannot go on at {at:.2f} s: {said}",
+        transactions=last,
+        producers=run.producers_of(died.source, *last),
+        first_at=min((each.begin for each in last), default=at),
+        last_at=at,
+        errors=errors,
+        thrown=thrown,
+        expect={"client_error": {"call": died.call, "code": died.code, "fatal": died.fatal}},
+    )
+
+
+def _renewed(run: RunEvidence, died: Died, last: timeline.Transaction | None, code: str) -> bool:
     """Return whether an error tells of a fence at the last epoch, which takes the producer id away."""
-    if "PRODUCER_ID_MAPPING" not in code or not own:
+    if "PRODUCER_ID_MAPPING" not in code or last is None:
         return False
-    producers = run.producers_of(died.source, own[-1])
+    producers = run.producers_of(died.source, last)
     fences = (each for each in run.states if (each.name, each.epoch) == ("PrepareAbort", FENCING_EPOCH))
-    return any(each.producer in producers and own[-1].begin < each.at < died.at - run.start for each in fences)
+    return any(each.producer in producers and last.begin < each.at < died.at - run.start for each in fences)
 
 
-def _has_a_reason(run: RunEvidence, died: Died, own: list[timeline.Transaction], *, fenced: bool) -> bool:
+def _has_a_reason(run: RunEvidence, died: Died, last: timeline.Transaction | None, *, fenced: bool) -> bool:
     """Return whether a worker gave up a call under a fault, or was fenced by a time-out or by an InitProducerId."""
     at, work = died.at - run.start, run.plan.scenario.workload
-    began = own[-1].begin if own else 0.0
+    began = last.begin if last else 0.0
     if died.code == own_errors.NEVER_RETURNED:
         return any(each.begin < at and began < each.end + 1 for each in timeline.faults(run.events))
-    expired = bool(own) and at - began > work.transaction_timeout_ms / 1000 - _CLOCKS_S
+    expired = last is not None and at - began > work.transaction_timeout_ms / 1000 - _CLOCKS_S
     late = (each for each in run.late if each.fault.api == "InitProducerId" and each.sender == died.source)
     succeeded = work.name == "copy-per-partition" or any(each.arrived < at for each in late)
     return fenced and (expired or succeeded)
-
-
-def _general(says: str) -> str:
-    """Return what a message is about, without the names and numbers of one run."""
-    if wait := _WAIT.search(says):
-        return f"waited for {wait[1]}" if wait[1] == "lag 0" else f"waited for {_general(wait[1])}"
-    return re.sub(r"\S*\d\S*", "N", says)[:130].rstrip(".")

@@ -46,7 +46,7 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
     found = Triage(repeats=done.original.says)
     if play.last_failure is None:
         return found
-    file = runner.folder / f"{re.sub('[^a-z0-9]+', '-', result.signature.lower())[:80]}.toml"
+    file = runner.folder / _file_name(result.signature)
     sighting = known.sightings(RunEvidence(play.last_failure))[result.signature]
     expect = {"commit_under_fault": False, **sighting.symptom.expect}
     certificate.write(done, seed=seed, scenario_file=file, certificate_file=file.with_suffix(".json"), expect=expect)
@@ -62,6 +62,10 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
     else:
         found.previous = "its plan upgrades from that release"
     return found
+
+
+def _file_name(name: str) -> str:
+    return f"{re.sub('[^a-z0-9]+', '-', name.lower())[:80]}.toml"
 
 
 def compare(found: Triage, trials: Trials, shown: Trials, play: replay.Play, end: float) -> None:

@@ -59,7 +59,7 @@ def write(hunt: Hunt, folder: Path) -> Path:
         hunt=hunt,
         onceproof=version("onceproof"),
         style=pages.text("style.css"),
-        verdicts=Counter(each.headline.partition(":")[0] for each in hunt.runs),
+        verdicts=Counter(each.verdict for each in hunt.runs),
         summary=Table(HEADS, summary).html(),
         sections=[_section(hunt, each, folder) for each in _ordered(hunt)],
         ingredients=Table(("kind", "ingredients (runs)"), [(k, "; ".join(v)) for k, v in slots.items()]).html(),
