@@ -111,8 +111,8 @@ def peak(pid: int, *what: Look) -> Iterator[list[float]]:
         watcher.join()
 
 
-def run(command: Sequence[str], *what: Look) -> tuple[str, float, list[float]]:
-    """Run a command and return its output, its seconds, and peaks as `peak` does. Raises HarnessError if it fails."""
+def run(command: Sequence[str], *what: Look, status: int = 0) -> tuple[str, float, list[float]]:
+    """Return a command's output, its seconds, and peaks as `peak` does. Raises HarnessError for another `status`."""
     started = time.monotonic()
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         with peak(process.pid, *what) as highest:
@@ -124,7 +124,7 @@ def run(command: Sequence[str], *what: Look) -> tuple[str, float, list[float]]:
                     raise HarnessError(f"{Path(command[0]).name}: did not end within {_DEADLINE_S} s") from None
                 raise
         seconds = time.monotonic() - started
-    if process.returncode:
+    if process.returncode != status:
         raise HarnessError(f"{Path(command[0]).name} ended with exit status {process.returncode}: {complaint[-300:]}")
     return said, seconds, highest
 

@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass
 from importlib.metadata import version
+from pathlib import Path
 
 from confluent_kafka import Producer
 
@@ -71,14 +72,19 @@ def reconcile(*, records: int, rounds: int, progress: Progress, keep: bool) -> l
             progress.phase(f"measure {records:,} records of {codec.format}")
             options = ["--format", "avro", "--schema-registry", registry.url] if codec.registry else []
             stock = [needed, bootstrap, *topics, *([_SCHEMA] if codec.registry else [])]
-            turns = [(_ours(bootstrap, topics, options, records), _stock(stock, records)) for _ in range(rounds)]
+            turns = [(timed(bootstrap, topics, options, records), _stock(stock, records)) for _ in range(rounds)]
             ours, theirs = map(statistics.median, zip(*turns, strict=True))
             found.append(Compared(format=codec.format, records=records, ours=ours, stock=theirs))
         return found
 
 
-def fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | None, progress: Progress) -> None:
-    """Write the orders into those of the topics that do not have them all. `first` is the value of the first one."""
+def fill(
+    cluster: Cluster, topics: Sequence[str], records: int, first: bytes | None, progress: Progress, *, without: int = -1
+) -> None:
+    """Write the orders into those of the topics that do not have them all, but for the one of the number `without`.
+
+    `first` is the value of the first one.
+    """
     assert first is not None
     admin, (before, _, after) = cluster.patient_admin, first.partition((_ID % 0).encode())
     producer = Producer({**cluster.connection(topology.OBSERVER_LANE).librdkafka(), "enable.idempotence": True})
@@ -90,7 +96,7 @@ def fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | N
         if sum(ends.values()) < records:
             progress.phase(f"fill {topic}")
         for (_, partition), end in ends.items():  # an interrupted filling goes on where it has ended
-            for some in _parts(range(partition + end * _PARTITIONS, records, _PARTITIONS)):
+            for some in _parts([each for each in range(partition, records, _PARTITIONS) if each != without][end:]):
                 for number in some:
                     key = (_ID % number).encode()
                     producer.produce(topic, before + key + after, key, partition)
@@ -98,17 +104,20 @@ def fill(cluster: Cluster, topics: Sequence[str], records: int, first: bytes | N
                     raise HarnessError(f"{topic}: records were not acknowledged within {_FLUSH_DEADLINE_S:g} s")
 
 
-def _parts(numbers: range) -> Iterator[range]:
+def _parts(numbers: Sequence[int]) -> Iterator[Sequence[int]]:
     return (numbers[first : first + _AT_ONCE] for first in range(0, len(numbers), _AT_ONCE))
 
 
-def _ours(bootstrap: str, topics: Sequence[str], options: Sequence[str], records: int) -> float:
+def timed(bootstrap: str, topics: Sequence[str], options: Sequence[str], records: int, *, lost: int = 0) -> float:
+    """Return the seconds of the command. Raises HarnessError unless so many of these inputs are `lost`."""
     command = [sys.executable, "-P", "-m", "onceproof.cli.main", "reconcile", "--bootstrap", bootstrap, *options]
     with tempfile.TemporaryDirectory() as runs:
         described = ["--input", topics[0], "--output", topics[1], "--id", "json: $.id", "--runs", runs]
-        said, seconds, _ = baselines.run([*command, *described])
-    if f"{records:,} inputs, {records:,} outputs" not in said:
-        raise HarnessError(f"reconcile did not compare {records:,} records: {said[:300]}")
+        _, seconds, _ = baselines.run([*command, *described, "--json", f"{runs}/found.json"], status=int(lost > 0))
+        [balance] = json.loads(Path(runs, "found.json").read_text())["balances"]
+    found = {row: count for row, count in balance["inputs"].items() if count}
+    if found != {"matched": records - lost} | ({"lost": lost} if lost else {}):
+        raise HarnessError(f"reconcile was to find {records:,} inputs, of which {lost} are lost, and found {found}")
     return seconds
 
 

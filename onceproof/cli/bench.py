@@ -18,7 +18,7 @@ def add(subcommands: Any) -> None:
     bench = subcommands.add_parser(
         "bench", help="measure verdicts, reconciliations, the request proxy, copies, or transactions"
     )
-    bench.add_argument("what", choices=["verify", "reconcile", "increments", "wire", "transactions", "copy"])
+    bench.add_argument("what", choices=["verify", "reconcile", "loss", "increments", "wire", "transactions", "copy"])
     bench.add_argument(
         "--records",
         type=values.records,
@@ -36,8 +36,8 @@ def add(subcommands: Any) -> None:
         "--rounds",
         type=values.positive,
         metavar="N",
-        help="measurements of each reader of verify and reconcile and of increments, or pairs of copy and of each cell "
-        "of transactions, at least 6 (default: 3; copy and transactions: 9)",
+        help="measurements of each reader of verify and reconcile, of loss and of increments, or pairs of copy and of "
+        "each cell of transactions, at least 6 (default: 3; copy and transactions: 9)",
     )
     bench.add_argument(
         "--runs", type=Path, default=Path("runs/bench"), help="parent of the runs' folders (default: runs/bench)"
@@ -65,7 +65,7 @@ def add(subcommands: Any) -> None:
     bench.add_argument(
         "--keep",
         action="store_true",
-        help="keep the cluster of verify or reconcile with its filled topics, which the next benchmark then uses",
+        help="keep the cluster of verify, reconcile or loss with its filled topics, for the next benchmark",
     )
     bench.add_argument(
         "--no-tenth", action="store_true", help="do not let verify measure a tenth of the records, for the growth"
@@ -90,6 +90,8 @@ def command(options: argparse.Namespace) -> int:
     options.rounds = options.rounds or 3
     if options.what == "reconcile":
         return _reconcile(options)
+    if options.what == "loss":
+        return _loss(options)
     if options.what == "increments":
         return _increments(options)
     if options.what == "wire":
@@ -132,6 +134,16 @@ def _reconcile(options: argparse.Namespace) -> int:
     commands.say(reconcile.table(found))
     held = all(each.ratio <= reconcile.AT_MOST for each in found)
     return commands.AS_EXPECTED if held else commands.NOT_AS_EXPECTED
+
+
+def _loss(options: argparse.Namespace) -> int:
+    """Measure `reconcile` without a loss and with one, and print their table."""
+    from onceproof.bench import one_loss
+
+    with Progress(quiet=options.quiet) as progress:
+        found = one_loss.measure(records=options.records, rounds=options.rounds, progress=progress, keep=options.keep)
+    commands.say(one_loss.table(found))
+    return commands.AS_EXPECTED if found.ratio <= one_loss.AT_MOST else commands.NOT_AS_EXPECTED
 
 
 def _increments(options: argparse.Namespace) -> int:
