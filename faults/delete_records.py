@@ -56,7 +56,7 @@ class DeleteRecordsSpec(FaultSpec):
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Refuse an application that commits no offsets."""
-        without_offsets = app and pipeline.claim.position == "none"
+        without_offsets = app and not pipeline.claim.records_progress
         return f"name: {self.name}: needs the offsets that a group commits" if without_offsets else ""
 
 

@@ -118,7 +118,7 @@ def _until_given_up(recovery: Recovery, most_s: float) -> float:
     """
     began, everyone = time.monotonic(), set(recovery.context.workers.incarnations.workers)
     claim = recovery.context.names.pipeline.claim
-    has_commits = claim.transactional or claim.position != "none"
+    has_commits = claim.transactional or claim.records_progress
 
     def given_up() -> bool:
         commits = (each for each in recovery.of(Outcome) if each.type == "ok" and each.at > began + _IN_FLIGHT_S)

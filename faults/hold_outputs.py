@@ -146,7 +146,7 @@ def _await_commit(recovery: Recovery, deadline_s: float) -> None:
     links = topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
     wire(context).rule(rule, links=links, action="keep-response", api="OffsetCommit", requests=0)
     recovery.undos.append(partial(wire(context).release, rule))
-    if context.names.pipeline.claim.position == "group":
+    if context.names.pipeline.claim.commits_by_consumer:
         recovery.wait(RequestDropped, lambda each: each.fault == rule, deadline_s)
     else:
         recovery.wait(Outcome, lambda each: each.type == "ok" and each.at > now, deadline_s)

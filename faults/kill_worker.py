@@ -77,7 +77,7 @@ class KillWorker:
         context.aborted.wait(fault.spec.after_s)
         pipeline = context.names.pipeline
         aimed = context.plan.scenario.app is not None and not (pipeline.claim.transactional or fault.spec.after_s)
-        if aimed and (pipeline.topics or pipeline.claim.position == "group"):
+        if aimed and (pipeline.topics or pipeline.claim.commits_by_consumer):
             _kill_at(context, fault.id, worker, "Produce" if pipeline.topics else "OffsetCommit")
         else:
             context.workers.kill(worker)

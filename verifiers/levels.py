@@ -12,6 +12,7 @@ A class is proved only if the description would have exposed it: a check's `limi
 from collections.abc import Mapping, Sequence
 
 from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.workload import Claim
 from onceproof.harness.record.results import CheckResult
 from onceproof.verifiers.evidence.check import ALLOWED
 
@@ -48,13 +49,6 @@ _OF_TABLES = {
     "offset-divergence": PRESENCE,
     "unprotected": PRESENCE,
 }
-# What an application commits without a transaction names no process, and of several steps only the offsets of the first
-# one are read.
-_OF_POSITIONS: Mapping[str, tuple[str, ...]] = {
-    "transactional": ("zombie-write", "offset-divergence", "unprotected"),
-    "group": ("zombie-write",),
-    "none": ("zombie-write",),
-}
 _BY_MODEL = ("lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess")
 
 
@@ -66,9 +60,20 @@ def by_class(pipeline: Pipeline, checks: Sequence[CheckResult]) -> dict[str, str
         found |= {cls: PRESENCE if pipeline.judged else how for cls, how in _OF_TABLES.items() if found[cls] == PROVED}
     limited = {cls for check in checks for limit in check.limits for cls in limit.classes}
     if not pipeline.expectation.identity:
-        limited |= set(_OF_POSITIONS.get(pipeline.claim.position, ()))
+        limited |= _hidden_by(pipeline.claim)
     found |= {cls: PRESENCE for cls in limited if found.get(cls) in (PROVED, MODEL)}
     return found | dict.fromkeys(ALLOWED[pipeline.guarantee], "allowed")
+
+
+def _hidden_by(claim: Claim) -> set[str]:
+    """Return the classes that cannot be ruled out, since offsets are not in the transaction of their outputs.
+
+    What is committed without a transaction names no process, and of several steps only the first one's offsets are
+    read.
+    """
+    if claim.commits_in_steps:
+        return {"zombie-write", "offset-divergence", "unprotected"}
+    return {"zombie-write"} if claim.commits_by_consumer or not claim.records_progress else set()
 
 
 def _how(cls: str, needed: tuple[str, ...], pipeline: Pipeline, judged: set[str]) -> str:

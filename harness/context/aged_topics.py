@@ -20,7 +20,7 @@ def cleaned(context: FaultContext) -> list[str]:
     pipeline, claim = context.names.pipeline, context.names.pipeline.claim
     return [
         *map(pipeline.location, compacted(context.plan, pipeline)),
-        *[OFFSETS] * (claim.position not in ("database", "none")),
+        *[OFFSETS] * claim.commits_offsets,
         *[COORDINATORS] * (claim.transactional and pipeline.wiring.transactional and bool(pipeline.topics)),
     ]
 
@@ -30,7 +30,7 @@ def cut(plan: Plan, pipeline: Pipeline) -> list[str]:
 
     A compacted one is left out, and so is one whose records a fault deletes.
     """
-    if "retention" not in plan.scenario.cluster.aged or pipeline.claim.position in ("database", "none"):
+    if "retention" not in plan.scenario.cluster.aged or not pipeline.claim.commits_offsets:
         return []
     deleted = {each.traits.topic for each in plan.faults if each.traits.deletes_records}
     spared = {*deleted, *compacted(plan, pipeline), *(each.name for each in pipeline.sources if not each.tracked)}

@@ -86,7 +86,7 @@ class Instances(WorkerSet):
             named=topics.named,
             failed=self.failures.crashes.append,
             transactional=self._pipeline.claim.transactional,
-            commits=self._pipeline.claim.position != "none",
+            commits=self._pipeline.claim.records_progress,
             produces=bool(self._pipeline.topics),
         )
         self._given = copy.copy(self._names)  # a run may learn another group than the one that it hands out

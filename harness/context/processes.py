@@ -70,6 +70,7 @@ class Processes:
     ) -> None:
         """Prepare the processes of a run without starting them. `folder` is the run folder."""
         self.plan, self._cluster, self._names, self._history, self._folder = plan, cluster, names, history, folder
+        self.database = databases.url(plan, cluster, folder)
         self._programs, self.pipeline = programs, names.pipeline
         self.schema_registry = ""
         self.replay: Replay | None = None
@@ -187,7 +188,7 @@ class Processes:
     def _sources(self) -> list[dict[str, Any]]:
         """Return the configuration of each source for the generator."""
         sources = load_settings.of_sources(self.plan.scenario, self.pipeline, self.plan.seed)
-        database, replay = databases.url(self.plan, self._cluster, self._folder), self.replay
+        database, replay = self.database, self.replay
         for source in sources:
             source["path"] = str(app.inputs_in(self._folder.resolve() / "state") / source["name"])
             source["url"] = database if source["url"] == OF_THE_RUN else source["url"]

@@ -183,7 +183,7 @@ class RecoveryWatch:
             return f"no commit for the input partitions {', '.join(map(str, still))}" if still else ""
 
         def patience_s() -> float:
-            tracker, commits = context.workers.tracker, context.names.pipeline.claim.position != "none"
+            tracker, commits = context.workers.tracker, context.names.pipeline.claim.records_progress
             return self.patience_s + (tracker.profile.offset_commit_wait_s if tracker and commits else 0)
 
         try:
@@ -221,7 +221,7 @@ class _Offsets:
         self._context, self._caught_up = context, caught_up
         pipeline = context.names.pipeline
         firsts = {topic: first for stage in pipeline.stages for topic, first in pipeline.reads(stage).items()}
-        inputs = () if pipeline.claim.position == "none" else pipeline.partitions(*pipeline.input_topics)
+        inputs = pipeline.partitions(*pipeline.input_topics) if pipeline.claim.records_progress else ()
         self._indexes = {(topic, number): firsts[topic] + number for topic, number in inputs if topic in firsts}
         self._wanted: dict[Partition, int] | None = None if self._indexes else {}
         self._asked_at = self._lag_asked_at = time.monotonic()

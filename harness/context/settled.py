@@ -1,11 +1,12 @@
 """Queries that show whether a run has come to rest: consumer lag, last stable offsets and in-sync replicas."""
 
 from onceproof.harness.base.deadlines import coded, until_none
-from onceproof.harness.cluster import protocols, topology
+from onceproof.harness.cluster import input_progress, protocols, topology
 from onceproof.harness.cluster.described import INTERNAL_TOPICS, Partition
-from onceproof.harness.cluster.remaining import remaining
+from onceproof.harness.cluster.input_progress.protocol import Reader
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.pipeline import Stage
+from onceproof.harness.record.progress_ranges import first_offsets
 
 
 def judged(context: FaultContext) -> list[Partition]:
@@ -14,38 +15,44 @@ def judged(context: FaultContext) -> list[Partition]:
 
 
 def lag(context: FaultContext, only: str | None = None) -> int:
-    """Return the consumer lag of all groups of workers, or of those that read the topic `only`, in offsets."""
+    """Return the lag of all stages, or of those that read the topic `only`, in offsets."""
     return sum(lags(context, only).values())
 
 
-def lags(context: FaultContext, only: str | None = None) -> dict[Partition, int]:
-    """Return the consumer lag of each partition that has any, as for `lag`.
-
-    A partition without a committed offset counts from its log start offset. A partition counts only if a consumer would
-    still receive a record of it, since a topic that is written in transactions ends with markers.
-    """
-    behind = uncommitted(context, only)
-    remains = remaining(context.cluster.connection(topology.OBSERVER_LANE), behind) if behind else set()
-    return {each: end - position for each, (position, end) in behind.items() if each in remains}
-
-
-def uncommitted(context: FaultContext, only: str | None = None) -> dict[Partition, tuple[int, int]]:
-    """Return the committed offset and the end of each partition in which they differ, if only by markers."""
-    return {each: (position, end) for each, (position, end) in positions(context, only).items() if position < end}
-
-
-def positions(context: FaultContext, only: str | None = None) -> dict[Partition, tuple[int, int]]:
-    """Return the committed offset and the end of each partition that the workers read, or of the topic `only`."""
-    admin, pipeline = context.cluster.admin, context.names.pipeline
-    found: dict[Partition, tuple[int, int]] = {}
-    for stage in pipeline.stages:
-        group = stage.group
-        partitions = [each for each in _read_by(context, stage) if only in (None, each[0])]
-        ends = admin.offsets(partitions, "latest", "read_uncommitted")
-        starts = admin.offsets(partitions, "earliest", "read_uncommitted")
-        committed = admin.group_offsets(group)
-        found |= {each: (max(starts[each], committed.get(each, (0, ""))[0]), ends[each]) for each in partitions}
+def lags(context: FaultContext, only: str | None = None, *, exact: bool = True) -> dict[Partition, int]:
+    """Return the lag of each partition that has any, as for `lag`; `exact` is as for `InputProgress.lag`."""
+    claim, found = context.names.pipeline.claim, dict[Partition, int]()
+    for reader in _readers(context, only):
+        found |= input_progress.of(claim, reader).lag(exact=exact)
     return found
+
+
+def positions(context: FaultContext) -> dict[Partition, tuple[int, int]]:
+    """Return the first pending offset and the end of each partition that the workers read."""
+    admin, found = context.cluster.admin, dict[Partition, tuple[int, int]]()
+    for reader in _readers(context, None):
+        ends = admin.offsets(reader.partitions, "latest", "read_uncommitted")
+        starts = admin.offsets(reader.partitions, "earliest", "read_uncommitted")
+        pending = first_offsets(
+            input_progress.of(context.names.pipeline.claim, reader).ranges(), "processed", "rejected"
+        )
+        found |= {each: (max(starts[each], pending.get(each, 0)), ends[each]) for each in reader.partitions}
+    return found
+
+
+def _readers(context: FaultContext, only: str | None) -> list[Reader]:
+    readers = (
+        Reader(
+            admin=context.cluster.admin,
+            connection=context.cluster.connection(topology.OBSERVER_LANE),
+            group=stage.group,
+            partitions=[each for each in _read_by(context, stage) if only in (None, each[0])],
+            database=context.workers.processes.database,
+            table=context.names.table("positions"),
+        )
+        for stage in context.names.pipeline.stages
+    )
+    return [each for each in readers if each.partitions]
 
 
 def _read_by(context: FaultContext, stage: Stage) -> list[Partition]:

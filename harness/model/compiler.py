@@ -72,7 +72,7 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
         name=workload.name,
         about=workload.about,
         workload=key,
-        sources=(Source(**topic("input"), tracked=workload.claim.position != "none"),),
+        sources=(Source(**topic("input"), tracked=workload.claim.records_progress),),
         sinks=(*topics, *tables),
         stages=stages,
         schedule=tuple(range(len(stages))),

@@ -97,6 +97,26 @@ class Claim:
     transactional: bool = True
     position: Literal["in-transaction", "transactional", "group", "database", "none"] = "in-transaction"
 
+    @property
+    def records_progress(self) -> bool:
+        """Whether its `InputProgress` can be read. Otherwise that is inferred from its outputs."""
+        return self.position != "none"
+
+    @property
+    def commits_offsets(self) -> bool:
+        """Whether its progress is the committed offsets of a consumer group."""
+        return self.position in ("in-transaction", "transactional", "group")
+
+    @property
+    def commits_by_consumer(self) -> bool:
+        """Whether these offsets may be committed outside of any transaction."""
+        return self.position == "group"
+
+    @property
+    def commits_in_steps(self) -> bool:
+        """Whether an input's offset may be committed in another transaction than its outputs."""
+        return self.position == "transactional"
+
 
 @dataclass(frozen=True, kw_only=True)
 class Wiring:

@@ -1,7 +1,7 @@
 """The state of a cluster when a run's tables were read from it: the file tables/collect.json."""
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Any
@@ -11,6 +11,7 @@ from pydantic import ConfigDict, Field, TypeAdapter
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 from onceproof.harness.record.examination import OffsetRange
+from onceproof.harness.record.progress_ranges import ProgressRange, by_partition, of_offset
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.tables import READ_AS_THEY_ARE, SCHEMA_VERSION
 
@@ -99,6 +100,7 @@ class Snapshot:
     """The content of collect.json.
 
     `partitions`         those of the run's topics
+    `positions`          the progress in each partition that one offset describes, and `ranges` that in the others
     `internal`           those of __consumer_offsets and __transaction_state that were read; None if no log was
     `compacted`          those in the table `at_rest`; None unless the cluster has aged
     `open_transactions`  None if the system does not report them
@@ -117,6 +119,7 @@ class Snapshot:
     internal: Sequence[InternalSnapshot] | None = None
     compacted: Sequence[PartitionSnapshot] | None = None
     migrated_from: int | None = None
+    ranges: Sequence[ProgressRange] | None = None
 
     def of_internal(self, topic: str) -> list[InternalSnapshot]:
         """Return the partitions of an internal topic that were read."""
@@ -132,10 +135,30 @@ class Snapshot:
         """The offsets of `positions`, by topic and partition."""
         return {(each.topic, each.partition): each.offset for each in self.positions}
 
+    @property
+    def progress(self) -> list[ProgressRange]:
+        """The progress that the pipeline has recorded, in all partitions."""
+        offsets = (
+            of_offset(each.topic, each.partition, each.offset, metadata=each.metadata) for each in self.positions
+        )
+        return [*(each for both in offsets for each in both), *(self.ranges or ())]
+
     def write(self, folder: Path) -> None:
         """Write the file into a run folder."""
         document = {key: each for key, each in asdict(self).items() if each is not None or key == "open_transactions"}
         (folder / FILE).write_text(json.dumps(document, indent=1) + "\n")
+
+
+def split(progress: Iterable[ProgressRange]) -> tuple[list[CommittedOffset], list[ProgressRange] | None]:
+    """Return the `positions` and the `ranges` of a snapshot with this `progress`."""
+    positions, ranges = [], []
+    for (topic, partition), mine in by_partition(progress).items():
+        offset, metadata = mine[-1].first, mine[-1].metadata
+        if mine == of_offset(topic, partition, offset, metadata=metadata):
+            positions.append(CommittedOffset(topic=topic, partition=partition, offset=offset, metadata=metadata))
+        else:
+            ranges += mine
+    return positions, ranges or None
 
 
 _SNAPSHOT = TypeAdapter(Snapshot)

@@ -24,8 +24,8 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 9
-READ_AS_THEY_ARE = (7, 8, SCHEMA_VERSION)  # each version has further columns, which are null in older tables
+SCHEMA_VERSION = 10
+READ_AS_THEY_ARE = (7, 8, 9, SCHEMA_VERSION)  # each version has further columns or keys, which older tables lack
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _ROWS_WRITTEN_AT_ONCE = 8_192
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"

@@ -11,16 +11,17 @@ from onceproof.compat.snapshot import partition_of
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import Isolation, Partition
+from onceproof.harness.context import jdbc
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.databases import OF_THE_RUN
 from onceproof.harness.record.results import Mode
+from onceproof.harness.record.snapshot import split
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.run.source import source_of
 from onceproof.stores.table import rows as table_rows
 from onceproof.verifiers.collect import collect as collector
 from onceproof.verifiers.collect import (
     copied_logs,
-    database,
     final_offsets,
     logs,
     offset_snapshot,
@@ -30,6 +31,7 @@ from onceproof.verifiers.collect import (
     segments,
     store_rows,
 )
+from onceproof.verifiers.spark.frames import rows
 
 Entries = list[dict[str, Any]]
 
@@ -75,10 +77,15 @@ def fetch(
         entry["isr"] = list(each.isr)
 
 
-def standing(spark: SparkSession, context: FaultContext, folder: Path, partitions: list[Partition]) -> dict[str, Any]:
-    """Return `final_offsets.committed` and `open_transactions` as dictionaries."""
+def standing(
+    spark: SparkSession,  # noqa: ARG001
+    context: FaultContext,
+    folder: Path,
+    partitions: list[Partition],
+) -> dict[str, Any]:
+    """Return the offsets of `final_offsets.progress`, and `open_transactions` as dictionaries."""
     pipeline, run = context.names.pipeline, source_of(context, folder)
-    positions = list(map(asdict, final_offsets.committed(spark, pipeline, run)))
+    positions = list(map(asdict, split(final_offsets.progress(pipeline, run))[0]))
     still_open = final_offsets.open_transactions(pipeline, run, partitions)
     return {"positions": positions, "open_transactions": None if still_open is None else list(map(asdict, still_open))}
 
@@ -129,7 +136,13 @@ def read_outputs(
 def positions(spark: SparkSession, context: FaultContext, folder: Path) -> dict[int, int]:
     """Return the positions that workers keep in a database: input partition → offset."""
     run = source_of(context, folder)
-    return database.positions(spark, run.database, run.positions_table)
+    return read_positions(spark, run.database, run.positions_table)
+
+
+def read_positions(spark: SparkSession, url: str, table: str) -> dict[int, int]:
+    """Return the positions that workers keep in the table `table`: input partition → offset."""
+    found = jdbc.load(spark, url, jdbc.find(spark, url, table).sql)
+    return dict(map(tuple, rows(found.selectExpr("partition", "cast(next AS bigint)"))))
 
 
 def stored(context: FaultContext, folder: Path) -> dict[str, tuple[str, str]]:

@@ -199,7 +199,7 @@ def _at(folder: Folder, place: Place) -> Any:
 
 def without_cover(folder: Folder) -> bool:
     """Return whether an input that no commit covers is worth a word: the pipeline commits its positions in a group."""
-    return folder.pipeline.claim.position in ("in-transaction", "transactional", "group")
+    return folder.pipeline.claim.commits_offsets
 
 
 def ids_of(folder: Folder) -> Sequence[tuple[str, str]]:

@@ -18,7 +18,7 @@ from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.described import Partition
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import lags, uncommitted
+from onceproof.harness.context.settled import lags
 from onceproof.harness.model.numbering import STRIDE
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import Stalled
@@ -26,7 +26,7 @@ from onceproof.harness.record.examination import OffsetRange
 from onceproof.run import rest
 from onceproof.run.rest import Quiet
 from onceproof.run.source import source_of
-from onceproof.verifiers.collect import database, records
+from onceproof.verifiers.collect import records
 from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark.frames import rows
 
@@ -69,14 +69,8 @@ def _wait(context: FaultContext, folder: Path, master: str, deadline_s: Seconds)
         quiet_s = done.quiet_s or 0.0
         quiet = Quiet(context, quiet_s, folder, master)
         until(f"no new output for {quiet_s:g} s", quiet.reached, deadline_s=deadline_s, abort=abort)
-    elif context.names.pipeline.in_database:
-        what = "positions in the database that are the ends of the input"
-        with coded("lag"):
-            until_none(
-                what, lambda: _behind(_database_lag(context, folder, master)), deadline_s=deadline_s, abort=abort
-            )
     else:
-        groups = _GroupLag(context, folder, master)
+        groups = _Lag(context, folder, master)
         with coded("lag", groups.partitions):
             until_none("lag 0", groups.remaining, deadline_s=deadline_s, abort=groups.check)
         if context.plan.scenario.app is not None:
@@ -87,13 +81,13 @@ class NotCommitted(DeadlineError):
     """The application has processed its inputs, and its group stays behind them."""
 
 
-class _GroupLag:
-    """The lag of the workers' groups, and since when it has been the same."""
+class _Lag:
+    """The lag of the workers, and since when it has been the same."""
 
     def __init__(self, context: FaultContext, folder: Path, master: str) -> None:
         self._context, self._folder, self._master = context, folder, master
         self._lags: dict[Partition, int] = {}
-        self._behind: dict[Partition, tuple[int, int]] = {}
+        self._rough: dict[Partition, int] = {}
         self._since = time.monotonic()
 
     def remaining(self) -> str:
@@ -110,13 +104,12 @@ class _GroupLag:
         return sorted(self._lags)
 
     def _shrinking(self) -> dict[Partition, int]:
-        """Return a large lag that has moved, after a pause: `lags` starts a consumer, which slows the workers down."""
+        """Return a large lag that has moved, after a pause: an exact one starts a consumer, which slows the workers."""
         if sum(self._lags.values()) < _LARGE:
             return {}
         time.sleep(_LARGE_EVERY_S)
-        before, self._behind = self._behind, uncommitted(self._context)
-        found = {each: end - position for each, (position, end) in self._behind.items()}
-        return found if self._behind != before and sum(found.values()) >= _LARGE else {}
+        before, self._rough = self._rough, lags(self._context, exact=False)
+        return self._rough if self._rough != before and sum(self._rough.values()) >= _LARGE else {}
 
     def check(self) -> None:
         """Raise the failure of the workers, or NotCommitted if only commits are missing, and none has come for long."""
@@ -164,19 +157,6 @@ class _GroupLag:
 
     def _loaded_s(self) -> float:
         return time.time() - self._context.workers.processes.began_ms / 1000
-
-
-def _behind(offsets: int) -> str:
-    return f"a lag of {offsets:,} over all partitions" if offsets else ""
-
-
-def _database_lag(context: FaultContext, folder: Path, master: str) -> int:
-    """Return how far the offsets that workers keep in a database are from the ends of the input."""
-    source, names = source_of(context, folder), context.names
-    read = database.positions(sessions.session(master), source.database, source.positions_table)
-    places = [(names.input, partition) for partition in context.cluster.admin.partitions(names.input)]
-    ends = context.cluster.admin.offsets(places, "latest", "read_uncommitted")
-    return sum(abs(end - read.get(partition, 0)) for (_, partition), end in ends.items())
 
 
 def _outputs(context: FaultContext) -> list[Partition]:

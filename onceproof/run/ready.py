@@ -178,7 +178,7 @@ def _ended_after_assignment(context: FaultContext, worker: int) -> bool:
 def learn_groups(context: FaultContext, folder: Path) -> None:
     """Take the group of each stage from its instances' requests, if they all use one other than the described."""
     tracker, names = context.workers.tracker, context.names
-    if tracker is None or names.pipeline.claim.position == "none":
+    if tracker is None or not names.pipeline.claim.records_progress:
         return
     stages = []
     for stage in names.pipeline.stages:

@@ -132,7 +132,7 @@ class StillContext:
         workers = SimpleNamespace(
             tracker=None,
             transaction_timeout_s=made.scenario.workload.transaction_timeout_ms / 1000,
-            processes=SimpleNamespace(schema_registry=""),
+            processes=SimpleNamespace(schema_registry="", database=""),
             owns=lambda name: name.startswith(self.names.prefix),
             failures=SimpleNamespace(check=lambda: None),
             stop_workers=lambda: self.calls.append("stop workers"),

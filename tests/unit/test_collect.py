@@ -13,13 +13,13 @@ import pytest
 from pyspark.sql import SparkSession
 
 from onceproof.harness.base.connection import Connection
-from onceproof.harness.model import plan, registry
+from onceproof.harness.model import databases, plan, registry
 from onceproof.harness.model.names import names
 from onceproof.harness.model.scenario import parse
-from onceproof.harness.record import manifest, provenance
+from onceproof.harness.record import manifest, provenance, snapshot
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.collect import collect as module
-from onceproof.verifiers.collect import database, final_offsets, offset_snapshot, owners, records, topics
+from onceproof.verifiers.collect import final_offsets, offset_snapshot, owners, records, topics
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
 from onceproof.verifiers.collect.summaries import Summaries
@@ -413,11 +413,11 @@ def test_spark_is_started_again_only_if_its_process_has_ended(
         collected(still, tmp_path / "run")
 
 
-def test_the_positions_of_a_database_are_those_in_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(database, "positions", lambda *_: {1: 9, 0: 7})
-    still = StillRun("database", reports=False)
-    spark: Any = None
-    found = final_offsets.committed(spark, still.pipeline, still.source)
+def test_the_positions_of_a_database_are_those_in_it(tmp_path: Path) -> None:
+    still = StillRun("database", reports=False, database=f"jdbc:sqlite:{tmp_path}/db", positions_table="positions")
+    with databases.transaction(still.source.database) as cursor:
+        cursor.executescript("CREATE TABLE positions (partition, next); INSERT INTO positions VALUES (1, 9), (0, 7)")
+    found, _ = snapshot.split(final_offsets.progress(still.pipeline, still.source))
     assert [(each.partition, each.offset) for each in found] == [(0, 7), (1, 9)]
 
 

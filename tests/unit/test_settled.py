@@ -8,13 +8,13 @@ import pytest
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.input_progress import group_offsets
 from onceproof.harness.context import settled
+from onceproof.harness.model import databases
 from onceproof.harness.record.events import Quiesced, Stalled
 from onceproof.run import done
 from onceproof.run import quiesce as module
 from onceproof.run.quiesce import quiesce
-from onceproof.verifiers.collect import database
-from onceproof.verifiers.spark import session as sessions
 from onceproof.verifiers.spark import session as spark
 from tests.unit.still_cluster import OFFSETS, StillContext, held, of, transaction
 
@@ -29,7 +29,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[dict[Partition, tuple[int, in
         ranges.append(behind)
         return {each for each in behind if each[1] != 1}
 
-    monkeypatch.setattr(settled, "remaining", remaining)
+    monkeypatch.setattr(group_offsets, "remaining", remaining)
     return ranges
 
 
@@ -110,15 +110,18 @@ def test_what_shows_that_an_application_is_done(
     assert waited[0].startswith(what) and len(looked) == 1
 
 
-@pytest.mark.parametrize("positions", [{0: 10, 1: 10}, {0: 10, 1: 9}, {0: 10}])
+@pytest.mark.parametrize("positions", [{0: 10, 1: 10}, {0: 10, 1: 9}, {0: 10, 1: 11}, {0: 10}])
 def test_positions_in_a_database_show_what_was_processed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, positions: dict[int, int]
 ) -> None:
-    monkeypatch.setattr(sessions, "session", lambda _: None)
-    monkeypatch.setattr(database, "positions", lambda _, url, __: positions if str(tmp_path) in url else {})
+    context = StillContext("database").context
+    url = context.workers.processes.database = f"jdbc:sqlite:{tmp_path}/database.sqlite"
+    with databases.transaction(url) as cursor:
+        cursor.execute(f'CREATE TABLE "{context.names.table("positions")}" (partition INTEGER, next BIGINT)')
+        cursor.executemany(f'INSERT INTO "{context.names.table("positions")}" VALUES (?, ?)', positions.items())
     reached: list[bool] = []
     monkeypatch.setattr(done, "until_none", lambda _, remaining, **__: reached.append(not remaining()))
-    done.wait(StillContext("database").context, tmp_path, "local[1]")
+    done.wait(context, tmp_path, "local[1]")
     assert reached == [positions == {0: 10, 1: 10}]
 
 
@@ -130,7 +133,7 @@ def test_lag_counts_only_where_records_remain(asked: list[dict[Partition, tuple[
     still.admin.starts[middle, 0] = 3
     assert settled.lag(still.context) == 4 + 7
     assert (settled.lag(still.context, read), settled.lag(still.context, middle)) == (4, 7)
-    assert asked[0] == {(read, 0): (6, 10), (middle, 0): (3, 10), (middle, 1): (9, 10)}
+    assert asked[0] | asked[1] == {(read, 0): (6, 10), (middle, 0): (3, 10), (middle, 1): (9, 10)}
 
 
 def test_an_lso_below_the_high_watermark() -> None:
@@ -153,7 +156,9 @@ def test_replicas_out_of_sync(leader: int | None, isr: tuple[int, ...], wrong: b
 
 
 def bring_to_rest(still: StillContext, folder: Path) -> None:
-    still.context.workers.processes = SimpleNamespace(stop_observers=lambda _: still.calls.append("stop observers"))
+    still.context.workers.processes = SimpleNamespace(
+        database="", stop_observers=lambda _: still.calls.append("stop observers")
+    )
     quiesce(still.context, folder, "local[1]")
 
 

@@ -18,7 +18,7 @@ from onceproof.verifiers.evidence.facts import Facts
 def applies(facts: Facts) -> bool:
     """Return whether the description of an application leaves it no place for an input but its outputs."""
     scenario, app, pipeline = facts.plan.scenario, facts.plan.scenario.app, facts.pipeline
-    if app is None or pipeline.claim.transactional or pipeline.claim.position != "group" or not pipeline.identified:
+    if app is None or pipeline.claim.transactional or not pipeline.claim.commits_by_consumer or not pipeline.identified:
         return False
     unseen = any(not each.traits.observed for each in pipeline.sinks)
     stores = app.stages or unseen or app.has_store or scenario.workload.database != "sqlite"

@@ -36,7 +36,7 @@ class Run:
     @property
     def direct(self) -> bool:
         """Whether whoever reads an input also writes its outputs, with no topic in between."""
-        return len(self.pipeline.stages) == 1 and self.pipeline.claim.position != "transactional"
+        return len(self.pipeline.stages) == 1 and not self.pipeline.claim.commits_in_steps
 
     @cached_property
     def surpluses(self) -> list[Surplus]:

@@ -74,7 +74,7 @@ def _positions(tables: Tables) -> list[Reason]:
         for each in tables.snapshot.internal or ()
         if each.end != each.high_watermark
     ]
-    of_group = tables.pipeline.claim.position != "database" and INTERNAL_TOPICS.met(tables)
+    of_group = not tables.pipeline.in_database and INTERNAL_TOPICS.met(tables)
     reasons += [
         _reason(
             "positions-differ",

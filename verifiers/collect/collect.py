@@ -88,10 +88,12 @@ def write_tables(
         if source.logs:
             executors.check_reads(spark, source.logs.folder)
     (folder / "tables").mkdir()
+    positions, ranges = snapshot.split(final_offsets.progress(pipeline, source))
     found = Snapshot(
         mode=mode,
         partitions=partitions,
-        positions=final_offsets.committed(spark, pipeline, source),
+        positions=positions,
+        ranges=ranges,
         open_transactions=final_offsets.open_transactions(pipeline, source, places),
         moved=(),
         rows=RowCounts(outputs=0),

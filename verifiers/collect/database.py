@@ -1,10 +1,9 @@
-"""Read the tables that onceproof's own workers keep in a database: their outputs and their positions."""
+"""Read the outputs that onceproof's own workers keep in a database."""
 
 from pyspark.sql import DataFrame, SparkSession
 
 from onceproof.harness.context import jdbc
 from onceproof.harness.record.payload import NUMBER_DIGITS
-from onceproof.verifiers.spark.frames import rows
 
 
 def of_workers(spark: SparkSession, url: str, table: str) -> DataFrame:
@@ -13,7 +12,7 @@ def of_workers(spark: SparkSession, url: str, table: str) -> DataFrame:
     Raises as `jdbc.find` does.
     """
     place, owner = (f"try_cast(cast(substring(header, {at}, 18) AS string) AS bigint)" for at in (1, 19))
-    return _table(spark, url, table).selectExpr(
+    return jdbc.load(spark, url, jdbc.find(spark, url, table).sql).selectExpr(
         "partition",
         "cast(id AS bigint) AS offset",
         f"try_cast(cast(substring(value, 1, {NUMBER_DIGITS}) AS string) AS bigint) AS number",
@@ -21,13 +20,3 @@ def of_workers(spark: SparkSession, url: str, table: str) -> DataFrame:
         f"{place} AS told_0",
         f"{owner} AS told_1",
     )
-
-
-def positions(spark: SparkSession, url: str, table: str) -> dict[int, int]:
-    """Return the positions that workers keep in the table `table`: input partition → offset."""
-    found = _table(spark, url, table).selectExpr("partition", "cast(next AS bigint) AS next")  # SQLite's is a decimal
-    return {row["partition"]: row["next"] for row in rows(found)}
-
-
-def _table(spark: SparkSession, url: str, table: str) -> DataFrame:
-    return jdbc.load(spark, url, jdbc.find(spark, url, table).sql)

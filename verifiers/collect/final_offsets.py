@@ -1,34 +1,35 @@
-"""Where a run stands when it is at rest: the committed offsets, and the transactions that are still open."""
+"""Where a run stands when it is at rest: the progress of its stages, and the transactions that are still open."""
 
 from collections.abc import Collection
 from functools import partial
 
-from pyspark.sql import SparkSession
-
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.cluster import input_progress
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import OPEN_STATES, Partition
+from onceproof.harness.cluster.input_progress.protocol import Reader
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.record.snapshot import CommittedOffset, OpenTransaction
-from onceproof.verifiers.collect import database
+from onceproof.harness.record.progress_ranges import ProgressRange
+from onceproof.harness.record.snapshot import OpenTransaction
 from onceproof.verifiers.collect.source import RunSource
 
 _TOLD_DEADLINE_S = 20.0
 
 
-def committed(spark: SparkSession, pipeline: Pipeline, source: RunSource) -> list[CommittedOffset]:
-    """Return the offsets of the groups on the topics that they read, or those in the database."""
-    if pipeline.in_database:
-        return [
-            CommittedOffset(topic=pipeline.sources[0].location, partition=partition, offset=offset, metadata="")
-            for partition, offset in sorted(database.positions(spark, source.database, source.positions_table).items())
-        ]
-    return [
-        CommittedOffset(topic=topic, partition=partition, offset=offset, metadata=metadata)
+def progress(pipeline: Pipeline, source: RunSource) -> list[ProgressRange]:
+    """Return the progress that the stages have recorded on the topics that they read."""
+    readers = (
+        Reader(
+            admin=source.admin,
+            connection=source.connection,
+            group=stage.group,
+            partitions=pipeline.partitions(*stage.reads),
+            database=source.database,
+            table=source.positions_table,
+        )
         for stage in pipeline.stages
-        for (topic, partition), (offset, metadata) in sorted(source.admin.group_offsets(stage.group).items())
-        if topic in pipeline.reads(stage)
-    ]
+    )
+    return [each for reader in readers for each in input_progress.of(pipeline.claim, reader).ranges()]
 
 
 def open_transactions(

@@ -79,5 +79,7 @@ def _relied_on(commit: Request, design: Design) -> bool:
     if pipeline.commits_in_transactions:
         return True
     written = design.written_in_transactions
-    elsewhere = pipeline.claim.position != "group" or bool(pipeline.outside_kafka) or any(map(design.internal, written))
+    elsewhere = (
+        not pipeline.claim.commits_by_consumer or bool(pipeline.outside_kafka) or any(map(design.internal, written))
+    )
     return pipeline.guarantee == "exactly-once" and commit.of_member and bool(written) and not elsewhere
