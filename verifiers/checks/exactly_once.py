@@ -11,6 +11,7 @@
 
 The number in an output's payload identifies its input; header, key and partition must agree with it. Outputs that do
 not fit their input in every respect are suspects (`suspects`), and this check examines only the suspects.
+`comparison` says which of their outputs are missing or surplus, and the check gives each its class.
 
 One cause has one class. An output whose payload is broken is `corrupted`, and the input that its header names is not
 reported as `lost` as well:
@@ -38,7 +39,7 @@ from a further copy of an input, or from a record of another producer, so it is 
                                           two outputs of 41 that name offset 90         duplicate
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial, reduce
 from typing import Any
@@ -54,6 +55,7 @@ from onceproof.harness.record.results import Finding, Limit, Reason, ReasonKind
 from onceproof.verifiers.evidence import (
     blind_spots,
     causes,
+    comparison,
     incomplete_partitions,
     input_ledger,
     odd_outputs,
@@ -63,12 +65,12 @@ from onceproof.verifiers.evidence import (
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.check import IDENTITY, LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
-from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables
 from onceproof.verifiers.spark.frames import rows, small
 
 CLAIM = "every input below the committed offset has exactly the outputs that it should have, and no other output exists"
 _SAYS = {
-    "lost": "inputs below the committed offset lack an output that they should have",
+    "lost": "inputs {processed} lack an output that they should have",
     "reset-skip": "inputs were skipped because the log start moved beyond the committed offset",
     "duplicate": "outputs belong to inputs that have more outputs than they should have",
     "reset-reprocess": "outputs belong to inputs that were processed again after records had been deleted and a "
@@ -77,18 +79,38 @@ _SAYS = {
     "corrupted": "outputs differ from what their input gives, are in the wrong partition, or have a header that "
     "contradicts their payload",
 }
-_UNSURE: tuple[tuple[str, ReasonKind, str], ...] = (
-    ("waiting", "stalled", "at or above the committed offset has|have no output"),
-    ("unsure", "indeterminate", "has|have no output, but a partition is incomplete or the input's offset is not known"),
-)
-_UNREAD = "offsets of the input topic that the ledger does not have, and ledger mode did not read it"
+_RECORDED = {"processed": "below the committed offset", "pending": "at or above the committed offset"}
+_INFERRED = {
+    "processed": "before others of their partition that have an output",
+    "pending": "behind all of their partition that have an output",
+}
+# By class: the kind of its reason, its code, and what it says.
+_UNSURE: Mapping[str, tuple[ReasonKind, str, str]] = {
+    "waiting": ("stalled", "unprocessed-inputs", "input|inputs {pending} has|have no output"),
+    "unsure": (
+        "indeterminate",
+        "inputs-undecided",
+        "input|inputs has|have no output, but a partition is incomplete or the input's offset is not known",
+    ),
+    "unread": (
+        "indeterminate",
+        "input-not-read",
+        "output|outputs names|name offsets of the input topic that the ledger does not have, and ledger mode did "
+        "not read it",
+    ),
+}
 _PAYLOAD = [*KEY, "digest"]
 _NAMED = [*_PAYLOAD, "source_partition", "source_offset"]
+_OF_OUTPUT = (*PLACE, "number", "source_partition", "source_offset", *TRANSACTION)
 _NAMES_IT = "exists(inputs, i -> source_partition <=> i.partition AND (i.offset IS NULL OR source_offset <=> i.offset))"
 _BY_ABSENCE = ("lost", "reset-skip")
 _BY_SURPLUS = ("duplicate", "reset-reprocess")
-_COPIES = "(CASE WHEN unread THEN of_place ELSE intact_count - intact_unread END)"
-_TOTALS = ("count(*) AS n", "count(DISTINCT number) AS inputs", "sum(surplus) AS surplus")
+_TOTALS = (
+    "count(*) AS n",
+    "count(DISTINCT number) AS inputs",
+    "sum(surplus) AS surplus",
+    "collect_set(input.partition) AS sources",
+)
 
 
 def _judge(tables: Tables) -> Judged:
@@ -97,27 +119,33 @@ def _judge(tables: Tables) -> Judged:
     on_both += _of_odd_records(tables)
     reasons += [
         Reason(
-            kind="indeterminate", says=f"outputs.{name}.input is NULL in all {count:,} outputs, so none was compared"
+            kind="indeterminate",
+            code="outputs-without-ids",
+            says=f"outputs.{name}.input is NULL in all {count:,} outputs, so none was compared",
         )
         for name, count in blind_spots.sinks_without_ids(tables).items()
     ]
     if suspected is None:
         return Judged(compared=compared, findings=on_both, reasons=reasons, limits=limits)
-    due = tables.gathered(_due(tables, suspected))
-    there = tables.gathered(_there(tables, suspected, due))
-    missing = tables.gathered(_missing(due, there))
+    examined = tables.gathered(_examined(tables, suspected))
+    there = examined.where("gives = 1")
+    missing = (
+        examined.where("lacks").select(*KEY, "input", "lacks", "progress", "short").dropDuplicates([*KEY, "input"])
+    )
     absent, present = _absent(tables, missing, there), _present(tables, missing, there)
     found = tables.gathered(absent.unionByName(present, allowMissingColumns=True))
     totals = {row["cls"]: row for row in rows(found.groupBy("cls").agg(*map(F.expr, _TOTALS)))}
     counts = {cls: row["n"] for cls, row in totals.items()}
     reasons += [
-        Reason(kind=reason, says=counted(counts[cls], f"input|inputs {_worded(tables, says)}"))
-        for cls, reason, says in _UNSURE
+        Reason(
+            kind=kind,
+            code=code,
+            says=counted(counts[cls], _worded(tables, says)),
+            partitions=_partitions(tables, totals[cls]["sources"]),
+        )
+        for cls, (kind, code, says) in _UNSURE.items()
         if cls in counts
     ]
-    if "unread" in counts:
-        says = counted(counts["unread"], f"output|outputs names|name {_UNREAD}")
-        reasons.append(Reason(kind="indeterminate", says=says))
     findings: list[Finding] = []
     for cls, says in _SAYS.items():
         sample = partial(_input if cls in _BY_ABSENCE else _output, tables)
@@ -132,6 +160,10 @@ def _judge(tables: Tables) -> Judged:
         )
         findings += [_with_totals(each, totals[cls]) for each in of_class]
     return Judged(compared=compared, findings=findings + on_both, reasons=reasons, limits=limits)
+
+
+def _partitions(tables: Tables, indexes: Iterable[int]) -> list[tuple[str, int]]:
+    return [(source.location, partition) for source, partition in map(tables.pipeline.source_at, sorted(indexes))]
 
 
 def _with_totals(found: Finding, totals: Any) -> Finding:
@@ -215,11 +247,8 @@ def _limits(tables: Tables) -> Iterator[Limit]:
             yield Limit(classes=every, says=f"no output has {each.name} in from_inputs, and no model reads it")
     if tables.plan.scenario.app is None:
         return
-    inputs = tables.expected_inputs.join(F.broadcast(tables.positions_frame), "partition", "left")
-    behind = sorted(
-        row["partition"] for row in rows(inputs.where("offset >= coalesce(position, 0)").select("partition").distinct())
-    )
-    if behind:
+    pending = tables.with_progress(tables.expected_inputs).where("progress = 'pending'")
+    if behind := sorted(row["partition"] for row in rows(pending.select("partition").distinct())):
         names = ", ".join(f"{each.name}/{partition}" for each, partition in map(pipeline.source_at, behind))
         yield Limit(
             classes=["lost", "reset-skip"], says=f"nothing shows that the last inputs of {names} were processed"
@@ -227,84 +256,48 @@ def _limits(tables: Tables) -> Iterator[Limit]:
 
 
 def _worded(tables: Tables, says: str) -> str:
-    """Return a text for an application that commits no offsets, if it is about one: its outputs take their place."""
-    if tables.pipeline.claim.position != "none":
-        return says
-    return says.replace("below the committed offset", "before others of their partition that have an output").replace(
-        "at or above the committed offset", "behind all of their partition that have an output"
-    )
+    """Fill in the words for the inputs that are processed, and for those that are pending."""
+    return says.format(**_RECORDED if tables.pipeline.claim.records_progress else _INFERRED)
 
 
-def _due(tables: Tables, suspected: DataFrame) -> DataFrame:
-    """Return the suspects' expected outputs, one row for each topic, number and digest.
+def _examined(tables: Tables, suspected: DataFrame) -> DataFrame:
+    """Return the suspects' expected and actual outputs, compared by topic, number and digest (`comparison.unmatched`).
 
-    `due` is how many such outputs there may be, `least` how many there must be; `due_at` and `least_at` say so for each
-    partition.
-    """
-    mine = suspects.expected(tables).join(suspected.select(*KEY), KEY, "left_semi")
-    at = mine.groupBy(*_PAYLOAD, "partition").agg(
-        F.count("*").alias("due"),
-        F.sum("input.least").alias("least"),
-        F.max("input").alias("input"),
-        F.collect_set(F.struct("input.partition", "input.offset")).alias("inputs"),
-    )
-    return at.groupBy(*_PAYLOAD).agg(
-        F.sum("due").alias("due"),
-        F.sum("least").alias("least"),
-        _by_partition("due"),
-        _by_partition("least"),
-        F.max("input").alias("input"),
-        F.flatten(F.collect_list("inputs")).alias("inputs"),
-    )
-
-
-def _by_partition(count: str) -> Column:
-    """Return the aggregate that maps each partition to its count."""
-    return F.map_from_entries(F.collect_list(F.struct("partition", count))).alias(f"{count}_at")
-
-
-def _there(tables: Tables, suspected: DataFrame, due: DataFrame) -> DataFrame:
-    """Return the suspects' actual outputs, each with what is due for its number.
-
-    `intact` says whether the output's payload is one that is due, `unread` whether its header names an input that
-    nobody knows (`input_ledger.named_unread`).
+    input       the last input that may have such an output, and its `progress`; failing that, the last of its number
+    inputs      the places of all that may have one
+    intact      whether there is any
+    misplaced   whether its partition has more of these outputs than it may have, although others do not
+    short       the partitions that have fewer than they must have
+    unread      whether its header names an input that nobody knows (`input_ledger.named_unread`)
+    copies      the number of equal outputs that are known to be of these inputs, or else of that unknown one
     """
     same = F.expr("o.topic = s.topic AND o.number <=> s.number")
-    there = causes.standing(tables).alias("o").join(suspected.alias("s"), same, "left_semi")
-    of_number = due.groupBy(*KEY).agg(F.max("input").alias("of_number"))
-    looked = (
-        there.join(due, _PAYLOAD, "left")
-        .withColumn("intact", F.expr("due IS NOT NULL"))
-        .join(of_number, KEY, "left")
-        .withColumn("input", F.coalesce("input", "of_number"))
+    there = input_ledger.named_unread(
+        tables, causes.standing(tables).alias("o").join(suspected.alias("s"), same, "semi")
     )
-    return input_ledger.named_unread(tables, looked.withColumn("lane", F.expr(tables.lane)))
-
-
-def _intact(there: DataFrame) -> DataFrame:
-    """Return the number of intact outputs for each topic, number and digest.
-
-    `intact` counts all of them, `unread` those that name an input nobody knows; `intact_at` counts by partition.
-    """
-    at = there.where("intact").groupBy(*_PAYLOAD, F.col("lane").alias("partition"))
-    counted = at.agg(F.count("*").alias("intact"), F.expr("count_if(unread) AS unread"))
-    sums = F.sum("intact").alias("intact_count"), F.sum("unread").alias("intact_unread")
-    return counted.groupBy(*_PAYLOAD).agg(*sums, _by_partition("intact"))
-
-
-def _of_place(there: DataFrame) -> DataFrame:
-    """Return how many equal outputs name the same input: `of_place`."""
-    return there.groupBy(*_NAMED).agg(F.count("*").alias("of_place"))
-
-
-def _missing(due: DataFrame, there: DataFrame) -> DataFrame:
-    """Return expected outputs of which fewer are intact than there must be, one row for each input and topic.
-
-    `short` is the partitions that have fewer.
-    """
-    few = due.join(_intact(there), _PAYLOAD, "left").where("coalesce(intact_count, 0) < least")
-    short = F.expr("filter(map_keys(least_at), p -> coalesce(intact_at[p], 0) < least_at[p]) AS short")
-    return few.select("*", short).dropDuplicates([*KEY, "input"])
+    due = suspects.expected(tables).join(suspected.select(*KEY), KEY, "left_semi")
+    both = suspects.to_compare(tables, due, there.select(*_OF_OUTPUT, "digest", "unread")).repartition(*KEY)
+    of_number, of_payload, of_lane, of_place = (
+        f"OVER (PARTITION BY {', '.join(each)})" for each in (KEY, _PAYLOAD, [*_PAYLOAD, "lane"], _NAMED)
+    )
+    counted = comparison.unmatched(both, _PAYLOAD, "input").selectExpr(
+        "*",
+        f"max(IF(progress <=> 'rejected' OR gives = 1, NULL, struct(input, progress))) {of_payload} AS last",
+        f"collect_set(IF(gives = 1, NULL, struct(input.partition, input.offset))) {of_payload} AS inputs",
+        f"count_if(unread) {of_payload} AS all_unread",
+        *(f"coalesce(sum({name}) {of_lane}, 0L) AS lane_{name}" for name in ("needs", "allows", "gives")),
+        f"sum(gives) {of_place} AS of_place",
+        f"max(input) {of_number} AS of_number",
+    )
+    return counted.selectExpr(
+        *_OF_OUTPUT,
+        *("gives", "lacks", "allowed", "surplus", "inputs", "unread", "last.progress"),
+        "coalesce(last.input, of_number) AS input",
+        "allowed > 0 AS intact",
+        "lane_allows = 0 OR surplus = 0 AND lane_gives > lane_allows AS misplaced",
+        f"collect_set(IF(lane_gives < lane_needs, lane, NULL)) {of_payload} AS short",
+        "IF(unread, of_place, found - all_unread) AS copies",
+    )
 
 
 def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
@@ -327,22 +320,16 @@ def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
         .agg(F.collect_set("partition").alias("holes"))
     )
     read = incomplete_partitions.of_inputs(tables).selectExpr("partition AS from_partition", "hole AS from_hole")
-    placed = (
-        missing.join(
-            F.broadcast(tables.positions_frame.withColumnRenamed("partition", "p")),
-            F.col("input.partition") == F.col("p"),
-            "left",
-        )
-        .join(F.broadcast(to), "topic", "left")
-        .join(F.broadcast(read), F.expr("input.partition = from_partition"), "left")
+    placed = missing.join(F.broadcast(to), "topic", "left").join(
+        F.broadcast(read), F.expr("input.partition = from_partition"), "left"
     )
     overlap = "arrays_overlap(short, holes)" if tables.pipeline.expectation.placed else "holes IS NOT NULL"
     cls = (
         F.when(F.expr("input.offset IS NULL"), "unsure")
-        .when(F.expr("NOT coalesce(input.offset < position, false)"), "waiting")
+        .when(F.expr(comparison.WAITING), "waiting")
         .when(F.expr(f"{overlap} OR from_hole"), "unsure")
         .when(_within(_skipped(tables)), "reset-skip")
-        .otherwise("lost")
+        .when(F.expr(comparison.LOST), "lost")
     )
     return placed.select(cls.alias("cls"), *KEY, "input")
 
@@ -359,27 +346,18 @@ def _present(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
         F.lit(True).alias("of_missing"),
     ).distinct()
     claims = ["topic", "source_partition", "source_offset"]
-    looked = there.join(_intact(there), _PAYLOAD, "left").join(_of_place(there), _NAMED, "left")
-    looked = looked.join(of_missing, claims, "left")
     too_many = F.when(_within(_reprocessed(tables)), "reset-reprocess").otherwise("duplicate")
     cls = (
-        F.when(
-            F.expr("of_number IS NULL AND of_missing IS NULL"), F.when(F.expr("unread"), "unread").otherwise("phantom")
-        )
+        F.when(F.expr("input IS NULL AND of_missing IS NULL"), F.when(F.expr("unread"), "unread").otherwise("phantom"))
         .when(F.expr("NOT intact AND unread AND input.offset IS NOT NULL"), "unread")
         .when(F.expr("NOT intact"), "corrupted")
-        .when(F.expr(f"{_COPIES} > due"), too_many)
-        .when(F.expr("unread AND intact_count > due"), "unread")
-        .when(F.expr(f"unread AND NOT ({_NAMES_IT})"), "unread")
-        .when(
-            F.expr(
-                f"due_at[lane] IS NULL OR intact_count <= due AND intact_at[lane] > due_at[lane] OR NOT {_NAMES_IT}"
-            ),
-            "corrupted",
-        )
+        .when(F.expr("surplus > 0 AND copies > allowed"), too_many)
+        .when(F.expr(f"unread AND (surplus > 0 OR NOT {_NAMES_IT})"), "unread")
+        .when(F.expr(f"misplaced OR NOT {_NAMES_IT}"), "corrupted")
     )
-    columns = [*KEY, "partition", "offset", "source_partition", "source_offset", "worker", "incarnation", "transaction"]
-    judged = looked.select(cls.alias("cls"), *columns, "input", F.expr(f"1 - try_divide(due, {_COPIES}) AS surplus"))
+    judged = there.join(of_missing, claims, "left").select(
+        cls.alias("cls"), *_OF_OUTPUT, "input", F.expr("1 - try_divide(allowed, copies) AS surplus")
+    )
     return judged.where("cls IS NOT NULL")  # speed: if inputs have two outputs on one topic, every output is a suspect
 
 

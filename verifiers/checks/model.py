@@ -247,10 +247,10 @@ def _unstable(tables: Tables) -> Iterator[Reason]:
 
 def _left(tables: Tables) -> list[Reason]:
     """Return reasons if inputs are at or above the committed offset, or if it is not known whether they are."""
-    placed = tables.expected_inputs.join(F.broadcast(tables.positions_frame), "partition", "left")
+    placed = tables.with_progress(tables.expected_inputs)
     # In ledger mode, an input that was not acknowledged may be in the log.
     nowhere = "offset IS NULL" + (" AND least = 1" if tables.full else "")
-    counts = F.expr("count_if(offset >= coalesce(position, 0))"), F.expr(f"count_if({nowhere})")
+    counts = F.expr("count_if(progress = 'pending')"), F.expr(f"count_if({nowhere})")
     [row] = rows(placed.agg(*counts))
     return [
         Reason(

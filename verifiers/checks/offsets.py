@@ -97,8 +97,10 @@ def _above(tables: Tables) -> list[Finding]:
     suspected = suspects.suspects(tables)
     if suspected is None or _may_be_ahead(tables):
         return []
-    wrong = suspected.where("from_o >= coalesce(position, 0)").where(
-        ~F.col("from_p").isin(*zombie_writes.moved(tables))
+    wrong = (
+        tables.with_progress(suspected, "from_p", "from_o")
+        .where("progress = 'pending'")
+        .where(~F.col("from_p").isin(*zombie_writes.moved(tables)))
     )
     due = wrong.select(*causes.KEY, F.col("from_p").alias("p"), F.col("from_o").alias("o"), "position")
     # In a chain another service wrote the output, so an open commit of any transaction may cover the input.

@@ -42,13 +42,11 @@ def query(pipeline: Pipeline, inputs: DataFrame, known: Schemas) -> DataFrame:
 def rows(tables: Tables) -> DataFrame:
     """Return the rows of the model, with `topic`.
 
-    If outputs are compared by key, the inputs are those below the committed offset: others are still to be processed.
+    If outputs are compared by key, the inputs are those that were processed: others are still to be processed.
     """
     placed = tables.expected_inputs.select("number", "partition", "offset")
     if tables.pipeline.expectation.compare != "each":
-        placed = (
-            placed.join(F.broadcast(tables.positions_frame), "partition").where("offset < position").drop("position")
-        )
+        placed = tables.with_progress(placed).where("progress = 'processed'").drop("progress")
     found = query(tables.pipeline, contents.load(tables).join(placed, "number"), contents.schemas(tables))
     return tables.gathered(
         found if "topic" in found.columns else found.withColumn("topic", F.lit(tables.pipeline.compared[0]))

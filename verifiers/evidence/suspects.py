@@ -1,10 +1,9 @@
 """Compare the expected with the actual outputs, for each topic and number; those that do not fit are suspects.
 
-The first comparison is by fingerprint and needs no shuffle: if the actual outputs are exactly the expected ones, and
-all their inputs are below the committed offset, there are no suspects. Otherwise one hash aggregation compares them, by
-topic, number, digest and partition. They fit if there are as many actual outputs as there may and must be, all of one
-input, which all their headers name and which is below the committed offset. A number of which some outputs do not fit
-is a suspect, which the checks examine.
+The first look is by fingerprint and needs no shuffle: if the actual outputs are exactly the expected ones, and all
+their inputs are processed, there are no suspects. Otherwise `comparison` counts them by topic, number, digest and
+partition. They fit if none is missing or surplus, and all are of one input, which all their headers name and which is
+not pending. A number of which some outputs do not fit is a suspect, which the checks examine.
 """
 
 from collections.abc import Mapping
@@ -14,14 +13,22 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.model.workload import one_on_each
-from onceproof.verifiers.evidence import blind_spots, causes, fingerprints, input_ledger, model_rows, reference_runs
+from onceproof.verifiers.evidence import (
+    blind_spots,
+    causes,
+    comparison,
+    fingerprints,
+    input_ledger,
+    model_rows,
+    reference_runs,
+)
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.causes import KEY
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark import views
 from onceproof.verifiers.spark.frames import rows, summed
 
-_PAYLOAD = [*KEY, "digest", "partition"]
+_PAYLOAD = [*KEY, "digest", "lane"]
 _NONE = -1  # the offset of an input that the ledger does not have, or of an output without a header
 
 
@@ -78,54 +85,48 @@ def suspects(tables: Tables) -> DataFrame | None:
         return None
     if _all_fit(tables) and causes.outputs(tables) is None:  # speed: what follows finds nothing then
         return None
-    nothing = F.lit(None).cast("bigint")
-    lane = F.expr(tables.lane).alias("partition")
-    should = expected(tables).select(
-        *KEY,
-        "digest",
-        lane,
-        F.lit(0).alias("there"),
-        F.lit(1).alias("due"),
-        F.col("input.least").alias("least"),
-        F.col("input.partition").alias("from_p"),
-        F.coalesce("input.offset", F.lit(_NONE)).alias("from_o"),
-        nothing.cast("int").alias("told_p"),
-        nothing.alias("told_o"),
-    )
-    there = causes.standing(tables).select(
-        *KEY,
-        "digest",
-        lane,
-        F.lit(1).alias("there"),
-        F.lit(0).alias("due"),
-        F.lit(0).alias("least"),
-        nothing.cast("int").alias("from_p"),
-        nothing.alias("from_o"),
-        F.coalesce("source_partition", F.lit(_NONE)).alias("told_p"),
-        F.coalesce("source_offset", F.lit(_NONE)).alias("told_o"),
+    records = to_compare(tables, expected(tables), causes.standing(tables)).selectExpr(
+        *_PAYLOAD,
+        "needs",
+        "allows",
+        "gives",
+        "progress",
+        "input.partition AS from_p",
+        f"IF(gives = 0, coalesce(input.offset, {_NONE}), NULL) AS from_o",
+        f"IF(gives = 1, coalesce(source_partition, {_NONE}), NULL) AS told_p",
+        f"IF(gives = 1, coalesce(source_offset, {_NONE}), NULL) AS told_o",
     )
     names = ("from_p", "from_o", "told_p", "told_o")
-    together = should.unionAll(there).groupBy(*_PAYLOAD)
+    also = {f"lowest_{name}": f"min({name})" for name in names} | {name: f"max({name})" for name in names}
     one_input = " AND ".join(f"lowest_{name} = {name}" for name in names)
+    named = f"{one_input} AND from_p = told_p AND (from_o = {_NONE} OR from_o = told_o AND NOT pending)"
     return tables.unless_empty(
-        together.agg(
-            *(F.sum(name).alias(name) for name in ("there", "due", "least")),
-            *(F.min(name).alias(f"lowest_{name}") for name in names),
-            *(F.max(name).alias(name) for name in names),
-        )
+        comparison.compare(records, _PAYLOAD, also | {"pending": "bool_or(progress <=> 'pending')"})
+        .where(f"NOT coalesce(missing = 0 AND surplus = 0 AND (found = 0 OR {named}), false)")
         .join(F.broadcast(tables.positions_frame.withColumnRenamed("partition", "from_p")), "from_p", "left")
-        .where(
-            f"NOT coalesce(least <= there AND there <= due AND (there = 0 OR {one_input} AND from_p = told_p "
-            f"AND (from_o = {_NONE} OR from_o = told_o AND from_o < position)), false)"
-        )
         .groupBy(*KEY)
         .agg(
             F.max("from_p").alias("from_p"),
             F.expr(f"max(nullif(from_o, {_NONE})) AS from_o"),
             F.max("position").alias("position"),
-            F.expr("max(there < least) AS missing"),
+            F.expr("max(missing > 0) AS missing"),
         )
     )
+
+
+def to_compare(tables: Tables, due: DataFrame, outputs: DataFrame) -> DataFrame:
+    """Return expected and actual outputs as one frame for `comparison`, with the `lane` in which each is compared."""
+    asked = tables.with_progress(due, "input.partition", "input.offset").selectExpr(
+        *KEY,
+        "digest",
+        f"{tables.lane} AS lane",
+        "input",
+        "progress",
+        "input.least AS needs",
+        "1 AS allows",
+        "0 AS gives",
+    )
+    return asked.unionByName(outputs.selectExpr("*", f"{tables.lane} AS lane", "1 AS gives"), allowMissingColumns=True)
 
 
 def _all_fit(tables: Tables) -> bool:

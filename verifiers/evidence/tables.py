@@ -24,6 +24,7 @@ from onceproof.harness.model.numbering import ODD, STRIDE
 from onceproof.harness.model.pipeline import Source
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record.history import Events
+from onceproof.harness.record.progress_ranges import ProgressRange, first_offsets, of_offset
 from onceproof.harness.record.provenance import parts_sql
 from onceproof.harness.record.results import SAMPLES_MAX
 from onceproof.harness.record.snapshot import PartitionSnapshot
@@ -38,6 +39,7 @@ from onceproof.harness.record.tables import (
     TRANSACTIONS,
 )
 from onceproof.verifiers.collect.summaries import Shape, observed
+from onceproof.verifiers.evidence import comparison
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
 from onceproof.verifiers.spark.frames import among, checkpoint, may_read, rows, small, unless_empty
@@ -295,17 +297,15 @@ class Tables(Facts):
 
     @property
     @cached
-    def positions(self) -> dict[int, int]:
-        """Return how far each input partition was processed, by partition index: its committed offset.
+    def progress(self) -> list[ProgressRange]:
+        """Return which inputs of the sources were processed.
 
-        Where the application commits none, it is the offset after the last input that has an output: whether it has
-        read the inputs behind it cannot be known. A source whose inputs have no outputs of their own is taken as read.
+        Where the application records none, it is inferred: up to the last input that has an output. Whether it has read
+        the inputs behind that cannot be known. A source whose inputs have no outputs of their own is taken as read.
         """
         pipeline = self.pipeline
-        committed = ((self.input_index(*place), offset) for place, offset in self.snapshot.committed.items())
-        found = {
-            index: offset for index, offset in committed if index is not None and pipeline.source_at(index)[0].tracked
-        }
+        tracked = {each.location for each in pipeline.sources if each.tracked}
+        found = [each for each in self.snapshot.progress if each.topic in tracked]
         if all(each.tracked for each in pipeline.sources):
             return found
         answered = {name for each in pipeline.sinks if each.compared for name in each.sources}
@@ -314,8 +314,27 @@ class Tables(Facts):
         )
         silent = known.where(self.of_source("partition", lambda each: each.name not in answered))
         done = known.join(self.outputs.select("number").distinct(), "number", "left_semi").unionByName(silent)
-        last = done.groupBy("partition").agg(F.max("offset").alias("offset"))
-        return found | {row["partition"]: row["offset"] + 1 for row in rows(last)}
+        for index, last in rows(done.groupBy("partition").agg(F.max("offset"))):
+            source, partition = pipeline.source_at(index)
+            found += of_offset(source.location, partition, last + 1, recorded=False)
+        return found
+
+    @property
+    @cached
+    def positions(self) -> dict[int, int]:
+        """Return the offset below which all inputs were processed, by partition index: as a rule the committed one."""
+        return {self._index(*place): offset for place, offset in first_offsets(self.progress, "processed").items()}
+
+    def with_progress(self, frame: DataFrame, partition: str = "partition", offset: str = "offset") -> DataFrame:
+        """Add `progress` to rows with the partition index and the offset of an input; null if that offset is."""
+        ranges = ((self._index(each.topic, each.partition), each) for each in self.progress)
+        found = comparison.with_progress(frame, ranges, partition, offset)
+        return found.withColumn("progress", F.expr(f"IF({offset} IS NULL, NULL, coalesce(progress, 'pending'))"))
+
+    def _index(self, topic: str, partition: int) -> int:
+        index = self.input_index(topic, partition)
+        assert index is not None
+        return index
 
     def aggregated(self, name: str, shape: Shape, *by: str) -> DataFrame:
         """Return the aggregates of the table `inputs` or `outputs`, from its summary if there is one."""
