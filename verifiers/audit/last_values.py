@@ -25,7 +25,7 @@ from onceproof.verifiers.markers.findings import first_of, unknown
 from onceproof.verifiers.served import differences, findings
 from onceproof.verifiers.served.differences import REPLICA, Range
 from onceproof.verifiers.served.findings import Doubt
-from onceproof.verifiers.spark.frames import rows, small
+from onceproof.verifiers.spark.frames import frozen, rows, small
 
 Held = Mapping[Place, Mapping[str, Log]]
 _READINGS = 3
@@ -54,7 +54,7 @@ def with_differences(copies: LogCopies) -> LogCopies:
         if not compared.differ:
             return replace(copies, reasons=[*copies.reasons, *reasons])
         again = compared.differences if found is None else found.join(compared.differences, _SAME, "left_semi")
-        found = again.select(*DIFFERENCES.columns).localCheckpoint()  # it must not be read anew
+        found = frozen(again.select(*DIFFERENCES.columns))  # it must not be read anew
         reading.log.unpersist()
         differing = rows(found.select("topic", "partition").distinct())
         wanted = {(topic, number): wanted[topic, number] for topic, number in differing}

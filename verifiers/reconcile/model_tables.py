@@ -16,6 +16,7 @@ from onceproof.verifiers.reconcile import models
 from onceproof.verifiers.reconcile.evidence import Evidence
 from onceproof.verifiers.reconcile.reading import Reading
 from onceproof.verifiers.reconcile.snapshot import Log
+from onceproof.verifiers.spark.frames import kept
 
 _INPUTS_MAX = 100  # of one id, whose outputs are all compared with each other
 
@@ -45,7 +46,7 @@ def write_differences(
         write(reduce(DataFrame.unionAll, parts).selectExpr(*columns), target)
     else:
         target.mkdir()
-    return keys, [Reason(kind="indeterminate", says=each) for each in unsure]
+    return keys, [Reason(kind="indeterminate", code="model-not-compared", says=each) for each in unsure]
 
 
 def _gone(logs: Sequence[Log]) -> bool:
@@ -64,7 +65,7 @@ def _by_input(wanted: Reconciliation, reading: Reading, evidence: Evidence) -> t
             f"count(*) {of_id} AS inputs",
             f"bool_or({evidence.within('timestamp_ms')}) {of_id} AS inside",
         )
-        inside = inside.where("inside").localCheckpoint()
+        inside = kept(inside.where("inside"))
         parts += [
             models.corrupted(wanted, model, inside.where(f"inputs <= {most}"), reading.outputs, each) for each in sinks
         ]

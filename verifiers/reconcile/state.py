@@ -28,6 +28,7 @@ from onceproof.verifiers.reconcile.records import ROWS
 from onceproof.verifiers.reconcile.snapshot import ABORTED, CARRIED, COLUMNS, COMMITTED, RECORDS, UNSTABLE, WRITTEN_OFF
 from onceproof.verifiers.reconcile.state_file import PARTS, Part, Stored
 from onceproof.verifiers.reconcile.topics import Offsets, Topics
+from onceproof.verifiers.spark.frames import kept
 
 _SIDES = ("inputs", "outputs")
 _HISTORY = f"{RECORDS}, input boolean, hash bigint"  # `hash` is that of the id, and all that a search reads
@@ -95,7 +96,7 @@ class State:
         few = reading.records + self.waiting <= _BROADCAST
         history = self._read(spark, self.stored.history, _HISTORY)
         known = history.join(F.broadcast(hashes) if few else hashes, "hash", "left_semi").distinct()
-        found = known.unionByName(waiting).localCheckpoint()
+        found = kept(known.unionByName(waiting))
         for each in sides:
             write(found.where(f"input = {each is reading.inputs}").select(*COLUMNS), each.folder / "carried")
 
@@ -106,9 +107,9 @@ class State:
         before = self._read(spark, [self.stored.rows], _ROWS).withColumn("known", F.lit(True))
         found = _numbered(spark.read.schema(RECORDS).parquet(str(table))).join(before, ["hash", "sink", "nth"], "left")
         marked = found.withColumn("status", F.expr(f"IF(known, {CARRIED}, {COMMITTED})"))
-        marked = marked.select(*COLUMNS).localCheckpoint()
+        write(marked.select(*COLUMNS), new := table.with_name(f"marked-{table.name}"))
         shutil.rmtree(table)
-        write(marked, table)
+        new.rename(table)
 
     def advanced(self, evidence: Evidence, reading: Reading, findings: Sequence[Finding]) -> Stored:
         """Write the parts of the state after an increment, and return that state, which does not count yet."""

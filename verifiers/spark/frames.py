@@ -8,13 +8,14 @@ frame = small(spark, [("t-input", 0)], "topic string, partition int")
 import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pyarrow as pa
 from pyspark.sql import Column, DataFrame, Row, SparkSession
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.spark.session import has_shortcuts
+from onceproof.verifiers.spark.session import has_shortcuts, in_one_process
 
 if TYPE_CHECKING:
     from onceproof.verifiers.spark.shortcuts.queries import Query
@@ -65,6 +66,32 @@ def columns(frame: DataFrame) -> list[list[Any]]:
 def checkpoint(frame: DataFrame) -> DataFrame:
     """Compute a frame, and return it without its origin. Executors must be in the driver's process."""
     return query.checkpoint() if (query := _shortcuts(frame)) else frame.localCheckpoint()
+
+
+def kept(frame: DataFrame, *, few: bool = False) -> DataFrame:
+    """Return a frame that is computed once, and in one partition if it has `few` rows. Its files must stay.
+
+    An executor of another process may be lost with its part of a checkpoint, so there it is only cached.
+    """
+    frame = frame.repartition(1) if few else frame
+    if not in_one_process(frame.sparkSession):
+        return frame.persist()
+    return checkpoint(frame) if few else frame.localCheckpoint()
+
+
+def frozen(frame: DataFrame, folder: Path | None = None) -> DataFrame:
+    """Compute a frame whose origin may change, and return one that keeps its rows if an executor is lost.
+
+    Executors of other processes write them to `folder`, which the caller removes. Without one, the driver holds them.
+    """
+    spark = frame.sparkSession
+    if in_one_process(spark):
+        return frame.localCheckpoint()
+    if folder is None:
+        _ignore_open_sockets()
+        return spark.createDataFrame(frame.toArrow(), frame.schema)
+    frame.write.mode("overwrite").parquet(str(folder))
+    return spark.read.schema(frame.schema).parquet(str(folder))
 
 
 def summed(frame: DataFrame, keys: Iterable[str], aggregates: Iterable[str]) -> DataFrame:
