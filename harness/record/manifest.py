@@ -22,7 +22,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents, results
 
 SCHEMA_VERSION = 2
-AUDIT, RECONCILIATION = "tables/logs.json", "tables/reconciliation.json"
+RUN, AUDIT, RECONCILIATION = "tables/collect.json", "tables/logs.json", "tables/reconciliation.json"
 _NAME, _HISTORY = "manifest.json", "history.jsonl"
 _DOCUMENTS = ("plan.json", "pipeline.json", "workload.json")
 _JUDGED = ("results.json", *_DOCUMENTS, _HISTORY)
@@ -56,18 +56,24 @@ _MANIFEST = TypeAdapter(_Manifest)
 
 def seal(folder: Path) -> None:
     """Write manifest.json for the present plan, workload, ledger, tables and history of a run or an audit."""
-    history = None if of_audit(folder) or of_reconciliation(folder) else _look(folder / _HISTORY)
+    history = _look(folder / _HISTORY) if index(folder) == RUN else None
     _write(folder, _Manifest(files=_look_at(folder, _files(folder)), history=history))
+
+
+def index(folder: Path) -> str:
+    """Return the file that describes the tables of a folder. One with a plan, or without any such file, is a run's."""
+    others = () if (folder / _DOCUMENTS[0]).exists() else (AUDIT, RECONCILIATION)
+    return next((each for each in others if (folder / each).exists()), RUN)
 
 
 def of_audit(folder: Path) -> bool:
     """Return whether a folder has the tables of an audit, which has neither a plan nor a history."""
-    return (folder / AUDIT).exists() and not (folder / _DOCUMENTS[0]).exists()
+    return index(folder) == AUDIT
 
 
 def of_reconciliation(folder: Path) -> bool:
     """Return whether a folder has the tables of a reconciliation, which has neither a plan nor a history."""
-    return (folder / RECONCILIATION).exists() and not (folder / _DOCUMENTS[0]).exists()
+    return index(folder) == RECONCILIATION
 
 
 def add(folder: Path, table: Path) -> None:
@@ -136,7 +142,7 @@ def check_results(folder: Path) -> None:
 
 def _collected(folder: Path) -> _Manifest:
     sealed = _read(folder)
-    if sealed.history is None and not of_audit(folder) and not of_reconciliation(folder):
+    if sealed.history is None and index(folder) == RUN:
         raise BadInput(f"{folder / _NAME}: history: missing, because the run was not collected completely")
     return sealed
 

@@ -19,6 +19,7 @@ from onceproof.verifiers import examining, judge
 from onceproof.verifiers.audit import clusters, copies
 from onceproof.verifiers.audit import folder as audit_folder
 from onceproof.verifiers.audit.audit import Audit, audit, recorded
+from onceproof.verifiers.audit.check import write_outcome
 from onceproof.verifiers.audit.copies import LogCopies
 from onceproof.verifiers.spark import executors
 from onceproof.verifiers.spark import master as masters
@@ -49,6 +50,7 @@ class AuditFolder:
             write, limit = partial(audit_folder.write, logs, folder, **self._about), limit_s(batches)
             examining.in_spark("audit's tables", write, logs.batches.sparkSession, limit_s=limit, say=None)
             results = judge.judge(folder, master=master, say=say)
+            judge.require_finished(results)
         except BaseException as error:
             if self._path is not None:
                 shutil.rmtree(self._path, ignore_errors=True)
@@ -63,7 +65,7 @@ class AuditFolder:
         """Write the report, with the results unless the folder was judged, and return its path. Raises OSError."""
         if self._path is None:
             self._path = new_folder(self._runs, "audit")
-            judge.write_audit(done, self._path, **self._about)
+            write_outcome(done, self._path, **self._about)
         return report.write(self._path)
 
 

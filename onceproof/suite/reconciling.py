@@ -162,6 +162,7 @@ class Reconciler:
             found, reading = in_spark(lambda: record(running, self.wanted, topics, folder, self.options, about, state))
             evidence.offer(found)
             judged = judge.judge(folder, master=self.master, say=say)
+            judge.require_finished(judged)
             in_spark(lambda: export(found, reading, payloads=self.options.payloads))
             report.write(folder)
             return judged, in_spark(lambda: state.advanced(found, reading, judged.findings)) if state else None

@@ -4,6 +4,7 @@ import os
 
 import pytest
 
+from onceproof.verifiers.reconcile import selection
 from tests.chaos import past as pasts
 from tests.chaos.drawn_pipelines import draw
 
@@ -11,11 +12,14 @@ pytestmark = pytest.mark.long
 SEEDS = range(*map(int, os.environ.get("ONCEPROOF_SEEDS", "0:60").split(":")))
 
 
-def test_a_right_pipeline_is_never_invalid_and_a_wrong_one_never_valid(tmp_path, capsys):
+def test_a_right_pipeline_is_never_invalid_and_a_wrong_one_never_valid(tmp_path, capsys, monkeypatch):
     def say(line):
         with capsys.disabled():
             print(line)  # noqa: T201
 
+    # These topics are so short that all their records would be examined closely.
+    for name, value in {"FEW": 0, "_SHARE": 1, "_CELL": 4, "_SAMPLES": 4}.items():
+        monkeypatch.setattr(selection, name, value)
     wrong, verdicts = [], []
     with pasts.broker(tmp_path) as cluster:
         for seed in SEEDS:

@@ -38,10 +38,13 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "onceproof.stores.delta": ("unit/test_delta",),
     "evidence.intermediate": ("unit/test_intermediate",),
     "examining": ("unit/test_audit*",),
-    "judge": ("unit/test_verifiers", "unit/test_broken_runs", "unit/test_audit_of_old_logs"),
+    **dict.fromkeys(
+        ("judge", "run_verdict", "subject"),
+        ("unit/test_verifiers", "unit/test_broken_runs", "unit/test_audit_of_old_logs"),
+    ),
     "lints": ("unit/test_lints*", "unit/test_transactions_of_requests"),
     "markers": ("unit/test_audit*", "mutants/test_one_matcher"),
-    "reconcile": ("chaos/test_reconcile*", "chaos/test_existing_clusters"),
+    "reconcile": ("unit/test_reconcile*", "chaos/test_reconcile*", "chaos/test_existing_clusters"),
     "served": ("unit/test_last_values",),
     "run_summary": ("unit/test_verifiers", "unit/test_broken_runs"),
     **{

@@ -18,8 +18,8 @@ from onceproof.run import failed
 from tests.unit import source_trees
 
 MESSAGES = {"says", "reason", "summary", "headline", "signature", "note", "not_judged", "expectation"}
-EXEMPT = ("migration/old_sentences.py", "checks/exactly_once.py")
-WITHOUT_CODES = ("onceproof/compat/", "verifiers/reconcile/", "verifiers/checks/exactly_once.py")
+EXEMPT = "migration/old_sentences.py"
+WITHOUT_CODES = "onceproof/compat/"
 
 
 def of_messages(module):

@@ -9,7 +9,9 @@ result is `not judged` as well.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
+from onceproof.harness.record import manifest
 from onceproof.harness.record.results import NOT_RECORDED, CheckResult, Finding, Limit, Reason
 from onceproof.verifiers.evidence.tables import Tables
 
@@ -53,14 +55,18 @@ class Need:
 
 @dataclass(frozen=True, kw_only=True)
 class Check:
-    """A check of a run. `claim` is the statement that a finding refutes."""
+    """A check. `claim` is the statement that a finding refutes.
+
+    It runs in the folders whose tables the file `index` describes. By default these are runs, and `run` gets `Tables`.
+    """
 
     name: str
     claim: str
-    run: Callable[[Tables], Judged]
+    run: Callable[[Any], Judged]
     needs: Sequence[Need] = field(default=())
+    index: str = manifest.RUN
 
-    def judge(self, tables: Tables) -> CheckResult:
+    def judge(self, tables: Any) -> CheckResult:
         """Return the result for these tables, `not judged` if a need is not met. Raises whatever `run` raises."""
         for need in sorted(self.needs, key=lambda each: each.essential):  # a claim that does not apply is no gap
             if need.since and tables.version < need.since:
@@ -71,7 +77,7 @@ class Check:
                 return CheckResult(name=self.name, claim=self.claim, reasons=reasons, not_judged=need.says)
         judged = self.run(tables)
         nothing = "" if any(judged.compared.values()) or judged.findings or judged.reasons else "nothing to compare"
-        guarantee = tables.pipeline.guarantee
+        guarantee = tables.guarantee
         allowed = [each for each in judged.findings if each.cls in ALLOWED[guarantee]]
         return CheckResult(
             name=self.name,
@@ -117,7 +123,7 @@ AGGREGATE = Need(
 )
 COMMITTED = Need(
     says="offsets are not committed to a group",
-    met=lambda tables: tables.pipeline.claim.position not in ("database", "none"),
+    met=lambda tables: tables.pipeline.claim.commits_offsets,
 )
 IDENTITY = Need(
     says="the scenario does not say which input an output comes from",

@@ -59,6 +59,11 @@ class Facts:
         return self.snapshot.migrated_from or self.snapshot.schema_version
 
     @property
+    def guarantee(self) -> str:
+        """Return what the pipeline promises."""
+        return self.pipeline.guarantee
+
+    @property
     def full(self) -> bool:
         """Return whether the input topic was read."""
         return self.snapshot.mode == "full"

@@ -1,23 +1,51 @@
 """Put every record of a comparison into one row of the balance.
 
+overview, selection                 which ids are matched, and which records are examined closely
 identities                          which inputs and outputs belong together
-pairs                               how many of each an identity has, and when they were written
+pairs                               when they were written
 retention, compaction, beginning    what explains that one is missing
 shapes                              which records lack a partner, or have one too many
 rows                                the row of each
 """
 
 from collections.abc import Mapping
+from dataclasses import dataclass, replace
 
 from pyspark.sql import DataFrame
 
-from onceproof.verifiers.reconcile import beginning, compaction, identities, overview, pairs, retention, rows, shapes
+from onceproof.verifiers.reconcile import (
+    beginning,
+    compaction,
+    identities,
+    overview,
+    pairs,
+    retention,
+    rows,
+    selection,
+    shapes,
+)
 from onceproof.verifiers.reconcile.evidence import NEVER, Account, Evidence
-from onceproof.verifiers.reconcile.pairs import Measures
+from onceproof.verifiers.reconcile.identities import Ids
+from onceproof.verifiers.reconcile.pairs import SINGLE, Measures
 from onceproof.verifiers.reconcile.retention import Boundary
+from onceproof.verifiers.reconcile.selection import Selection
 from onceproof.verifiers.reconcile.snapshot import CARRIED, COMMITTED, WRITTEN_OFF, Comparison
+from onceproof.verifiers.spark.frames import kept
 
-_PROCESSED = f"status IN ({CARRIED}, {WRITTEN_OFF}) OR status = {COMMITTED} AND offset < processed_below"
+_JUDGED_BEFORE = f"status IN ({CARRIED}, {WRITTEN_OFF})"
+_PROGRESS = (
+    f"CASE WHEN NOT input THEN NULL WHEN {_JUDGED_BEFORE} THEN 'processed' WHEN status = {COMMITTED} THEN progress END"
+)
+
+
+@dataclass(frozen=True, kw_only=True)
+class _Examined:
+    """The records of a selection with their partners and `partner_ms`, and what they show."""
+
+    chosen: Selection
+    records: DataFrame
+    ids: Ids
+    measures: Mapping[int, Measures]
 
 
 def of(evidence: Evidence) -> list[Account]:
@@ -25,32 +53,66 @@ def of(evidence: Evidence) -> list[Account]:
     for each in evidence.snapshot.comparisons:
         if each.number not in evidence.accounts:
             regular = None if evidence.snapshot.increment else overview.account(evidence, each)
-            evidence.accounts[each.number] = regular or by_record(evidence, each)
+            evidence.accounts[each.number] = regular or _explained(evidence, each, _closely(evidence, each))
     return [evidence.accounts[each.number] for each in evidence.snapshot.comparisons]
 
 
-def by_record(evidence: Evidence, comparison: Comparison) -> Account:
-    """Return the account of a comparison, with a row for each record."""
-    records = evidence.records(comparison)
-    ids = identities.examine(evidence, comparison, records)
-    records = identities.with_identity(evidence, comparison, pairs.with_time(evidence, records), ids)
-    records = pairs.with_partners(comparison, records).localCheckpoint()
+def _closely(evidence: Evidence, comparison: Comparison) -> _Examined:
+    """Examine as few records as the explanations allow."""
+    ids = None
+    if selection.applies(evidence, comparison):
+        if comparison.by_content or any(each["repeats"] for each in overview.of(evidence, comparison).suspected):
+            ids = identities.examine(evidence, comparison, evidence.records(comparison))
+        # Otherwise an id with one input and one output need not be matched.
+        if ids is None or (ids.contents if comparison.by_content else not ids.reused):
+            selector, old_ends = selection.Selector(evidence, comparison), dict[int, int]()
+            while True:
+                found = _examined(evidence, comparison, selector.select(old_ends), ids or identities.UNIQUE)
+                asked = (
+                    {}
+                    if found.chosen.counts is None
+                    else retention.old_ends(evidence, comparison, found.records, found.measures)
+                )
+                if not (further := {log: end for log, end in asked.items() if end > old_ends.get(log, -1)}):
+                    return found
+                old_ends |= further
+    chosen = selection.of_all(evidence, comparison)
+    return _examined(evidence, comparison, chosen, ids or identities.examine(evidence, comparison, chosen.records))
+
+
+def _examined(evidence: Evidence, comparison: Comparison, chosen: Selection, ids: Ids) -> _Examined:
+    records = identities.with_identity(evidence, comparison, pairs.with_time(evidence, chosen.records), ids)
+    records = kept(pairs.with_partners(comparison, records), few=chosen.few)
     measures = pairs.measures(comparison, records)
+    if chosen.counts is not None:
+        measures = {log: replace(each, records=chosen.counts.get(log, 0)) for log, each in measures.items()}
+    clocks = {log: (min(0, each.latency_ms or 0), each.disorder_ms) for log, each in measures.items()}
+    records = records.join(evidence.by_log(clocks, "skew_ms", "disorder_ms"), "log").selectExpr(
+        "*", "IF(input, greatest(written_ms + skew_ms, earlier_output_ms - disorder_ms), written_ms) AS partner_ms"
+    )
+    return _Examined(chosen=chosen, records=records, ids=ids, measures=measures)
+
+
+def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) -> Account:
+    """Return the account of a comparison, with a row for each record that is examined."""
+    records, ids, measures = examined.records, examined.ids, examined.measures
+    rest = None if examined.chosen.counts is None else overview.of(evidence, comparison)
     done = {log: each.done for log, each in measures.items()}
-    inputs = evidence.logs(comparison, inputs=True)
-    processed = {each.log: evidence.processed(comparison, each, done.get(each.log)) for each in inputs}
     skipped, older = beginning.skipped(evidence, comparison, measures)
-    outputs_cut, inputs_cut = (_explains(evidence, comparison, measures, inputs=each) for each in (False, True))
-    spared = retention.spared_from(evidence, comparison, records) if outputs_cut else {}
-    by_log = {
-        log: (processed.get(log), min(0, each.latency_ms or 0), each.disorder_ms, spared.get(log), skipped.get(log))
-        for log, each in measures.items()
-    }
-    names = "processed_below", "skew_ms", "disorder_ms", "spared_from", "skipped_below"
-    records = records.join(evidence.by_log(by_log, *names), "log").selectExpr(
-        "*",
-        f"input AND ({_PROCESSED}) AS processed",
-        "IF(input, greatest(written_ms + skew_ms, earlier_output_ms - disorder_ms), written_ms) AS partner_ms",
+    outputs_cut, inputs_cut = (
+        retention.explains(evidence, comparison, measures, inputs=each) for each in (False, True)
+    )
+    spared: Mapping[int, int] = {}
+    if outputs_cut:
+        paired = records.where(f"suspect AND {SINGLE}").select("log", "offset", "output_place")
+        spared = retention.spared_from(evidence, comparison, paired.unionAll(rest.pairs) if rest else paired)
+    by_log = evidence.by_log(
+        {log: (spared.get(log), skipped.get(log)) for log in measures}, "spared_from", "skipped_below"
+    )
+    records = evidence.with_progress(comparison, records.join(by_log, "log"), done).selectExpr(
+        "* EXCEPT (progress)",
+        f"{_PROGRESS} AS progress",
+        f"{_PROGRESS} <=> 'processed' AS processed",
         "coalesce(offset > spared_from, false) AS spared",
     )
     of_outputs = retention.of_outputs(evidence, comparison, records, measures) if outputs_cut else Boundary()
@@ -59,26 +121,21 @@ def by_record(evidence: Evidence, comparison: Comparison) -> Account:
     records = _with_expired(records, of_outputs, of_inputs).selectExpr(
         "*", f"coalesce(offset < skipped_below AND {older} AND {may_skip}, false) AS skipped"
     )
-    records = compaction.with_cleaned(evidence, comparison, records, measures)
+    records = compaction.with_cleaned(evidence, comparison, records, measures).where("suspect")
     ran = comparison.ran or any(each.first_paired is not None for each in measures.values())
     records = rows.labelled(
         evidence, comparison, shapes.paired(evidence, comparison, records, ids), ids, measures, ran=ran
     )
-    records = records.localCheckpoint()
+    records = kept(records, few=examined.chosen.few)
+    inputs = evidence.logs(comparison, inputs=True)
     return Account(
         comparison=comparison,
-        tallies=overview.tallies(records),
+        tallies=[*overview.tallies(records), *(overview.matched(rest) if rest else ())],
         records=records,
-        processed=processed,
+        processed={each.log: evidence.processed(comparison, each, done.get(each.log)) for each in inputs},
         ran=ran,
         vague_ids=ids.vague,
     )
-
-
-def _explains(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures], *, inputs: bool) -> bool:
-    """Return whether retention has cut one side, and a record of the other one lacks a partner."""
-    cut = any(each.removed for each in evidence.logs(comparison, inputs=inputs))
-    return cut and any(each.unpaired for log, each in of.items() if (log < 0) == inputs)
 
 
 def _with_expired(records: DataFrame, of_outputs: Boundary, of_inputs: Boundary) -> DataFrame:

@@ -3,10 +3,14 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
+from onceproof.harness.record.examination import Examination
+from onceproof.harness.record.progress_ranges import of_offset
+from onceproof.verifiers.evidence.comparison import with_progress
 from onceproof.verifiers.reconcile import places
 from onceproof.verifiers.reconcile.places import endpoint_of, log_of, offset_of
 from onceproof.verifiers.reconcile.snapshot import (
@@ -28,6 +32,8 @@ from onceproof.verifiers.spark.frames import small
 NEVER = 1 << 62
 AHEAD_MS = 3_600_000  # a timestamp that is further in the future says nothing
 STABLE = f"status NOT IN ({UNSTABLE}, {ABORTED})"
+# An input that the pipeline has recorded as pending waits for an output even if it may have none.
+NEEDED = "IF(recorded <=> 'pending' AND most > 0, greatest(least, 1L), least)"
 _ROWS_EACH = 5  # its aggregates are small, so a task takes so many times the usual number of rows
 _OUTPUTS_MAX = 20  # of an input that a model has not seen
 
@@ -54,7 +60,7 @@ class Tally:
 
 @dataclass(frozen=True, kw_only=True)
 class Account:
-    """One comparison. `records` has each record with its row (`rows.labelled`); None if all are matched or in flight.
+    """One comparison. `records` has each suspect with its row (`rows.labelled`); None if all are matched or in flight.
 
     `processed` is the offset of each log of inputs below which they are processed, and `ran` says whether an input had
     an output. `vague_ids` have several inputs that nothing tells apart.
@@ -68,15 +74,46 @@ class Account:
     vague_ids: int = 0
 
 
+@dataclass(frozen=True, kw_only=True)
+class Overview:
+    """The result of one pass over all ids (`overview`): sums of the `matched` and the `suspected` ids of each log.
+
+    `suspects` has their ids, as the column `suspect`. `pairs` has the log, the offset and the `output_place` of each
+    matched input with an output; a query on it makes the pass again.
+    """
+
+    matched: Sequence[dict[str, Any]]
+    suspected: Sequence[dict[str, Any]]
+    suspects: DataFrame
+    pairs: DataFrame
+
+    @property
+    def suspect_records(self) -> int:
+        """The number of records of the suspects."""
+        return sum(each["records"] for each in self.suspected)
+
+    @property
+    def records(self) -> int:
+        """The number of records that were compared."""
+        return sum(each["records"] for each in (*self.matched, *self.suspected))
+
+
 @dataclass(eq=False)
 class Evidence:
-    """A reconciliation's folder, which Spark reads below the URI `at`. `accounts` keeps what has been computed."""
+    """A reconciliation's folder, which Spark reads below the URI `at`. It keeps what has been computed."""
 
     spark: SparkSession
     snapshot: Snapshot
     folder: Path
     at: str
+    overviews: dict[int, Overview] = field(default_factory=dict)
     accounts: dict[int, Account] = field(default_factory=dict)
+    examination: Examination | None = None
+
+    @property
+    def guarantee(self) -> str:
+        """What the pipeline promises."""
+        return self.snapshot.guarantee
 
     def table(self, name: str, columns: str) -> DataFrame:
         """Return a table with all its parts."""
@@ -103,6 +140,22 @@ class Evidence:
             return committed
         return max(0 if done is None else done + 1, comparison.processed.get(log.log, 0))
 
+    def with_progress(
+        self, comparison: Comparison, records: DataFrame, done: Mapping[int, int | None] | None = None
+    ) -> DataFrame:
+        """Add the `progress` that the pipeline has recorded; with `done` of each log, also that which is inferred."""
+        ranges = (
+            (log.log, each)
+            for log in self.logs(comparison, inputs=True)
+            if done is not None or self.tracked(log)
+            for each in of_offset(
+                *places.partition(self.snapshot.inputs.names, log.log),
+                self.processed(comparison, log, (done or {}).get(log.log)),
+                recorded=self.tracked(log),
+            )
+        )
+        return with_progress(records, ranges, "log", "offset")
+
     @property
     def is_row(self) -> str:
         """The SQL for whether a record is a row of a table."""
@@ -125,18 +178,13 @@ class Evidence:
         log, offset    `log` is ~log for an output, so that no number stands for two logs
         least, most    how many outputs an input has
         inside         whether its own timestamp is in the window
-        committed      of its log, if that is tracked; and window_from, first_end and cleaned_below
+        recorded       an input's progress, if the pipeline records it
+        window_from, first_end, cleaned_below    of its log
         """
         facts: dict[int, Sequence[int | None]] = {}
         for inputs in (True, False):
             for each in self.logs(comparison, inputs=inputs):
-                committed = self.committed(each) if inputs else None
-                facts[each.log if inputs else ~each.log] = (
-                    committed,
-                    each.window_from,
-                    each.first_end,
-                    each.cleaned_below,
-                )
+                facts[each.log if inputs else ~each.log] = each.window_from, each.first_end, each.cleaned_below
         outputs = self._side("outputs", comparison, comparison.sinks).selectExpr(
             "*", "false AS input", f"~{log_of('place')} AS log", "0L AS least", "0L AS most"
         )
@@ -144,8 +192,9 @@ class Evidence:
         windowed = bool(self.snapshot.since_ms or self.snapshot.until_ms)
         dated = f"IF(timestamp_ms <= 0, offset >= window_from, coalesce({self.within('timestamp_ms')}, false))"
         inside = f"status NOT IN ({CARRIED}, {WRITTEN_OFF}) AND {dated if windowed else 'true'}"
-        joined = both.join(self.by_log(facts, "committed", "window_from", "first_end", "cleaned_below"), "log")
-        return joined.selectExpr("*", f"{inside} AS inside")
+        joined = both.join(self.by_log(facts, "window_from", "first_end", "cleaned_below"), "log")
+        found = self.with_progress(comparison, joined)
+        return found.selectExpr("* EXCEPT (progress)", "progress AS recorded", f"{inside} AS inside")
 
     def _side(self, name: str, comparison: Comparison, numbers: Sequence[int]) -> DataFrame:
         mine = f"{endpoint_of('place')} IN ({', '.join(map(str, numbers))})"

@@ -41,6 +41,20 @@ class Ids:
     return_ms: int
 
 
+UNIQUE = Ids(
+    repeated=0,
+    vague=0,
+    reused=False,
+    told_apart=False,
+    contents=True,
+    deduplicated=False,
+    moved_inputs=False,
+    moved_outputs=False,
+    return_ms=0,
+)
+"""What `examine` finds if no id repeats, no content is named, and nothing is compacted."""
+
+
 def examine(evidence: Evidence, comparison: Comparison, records: DataFrame) -> Ids:
     """Return how the ids of these records are used."""
     by_content = records.where(f"id IS NOT NULL AND {STABLE}").groupBy("id", "digest")

@@ -1,129 +1,158 @@
-"""Account for a comparison in one pass, if each input has an id of its own, and its outputs unless it is in flight.
+"""Compare all ids in one pass. An id is *matched* if its one input has its outputs; any other is a suspect.
 
-That is the rule in a healthy pipeline. Anything else needs the older records, a wait, and a row for each record.
+In a healthy pipeline the only suspects are inputs in flight, and this pass is all. Anything else needs the older
+records, a wait, and a close look at the suspects.
 """
 
+from collections.abc import Sequence
 from typing import Any
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.reconcile.evidence import AHEAD_MS, Account, Evidence, Tally
+from onceproof.verifiers.evidence.comparison import compare
+from onceproof.verifiers.reconcile.evidence import AHEAD_MS, NEEDED, Account, Evidence, Overview, Tally
 from onceproof.verifiers.reconcile.places import log_of, offset_of
 from onceproof.verifiers.reconcile.snapshot import ABORTED, CARRIED, UNSTABLE, Comparison
-from onceproof.verifiers.spark.frames import rows
+from onceproof.verifiers.spark.frames import kept, rows
 
-# An input that the group has not committed waits for an output even if it may have none.
-NEEDED = "IF(offset >= committed AND most > 0, greatest(least, 1L), least)"
 _PENDING = 1 << 30  # so many outputs are needed for an input that may yet be aborted
 _SKEW_MS = 1_800_000  # the outputs of an input are not dated further before it
-_BY_ID = (
-    "count(needed) AS inputs",
-    "count_if(needed IS NULL) AS outputs",
-    "sum(needed) AS needed",
-    "sum(most) AS most",
-    "min(IF(needed IS NULL, NULL, place)) AS place",
-    "min(IF(needed IS NULL, NULL, timestamp_ms)) AS ms",
-    "count_if(needed IS NULL AND inside) AS outputs_inside",
-    "max(IF(needed IS NULL, int(recent), 2 * int(inside))) AS concerned",
-)
-_INSIDE, _OFFSET = "concerned = 2", offset_of("place")
-_STATES = {"matched": f"{_INSIDE} AND outputs >= needed", "in-flight": f"{_INSIDE} AND outputs < needed"}
-_OF_A_STATE = {
-    "count": "count_if({})",
-    "first": f"min(IF({{}}, {_OFFSET}, NULL))",
-    "last": f"max(IF({{}}, {_OFFSET}, NULL))",
-    "first_ms": "min(IF({}, ms, NULL))",
-    "last_ms": "max(IF({}, ms, NULL))",
+_BY_ID = {
+    "inputs": "count(needs)",
+    "place": "min(IF(gives = 0, place, NULL))",
+    "output_place": "min(IF(gives = 1, place, NULL))",
+    "ms": "min(IF(gives = 0, timestamp_ms, NULL))",
+    "early": "count_if(early)",
+    "outputs_inside": "count_if(gives = 1 AND inside)",
+    "concerned": "max(IF(gives = 1, int(recent), 2 * int(inside)))",
 }
+_REGULAR, _INSIDE, _OFFSET = "id IS NOT NULL AND inputs = 1 AND surplus = 0", "concerned = 2", offset_of("place")
+_MATCHED = f"({_REGULAR} AND missing = 0)"
+_OUTPUTS = f"IF({_INSIDE}, found, outputs_inside)"
+# What is known of some ids, by name: how the values of two are combined, and the value of one.
+_SUMS = {
+    "count": ("sum", f"int({_INSIDE})"),
+    "first": ("min", f"IF({_INSIDE}, {_OFFSET}, NULL)"),
+    "last": ("max", f"IF({_INSIDE}, {_OFFSET}, NULL)"),
+    "first_ms": ("min", f"IF({_INSIDE}, ms, NULL)"),
+    "last_ms": ("max", f"IF({_INSIDE}, ms, NULL)"),
+    "records": ("sum", "inputs + found"),
+    "repeats": ("max", "inputs > 1"),
+    "irregular": ("max", f"concerned > 0 AND NOT ({_REGULAR})"),
+    "oldest_ms": ("min", "IF(concerned > 0, ms, NULL)"),
+    "first_paired": ("min", f"IF(found > 0, {_OFFSET}, NULL)"),
+    "done": ("max", f"IF(inputs = 1 AND early >= greatest(needed, 1), {_OFFSET}, NULL)"),
+    "matched_outputs": ("sum", f"IF(needed < {_PENDING}, {_OUTPUTS}, 0)"),
+    "pending_outputs": ("sum", f"IF(needed < {_PENDING}, 0, {_OUTPUTS})"),
+}
+Sums = Sequence[dict[str, Any]]
+
+
+def key(comparison: Comparison) -> str:
+    """Return the SQL for what this pass takes for the id of a record."""
+    return "id || ' ' || digest" if comparison.by_content else "id"
+
+
+def of(evidence: Evidence, comparison: Comparison) -> Overview:
+    """Return the result of the pass, which is made once."""
+    if comparison.number not in evidence.overviews:
+        evidence.overviews[comparison.number] = _compared(evidence, comparison)
+    return evidence.overviews[comparison.number]
+
+
+def _compared(evidence: Evidence, comparison: Comparison) -> Overview:
+    slim = evidence.records(comparison).where(f"IF(input, status != {ABORTED}, status != {UNSTABLE})")
+    records = slim.selectExpr(
+        f"{key(comparison)} AS id",
+        "place",
+        "timestamp_ms",
+        f"IF(input, IF(status = {UNSTABLE}, {_PENDING}, int({NEEDED})), NULL) AS needs",
+        "IF(input, int(most), NULL) AS allows",
+        "int(NOT input) AS gives",
+        "recorded AS progress",
+        "inside",
+        f"offset >= window_from AND status != {CARRIED} AS recent",
+        "NOT input AND offset < first_end AS early",
+    )
+    ids = compare(records, ["id"], _BY_ID).selectExpr("*", f"{log_of('place')} AS log", f"{_MATCHED} AS matched")
+    # One row for the matched ids of each log, and one for each suspect.
+    by_suspect = ids.groupBy("log", "matched", F.expr("IF(matched, NULL, id) AS suspect"))
+    found = kept(by_suspect.agg(*(F.expr(f"{how}({sql}) AS {name}") for name, (how, sql) in _SUMS.items())))
+    by_log = found.groupBy("log", "matched").agg(*(F.expr(f"{how}({n}) AS {n}") for n, (how, _) in _SUMS.items()))
+    sums = [row.asDict() for row in rows(by_log)]
+    return Overview(
+        matched=[each for each in sums if each["matched"]],
+        suspected=[each for each in sums if not each["matched"]],
+        suspects=found.where("suspect IS NOT NULL").select("suspect"),
+        pairs=ids.where("matched AND found > 0").selectExpr("log", f"{_OFFSET} AS offset", "output_place"),
+    )
 
 
 def account(evidence: Evidence, comparison: Comparison) -> Account | None:
     """Return the account of a comparison; None unless all of its records are matched or in flight."""
-    snapshot, records = evidence.snapshot, evidence.records(comparison)
+    snapshot = evidence.snapshot
     if snapshot.model == "final-per-key":
-        return _by_key(evidence, comparison, records)
+        return _by_key(evidence, comparison)
     if comparison.shape == "last-per-key":
         return None
-    sums = {row["log"]: row.asDict() for row in rows(_sums(evidence, comparison, records))}
-    unstable = _unstable_outputs(evidence, comparison, records)
-    ran, recent_ms = (
-        comparison.ran or any(each["done"] is not None for each in sums.values()),
-        snapshot.now_ms - snapshot.max_lag_ms,
-    )
+    found, recent_ms = of(evidence, comparison), snapshot.now_ms - snapshot.max_lag_ms
+    sums = [*found.matched, *found.suspected]
+    done = {each["log"]: each["done"] for each in sorted(sums, key=_done) if each["done"] is not None}
+    oldest_ms = min((each["oldest_ms"] for each in sums if each["oldest_ms"] is not None), default=None)
     if (
-        not ran
-        or any(each["irregular"] for each in sums.values())
-        or any((each.first_ms or 0) < recent_ms for each in unstable)
+        not (comparison.ran or done)
+        or any(each["irregular"] for each in sums)
+        or (snapshot.read_from_ms and oldest_ms is not None and oldest_ms < snapshot.read_from_ms + _SKEW_MS)
     ):
         return None
-    tallies = [
-        Tally(input=False, row=row, count=sum(each[name] or 0 for each in sums.values()))
-        for row, name in (("matched", "matched_outputs"), ("in-flight", "pending_outputs"))
-    ]
-    for log in evidence.logs(comparison, inputs=True):
-        found = sums.get(log.log)
-        if found is None:
-            continue
-        matched, waiting = (_tally(log.log, row, found) for row in _STATES)
-        processed = evidence.processed(comparison, log, found["done"])
-        first_ms, last_ms = waiting.first_ms or 0, waiting.last_ms or 0
-        if waiting.count and (
-            waiting.first < processed or first_ms < recent_ms or last_ms > snapshot.now_ms + AHEAD_MS
-        ):
-            return None
-        tallies += [matched, waiting]
-    return Account(comparison=comparison, tallies=[each for each in (*tallies, *unstable) if each.count])
+    logs = evidence.logs(comparison, inputs=True)
+    processed = {each.log: evidence.processed(comparison, each, done.get(each.log)) for each in logs}
+    waiting, unstable = _of_inputs("in-flight", found.suspected), _unstable_outputs(evidence, comparison)
+    if any((each.first_ms or 0) < recent_ms for each in (*waiting, *unstable)) or any(
+        each.first < processed[each.log or 0] or (each.last_ms or 0) > snapshot.now_ms + AHEAD_MS for each in waiting
+    ):
+        return None
+    every = [*matched(found), *_of_outputs(found.suspected), *waiting, *unstable]
+    return Account(comparison=comparison, tallies=every)
 
 
-def _sums(evidence: Evidence, comparison: Comparison, records: DataFrame) -> DataFrame:
-    """Return a row for each log of inputs, and one without a log for the outputs that have no input."""
-    slim = records.where(f"IF(input, status != {ABORTED}, status != {UNSTABLE})").selectExpr(
-        "id || ' ' || digest AS id" if comparison.by_content else "id",
-        "place",
-        "timestamp_ms",
-        f"IF(input, IF(status = {UNSTABLE}, {_PENDING}, int({NEEDED})), NULL) AS needed",
-        "int(most) AS most",
-        "inside",
-        f"offset >= window_from AND status != {CARRIED} AS recent",
-    )
-    # speed: before the exchange each id is there once, and a partial aggregate would only fill the memory and be sorted
-    ids = slim.repartition("id").groupBy("id").agg(*map(F.expr, _BY_ID))
-    read_from_ms = evidence.snapshot.read_from_ms
-    too_old = f" OR ms < {read_from_ms + _SKEW_MS}L" if read_from_ms else ""
-    counted = f"IF({_INSIDE}, outputs, outputs_inside)"
-    columns = [
-        f"count_if(concerned > 0 AND (id IS NULL OR inputs != 1 OR outputs > most{too_old})) AS irregular",
-        f"max(IF(inputs = 1 AND outputs >= greatest(needed, 1), {_OFFSET}, NULL)) AS done",
-        f"sum(IF(needed < {_PENDING}, {counted}, 0)) AS matched_outputs",
-        f"sum(IF(needed < {_PENDING}, 0, {counted})) AS pending_outputs",
-        *(
-            f"{sql.format(state)} AS `{row} {name}`"
-            for row, state in _STATES.items()
-            for name, sql in _OF_A_STATE.items()
-        ),
-    ]
-    return ids.groupBy(F.expr(log_of("place")).alias("log")).agg(*map(F.expr, columns))
+def _done(sums: dict[str, Any]) -> int:
+    return int(sums["done"] or 0)
 
 
-def _tally(log: int, row: str, sums: dict[str, Any]) -> Tally:
-    found = {name: sums[f"{row} {name}"] for name in _OF_A_STATE}
-    return Tally(input=True, log=log, row=row, oldest_ms=found["first_ms"], **found)
+def matched(found: Overview) -> list[Tally]:
+    """Return the tallies of the records of matched ids."""
+    return [*_of_inputs("matched", found.matched), *_of_outputs(found.matched)]
 
 
-def _unstable_outputs(evidence: Evidence, comparison: Comparison, records: DataFrame) -> list[Tally]:
+def _of_inputs(row: str, sums: Sums) -> list[Tally]:
+    names = "log", "count", "first", "last", "first_ms", "last_ms"
+    found = sorted((each for each in sums if each["count"]), key=lambda each: each["log"])
+    return [Tally(input=True, row=row, oldest_ms=each["first_ms"], **{n: each[n] for n in names}) for each in found]
+
+
+def _of_outputs(sums: Sums) -> list[Tally]:
+    names = {"matched": "matched_outputs", "in-flight": "pending_outputs"}
+    counts = {row: sum(each[name] for each in sums) for row, name in names.items()}
+    return [Tally(input=False, row=row, count=count) for row, count in counts.items() if count]
+
+
+def _unstable_outputs(evidence: Evidence, comparison: Comparison) -> list[Tally]:
     if all(each.high <= each.end for each in evidence.logs(comparison, inputs=False)):
         return []
-    behind = records.where(f"NOT input AND status = {UNSTABLE}")
+    behind = evidence.records(comparison).where(f"NOT input AND status = {UNSTABLE}")
     return tallies(behind.selectExpr("*", "'in-flight' AS row", "timestamp_ms AS written_ms"))
 
 
-def _by_key(evidence: Evidence, comparison: Comparison, records: DataFrame) -> Account:
+def _by_key(evidence: Evidence, comparison: Comparison) -> Account:
     """Return the account of records that a model compares by their keys."""
     old = f"timestamp_ms < {evidence.snapshot.now_ms - evidence.snapshot.max_lag_ms}L"
-    waits = f"status = {UNSTABLE} OR offset >= committed"
+    waits = f"status = {UNSTABLE} OR recorded = 'pending'"
     row = f"IF({waits}, IF(input AND {old}, 'stalled', 'in-flight'), 'compared-by-key') AS row"
-    found = records.where(f"status != {ABORTED}").selectExpr("*", row, "timestamp_ms AS written_ms")
+    found = (
+        evidence.records(comparison).where(f"status != {ABORTED}").selectExpr("*", row, "timestamp_ms AS written_ms")
+    )
     return Account(comparison=comparison, tallies=tallies(found))
 
 

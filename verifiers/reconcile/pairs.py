@@ -105,9 +105,7 @@ def measures(comparison: Comparison, records: DataFrame) -> Mapping[int, Measure
     paired, behind = f"{STABLE} AND IF(input, outputs, inputs) > 0", "offset >= cleaned_below"
     nameless = (
         f"array(count_if({each}), count_if({each} AND {paired}))"
-        for each in (
-            f"id IS NULL AND {STABLE} AND kind = {kind} AND coalesce(offset < committed, true)" for kind in KINDS
-        )
+        for each in (f"id IS NULL AND {STABLE} AND kind = {kind} AND NOT recorded <=> 'pending'" for kind in KINDS)
     )
     alone = "" if comparison.shape == "each" else " AND inputs = 1"
     columns = {

@@ -57,8 +57,8 @@ class _Extent:
 class Reading:
     """What has been read so far. `resumed` has the offsets of the inputs and of the outputs at which to go on.
 
-    `committed`, `starts` of the window and `ends` of the first look are by the logs of the inputs. `kept` says what has
-    kept outputs from being readable, after `settle`. Before `read_from_ms`, not all records have been read.
+    `committed` is by the logs of the inputs. `kept` says what has kept outputs from being readable, after `settle`.
+    Before `read_from_ms`, not all records have been read.
     """
 
     def __init__(
@@ -89,8 +89,6 @@ class Reading:
 
         self.inputs, self.outputs = records("inputs", inputs, wanted.sources), records("outputs", outputs, wanted.sinks)
         self.committed = self.inputs.logs(inputs.committed(wanted.group)) if wanted.group else None
-        self.starts: dict[int, int] = {}
-        self.ends: dict[int, int] = {}
         self.kept, self.read_from_ms, self.now_ms = "", 0, 0
         self._pinned_at = time.monotonic()
         self._extents = {self.outputs: _Extent(resumed=resumed[1]), self.inputs: _Extent(resumed=resumed[0])}
@@ -99,6 +97,11 @@ class Reading:
     def records(self) -> int:
         """The number of committed records that have been read."""
         return sum(count for each in self._extents for count in each.counts.values())
+
+    @property
+    def wait_left_s(self) -> float:
+        """How long `settle` would still wait at least."""
+        return self._pinned_at + self._options.wait_s - time.monotonic()
 
     def window(self) -> None:
         """Read from a little before the window on. A model gets all inputs, since it may look at earlier ones."""
@@ -111,8 +114,6 @@ class Reading:
             extent.first = self._oldest(records) if whole else topics.at(self.read_from_ms, ends)
             extent.window_from = topics.at(since_ms, ends) if since_ms else extent.first
             self._read(records, extent.first, ends)
-        extent = self._extents[self.inputs]
-        self.starts, self.ends = self.inputs.logs(extent.window_from), self.inputs.logs(extent.first_end)
 
     def older(self) -> None:
         """Read what is before that."""

@@ -5,9 +5,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from onceproof.harness.base.text import counted, duration
+from onceproof.harness.cluster.described import Partition
 from onceproof.harness.record.balance import InputRange
 from onceproof.harness.record.examination import iso
-from onceproof.harness.record.results import Limit, Reason
+from onceproof.harness.record.results import Limit, Reason, ReasonKind
 from onceproof.verifiers.markers.findings import first_of
 from onceproof.verifiers.reconcile import places
 from onceproof.verifiers.reconcile.evidence import Account, Evidence, Tally
@@ -24,36 +25,26 @@ _SAYS = {
         "no output in {output}, where compaction has removed it for a later record of its key",
         "no input, which compaction has removed for a later record of its key",
     ),
-    ("before-pipeline", ""): (
-        "no output in {output}, and the pipeline may have started at a later offset; --began says when it first ran",
-        "",
-    ),
+    ("before-pipeline", ""): ("no output in {output}, and the pipeline may have started at a later offset", ""),
     ("without-id", ""): ("no id at the place that --id names", "no id at the place that --output-id names"),
     ("undecodable", ""): (
         "bytes that are not in the format of --format",
         "bytes that are not in the format of --output-format",
     ),
-    ("without-input", ""): (
-        "",
-        "an id that no input has, as with another producer, a wrong id, or a missed delete",
-    ),
-    ("undecided", "no-match"): (
-        "no output, and no record of {output} has the id of any input; if it has any, check the ids and the formats",
-        "",
-    ),
+    ("without-input", ""): ("", "an id that no input has, as with another producer, a wrong id, or a missed delete"),
+    ("undecided", "no-match"): ("no output, and no record of {output} has the id of any input", ""),
     ("undecided", "no-content"): ("no content at the place that --content names", ""),
     ("undecided", "repeated"): (
-        f"no output in {{output}}, but their ids repeat, and records with them may be gone; {_CONTENT}",
-        f"no input of their own, but their ids repeat, and records with them may be gone; {_CONTENT}",
+        "no output in {output}, but their ids repeat, and records with them may be gone",
+        "no input of their own, but their ids repeat, and records with them may be gone",
     ),
     ("undecided", "window"): (
-        f"no output in {{output}}, unless it is an input with that id outside of the window that has none; {_CONTENT}",
-        f"no input of their own, and their ids have inputs inside and outside of the window; {_CONTENT}",
+        "no output in {output}, unless it is an input with that id outside of the window that has none",
+        "no input of their own, and their ids have inputs inside and outside of the window",
     ),
     ("undecided", "retention"): (
-        "no output in {output}, and {cut} has no records of that age; they are lost unless those were deleted, "
-        "the pipeline began later, or retention.ms is that short, and a later --since leaves them out",
-        "no input of their own, which may have expired; a later --since leaves them out",
+        "no output in {output}, and {cut} has no records of that age",
+        "no input of their own, which may have expired",
     ),
     ("undecided", "compaction"): (
         "no output in {output}, which is compacted by other keys than those of the inputs",
@@ -67,31 +58,43 @@ _SAYS = {
         "no output in {output}, unless an earlier input with that id had one, which has expired or passed --horizon",
         "",
     ),
-    ("undecided", "open"): ("no output in {output}, which may still come: {kept}; see --wait", ""),
-    ("undecided", "contents"): (
-        "another content than the last output of their key, like most inputs; --content says what to compare",
-        "",
-    ),
-    ("undecided", "deduplicated"): (
-        "no output of their own in {output}, where each id that repeats has one; "
-        "--shape one-per-id says that this is right, and --shape each that it is not",
-        "",
-    ),
-    ("undecided", "changed"): (
-        "no output with the same value in {output}, but one with another value; --content says what to compare",
-        "",
-    ),
+    ("undecided", "open"): ("no output in {output}, which may still come: {kept}", ""),
+    ("undecided", "contents"): ("another content than the last output of their key, like most inputs", ""),
+    ("undecided", "deduplicated"): ("no output of their own in {output}, where each id that repeats has one", ""),
+    ("undecided", "changed"): ("no output with the same value in {output}, but one with another value", ""),
     ("undecided", "without-id"): ("no output in {output}, unless it is one of those without an id", ""),
+}
+# The same, for what would decide it.
+_REMEDIES = {
+    ("before-pipeline", ""): ("--began says when it first ran", ""),
+    ("undecided", "no-match"): ("if it has any, check the ids and the formats", ""),
+    ("undecided", "repeated"): (_CONTENT, _CONTENT),
+    ("undecided", "window"): (_CONTENT, _CONTENT),
+    ("undecided", "retention"): (
+        "they are lost unless those were deleted, the pipeline began later, or retention.ms is that short, "
+        "and a later --since leaves them out",
+        "a later --since leaves them out",
+    ),
+    ("undecided", "open"): ("see --wait", ""),
+    ("undecided", "contents"): ("--content says what to compare", ""),
+    ("undecided", "deduplicated"): ("--shape one-per-id says that this is right, and --shape each that it is not", ""),
+    ("undecided", "changed"): ("--content says what to compare", ""),
 }
 
 
 @dataclass(frozen=True)
 class _Open:
-    """Records of a row, in words. Those that were not `read` are in no balance."""
+    """Records of a row, in words. Those that were not `read` are in no balance. `why` is as in a `Tally`."""
 
     row: str
     says: str
+    partitions: Sequence[Partition]
     read: bool = True
+    why: str = ""
+
+    @property
+    def code(self) -> str:
+        return "-".join(filter(None, (self.row, self.why if self.read else "unread")))
 
 
 def of(evidence: Evidence, account: Account) -> tuple[list[Reason], list[Limit]]:
@@ -108,7 +111,8 @@ def of(evidence: Evidence, account: Account) -> tuple[list[Reason], list[Limit]]
             limits.append(Limit(says=f"accepted: {each.says}"))
         else:
             says = f"{each.says}; --accept {each.row} accepts that"
-            reasons.append(Reason(kind="stalled" if each.row == "stalled" else "indeterminate", says=says))
+            kind: ReasonKind = "stalled" if each.row == "stalled" else "indeterminate"
+            reasons.append(Reason(kind=kind, code=each.code, says=says, partitions=each.partitions))
     return reasons, limits
 
 
@@ -123,12 +127,13 @@ def _rows(snapshot: Snapshot, account: Account) -> Iterator[_Open]:
             grouped[each.row, each.why, each.input].append(each)
     for (row, why, inputs), tallies in grouped.items():
         count, names = sum(each.count for each in tallies), (snapshot.inputs if inputs else snapshot.outputs).names
-        what = _SAYS[row, why][not inputs].format(output=account.comparison.name, kept=snapshot.kept, cut=cut)
+        what, remedy = _SAYS[row, why][not inputs], _REMEDIES.get((row, why), ("", ""))[not inputs]
         if row == "before-pipeline" and snapshot.began_ms:
-            what = f"no output in {account.comparison.name}, and the pipeline began later"
+            what, remedy = "no output in {output}, and the pipeline began later", ""
+        what = what.format(output=account.comparison.name, kept=snapshot.kept, cut=cut)
         has = f"{counted(count, 'input' if inputs else 'output')} {'has' if count == 1 else 'have'}"
-        what, _, remedy = what.partition("; ")
-        yield _Open(row, f"{has} {what} ({_where(names, tallies)})" + f"; {remedy}" * bool(remedy))
+        says = f"{has} {what} ({_where(names, tallies)})" + f"; {remedy}" * bool(remedy)
+        yield _Open(row, says, [places.partition(names, each.log or 0) for each in tallies], why=why)
 
 
 def _name(names: Sequence[str], log: Log) -> str:
@@ -160,7 +165,9 @@ def _stalled(evidence: Evidence, account: Account) -> Iterator[_Open]:
         who = f"{counted(count, 'input' if each.input else 'output')} of {topic}/{partition}"
         waits = f"{who} {'waits' if count == 1 else 'wait'} for up to {age}"
         waits += f", and --max-lag is {duration(snapshot.max_lag_ms / 1000)}"
-        yield _Open("stalled", f"{waits}: {_blocker(evidence, account, log, each, blocked=blocked)}")
+        yield _Open(
+            "stalled", f"{waits}: {_blocker(evidence, account, log, each, blocked=blocked)}", [(topic, partition)]
+        )
 
 
 def _blocker(evidence: Evidence, account: Account, log: Log, stalled: Tally, *, blocked: bool) -> str:
@@ -187,7 +194,7 @@ def _unread(evidence: Evidence, account: Account) -> Iterator[_Open]:
     if snapshot.since_ms and cut and not any(reach_back):
         names = first_of([_name(snapshot.inputs.names, each) for each in cut])
         says = f"inputs of the window may have expired: what retention has left of {names} begins after --since"
-        yield _Open("expired", says, read=False)
+        yield _Open("expired", says, [places.partition(snapshot.inputs.names, each.log) for each in cut], read=False)
     for inputs, side in ((True, snapshot.inputs), (False, snapshot.outputs)):
         for log in evidence.logs(account.comparison, inputs=inputs):
             topic, partition = places.partition(side.names, log.log)
@@ -195,10 +202,17 @@ def _unread(evidence: Evidence, account: Account) -> Iterator[_Open]:
                 log.committed is not None and evidence.tracked(log) and log.start > log.committed + 1
             ):  # not just a marker
                 says = f"offsets {log.committed} to {log.start - 1} of {topic}/{partition} have expired"
-                yield _Open("expired", f"{says} before the group {snapshot.group} committed them", read=False)
+                yield _Open(
+                    "expired",
+                    f"{says} before the group {snapshot.group} committed them",
+                    [(topic, partition)],
+                    read=False,
+                )
             elif snapshot.increment > 1 and log.removed:
                 says = f"{counted(log.removed, 'offset')} of {topic}/{partition} expired"
-                yield _Open("expired", f"{says} since the last increment, and went unread", read=False)
+                yield _Open(
+                    "expired", f"{says} since the last increment, and went unread", [(topic, partition)], read=False
+                )
 
 
 def _unproved(evidence: Evidence, account: Account) -> Iterator[Limit]:

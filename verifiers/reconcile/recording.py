@@ -11,12 +11,14 @@ from pathlib import Path
 from pyspark.sql import SparkSession
 
 from onceproof.harness.model.reconciliation import Reconciliation, selects_many
-from onceproof.verifiers.reconcile import accounts, model_tables, overview
+from onceproof.verifiers.reconcile import accounts, model_tables, overview, selection
 from onceproof.verifiers.reconcile.evidence import Evidence
 from onceproof.verifiers.reconcile.reading import Options, Reading
 from onceproof.verifiers.reconcile.snapshot import Comparison, Snapshot
 from onceproof.verifiers.reconcile.state import State
 from onceproof.verifiers.reconcile.topics import Topics
+
+_WORTH_S = 5.0  # of the wait, which are worth using
 
 
 def record(
@@ -37,6 +39,7 @@ def record(
     reading = Reading(spark, wanted, *topics, folder / "tables", options, state.positions() if state else ({}, {}))
 
     def look() -> Evidence:
+        spark.catalog.clearCache()  # Spark knows a cached table by its path alone
         if state is not None:
             state.carry(spark, reading)
         if wanted.expectation.model and not wanted.by_key:
@@ -48,25 +51,44 @@ def record(
     reading.window()
     if state is not None or set(wanted.shapes.values()) - {"each"}:  # any older id may come again
         reading.older()
-    if wanted.by_key:
+    if with_gaps := wanted.by_key or state is not None:
         reading.gaps()
     evidence = look()
-    regular = {each.number: overview.account(evidence, each) for each in evidence.snapshot.comparisons}
-    if not all(regular.values()):
+    if not all(overview.account(evidence, each) for each in evidence.snapshot.comparisons):
+        compared = _files(folder)
         reading.older()
+        if _files(folder) == compared and reading.wait_left_s > _WORTH_S:
+            _meanwhile(evidence)
         reading.settle()
         reading.later()
-    if state is not None or not all(regular.values()):
-        reading.gaps()
-        evidence = look()
-        evidence.accounts = {each.number: accounts.by_record(evidence, each) for each in evidence.snapshot.comparisons}
-    else:
-        evidence.accounts = {number: each for number, each in regular.items() if each}
+        if _files(folder) != compared:
+            reading.gaps()
+            evidence = look()
+        else:  # the pass over the ids stands, since it leaves aborted inputs out
+            if not with_gaps:
+                reading.gaps()
+            found = _snapshot(wanted, reading, options, about, state)
+            if found != evidence.snapshot or _files(folder) != compared:
+                if evidence.accounts:
+                    spark.catalog.clearCache()
+                evidence = replace(evidence, snapshot=found, accounts={})
     if wanted.expectation.model:
         keys, reasons = model_tables.write_differences(wanted, reading, evidence, payloads=options.payloads)
         evidence.snapshot = replace(evidence.snapshot, keys=keys, reasons=reasons)
+        reading.inputs.forget_contents()
+        reading.outputs.forget_contents()
     evidence.snapshot.write(folder)
     return evidence, reading
+
+
+def _meanwhile(evidence: Evidence) -> None:
+    """Examine the suspects during the wait. If records come, that is done again, and quicker, since Spark is warm."""
+    if not evidence.snapshot.model and all(selection.applies(evidence, it) for it in evidence.snapshot.comparisons):
+        accounts.of(evidence)
+
+
+def _files(folder: Path) -> set[tuple[Path, int]]:
+    return {(path, path.stat().st_mtime_ns) for path in (folder / "tables").rglob("*.parquet")}
 
 
 def _snapshot(

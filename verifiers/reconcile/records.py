@@ -23,7 +23,7 @@ from onceproof.verifiers.reconcile.ids import Selectors, identified
 from onceproof.verifiers.reconcile.places import OFFSET_BITS, log_of
 from onceproof.verifiers.reconcile.snapshot import ABORTED, COLUMNS, COMMITTED, RECORDS, UNSTABLE
 from onceproof.verifiers.reconcile.topics import Offsets, Topics, ranges
-from onceproof.verifiers.spark.frames import rows, small
+from onceproof.verifiers.spark.frames import frozen, rows, small
 
 ROWS = "rows"  # the part with the rows of stores that are no topics
 STAGED = "staged"  # beside `tables`: rows on their way to Spark, which must be removed at the end
@@ -62,6 +62,7 @@ class Records:
         self._selectors = selectors or {
             each.name: Selectors(id=each.input if isinstance(each, Sink) else each.id) for each in endpoints
         }
+        self._scratch = folder.parent.with_name(f".contents-of-{folder.name}")
         self._contents: dict[Path, DataFrame] | None = {} if contents else None
 
     def read(self, starts: Offsets, ends: Offsets, *, tables: bool = False) -> None:
@@ -106,10 +107,15 @@ class Records:
         )
         found = reduce(DataFrame.unionAll, named)
         if kept and self._contents is not None:
-            found = self._contents[target] = found.localCheckpoint()
+            found = self._contents[target] = frozen(found, self._scratch / target.name)
         count = write(found.drop(*_CONTENT), target)
         if status == COMMITTED:
             self.counts[target] = count
+
+    def forget_contents(self) -> None:
+        """Drop the keys, values and headers that were kept for a model."""
+        self._contents = None
+        shutil.rmtree(self._scratch, ignore_errors=True)
 
     def _names_other_schemas(self, table: Path) -> bool:
         if not any(map(schemas.parts_with_ids, self.endpoints)):

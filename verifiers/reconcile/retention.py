@@ -17,7 +17,7 @@ from pyspark.sql import functions as F
 
 from onceproof.verifiers.reconcile import places
 from onceproof.verifiers.reconcile.evidence import NEVER, Evidence
-from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT, SINGLE, Measures
+from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT, Measures
 from onceproof.verifiers.reconcile.places import log_of
 from onceproof.verifiers.reconcile.snapshot import Comparison, Log
 from onceproof.verifiers.spark.frames import rows
@@ -50,14 +50,35 @@ class _Step:
     missing: int
 
 
+def explains(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures], *, inputs: bool) -> bool:
+    """Return whether retention has cut one side, and a record of the other one lacks a partner."""
+    cut = any(each.removed for each in evidence.logs(comparison, inputs=inputs))
+    return cut and any(each.unpaired for log, each in of.items() if (log < 0) == inputs)
+
+
+def old_ends(
+    evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]
+) -> dict[int, int]:
+    """Return an offset of each log up to which the boundaries ask about all records, also about the matched ones."""
+    last_ms = {
+        inputs: max(_begins(evidence, comparison, of, inputs=inputs).values())
+        for inputs in (True, False)
+        if explains(evidence, comparison, of, inputs=inputs)
+    }
+    if not last_ms:
+        return {}
+    sides = " OR ".join(f"input != {inputs}" for inputs in last_ms)
+    later = f"NOT {evidence.is_row} AND partner_ms > IF(input, {last_ms.get(False, 0)}L, {last_ms.get(True, 0)}L)"
+    first = F.expr(f"coalesce(min(IF({later}, offset, NULL)), {NEVER}L)")
+    return {
+        row[0]: row[1] for row in rows(records.where(f"({sides}) AND partner_ms IS NOT NULL").groupBy("log").agg(first))
+    }
+
+
 def of_outputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]) -> Boundary:
     """Return the boundary for inputs without their outputs. `records` have `processed`, `partner_ms` and `spared`."""
     logs, now_ms = evidence.logs(comparison, inputs=False), evidence.snapshot.now_ms
-    begins = {
-        each: NEVER if (it := of.get(~each.log)) is None or it.first_ms is None else it.first_ms + it.jitter_ms
-        for each in logs
-        if each.removed
-    }
+    begins = _begins(evidence, comparison, of, inputs=False)
     due = records.where(f"{INPUT} AND processed AND least > 0 AND NOT spared")
     steps = _steps(due, "outputs = 0", begins, now_ms, _oldest(of, inputs=True))
     last_ms, aged_ms = max(begins.values()), _aged(begins, now_ms)
@@ -94,9 +115,9 @@ def of_outputs(evidence: Evidence, comparison: Comparison, records: DataFrame, o
 
 
 def of_inputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]) -> Boundary:
-    """Return the boundary for outputs without their input. A log of inputs begins with the first output of its own."""
+    """Return the boundary for outputs without their input."""
     logs, now_ms = evidence.logs(comparison, inputs=True), evidence.snapshot.now_ms
-    begins = {each: _first_output_ms(of.get(each.log)) for each in logs if each.removed}
+    begins = _begins(evidence, comparison, of, inputs=True)
     outputs = records.where(f"{OUTPUT} AND id IS NOT NULL")
     steps = _steps(outputs, "outputs > all_most", begins, now_ms, _oldest(of, inputs=False))
     last_ms, (least, most) = max(begins.values()), _removed(logs, of, inputs=True)
@@ -106,13 +127,14 @@ def of_inputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of
     return Boundary(expired_ms=max(_dense(steps, begins, len(logs)), _aged(begins, now_ms)), undecided_ms=last_ms)
 
 
-def spared_from(evidence: Evidence, comparison: Comparison, records: DataFrame) -> dict[int, int]:
+def spared_from(evidence: Evidence, comparison: Comparison, paired: DataFrame) -> dict[int, int]:
     """Return offsets of logs of inputs behind which no output has expired, whatever the clocks say.
 
     If outputs are in the order of their inputs, a partition that has the output of one has those of all later ones.
+    `paired` has the log, the offset and the `output_place` of each input whose output is known.
     """
     cut = {each.log for each in evidence.logs(comparison, inputs=False) if each.removed}
-    pairs = records.where(SINGLE).selectExpr("log", "offset", "output_place", f"{log_of('output_place')} AS target")
+    pairs = paired.selectExpr("*", f"{log_of('output_place')} AS target")
     previous = "lag(output_place) OVER (PARTITION BY log, target ORDER BY offset)"
     routes = pairs.selectExpr("*", f"{previous} > output_place AS overtook").groupBy("log", "target")
     found = routes.agg(F.min("offset").alias("first"), F.count("*").alias("count"), F.bool_or("overtook").alias("any"))
@@ -129,10 +151,18 @@ def spared_from(evidence: Evidence, comparison: Comparison, records: DataFrame) 
     }
 
 
-def _first_output_ms(of: Measures | None) -> int:
-    if of is None or of.first_ms is None:
-        return NEVER
-    return (of.first_ms if of.first_output_ms is None else of.first_output_ms) + of.disorder_ms + of.jitter_ms
+def _begins(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures], *, inputs: bool) -> dict[Log, int]:
+    """Return when each log of a side begins that is cut. A log of inputs begins with the first output of its own."""
+
+    def begins_ms(log: Measures | None) -> int:
+        if log is None or log.first_ms is None:
+            return NEVER
+        if not inputs:
+            return log.first_ms + log.jitter_ms
+        return (log.first_ms if log.first_output_ms is None else log.first_output_ms) + log.disorder_ms + log.jitter_ms
+
+    cut = (each for each in evidence.logs(comparison, inputs=inputs) if each.removed)
+    return {each: begins_ms(of.get(each.log if inputs else ~each.log)) for each in cut}
 
 
 def _oldest(of: Mapping[int, Measures], *, inputs: bool) -> int:

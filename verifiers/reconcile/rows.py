@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.verifiers.evidence.comparison import LOST, WAITING
 from onceproof.verifiers.reconcile.evidence import AHEAD_MS, NEVER, Evidence
 from onceproof.verifiers.reconcile.identities import Ids
 from onceproof.verifiers.reconcile.pairs import INPUT, KINDS, OUTPUT, Measures
@@ -50,8 +51,8 @@ def labelled(
     uncounted = f"{vague} AND {gone} AND inputs > 0 AND outputs > 0"
     of_inputs = [
         (f"status = {ABORTED}", "aborted"),
-        (f"(status = {UNSTABLE} OR lacks AND NOT processed) AND {old}", "stalled"),
-        (f"status = {UNSTABLE} OR lacks AND NOT processed", "in-flight"),
+        (f"(status = {UNSTABLE} OR {WAITING}) AND {old}", "stalled"),
+        (f"status = {UNSTABLE} OR {WAITING}", "in-flight"),
         (f"{comparison.by_content and not ids.contents}", "undecided:no-content"),
         (f"NOT lacks AND ({ran} OR most = 0)", "matched"),
         (uncounted, "undecided:repeated"),
@@ -71,7 +72,7 @@ def labelled(
         ("other_ms >= timestamp_ms + skew_ms", "undecided:changed"),
         (_among_nameless(comparison, records, of), "undecided:without-id"),
         (straddles, "undecided:window"),
-        ("true", "lost"),
+        (LOST, "lost"),
     ]
     aborted = [sum(getattr(each, name) for each in of.values()) for name in ("aborted", "aborted_read")]
     excusable = f"(inputs = 0 OR {comparison.shape == 'each' and (ids.repeated > 0 or ids.reused)})"
@@ -192,5 +193,5 @@ def _among_nameless(comparison: Comparison, records: DataFrame, of: Mapping[int,
         "true" if first is None else f"partner_ms <= {last + jitter_ms}L AND {until_ms} >= {first - jitter_ms}L"
         for _, first, last in spans
     )
-    candidates = records.where(f"lacks AND processed AND expired <=> false AND ({during or 'false'})")
+    candidates = records.where(f"{LOST} AND expired <=> false AND ({during or 'false'})")
     return "false" if not comparison.arrays and candidates.count() > 2 * count else f"({during or 'false'})"

@@ -1,4 +1,4 @@
-"""Decide which inputs lack an output and which outputs are too many, for each shape of pipeline.
+"""Tell `comparison` what each shape of pipeline expects, and which of equal inputs is to get an output first.
 
     each            every input has its own outputs
     one-per-id      all inputs with an id have one output together: deduplication, upserts
@@ -13,9 +13,9 @@
 
 from pyspark.sql import DataFrame
 
-from onceproof.verifiers.reconcile.evidence import Evidence
+from onceproof.verifiers.evidence.comparison import unmatched
+from onceproof.verifiers.reconcile.evidence import NEEDED, Evidence
 from onceproof.verifiers.reconcile.identities import Ids
-from onceproof.verifiers.reconcile.overview import NEEDED
 from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT
 from onceproof.verifiers.reconcile.snapshot import CARRIED, TOMBSTONE, Comparison
 
@@ -32,23 +32,18 @@ def paired(evidence: Evidence, comparison: Comparison, records: DataFrame, ids: 
         f"IF(input, IF(processed, int({_EXCUSED} OR skipped), 2), int({_EXCUSED} AND {ids.repeated > 0 or ids.reused}))"
     )
     order = f"status != {CARRIED}, {excuse}, IF({_EXCUSED} AND input, -written_ms, written_ms), place"
-    so_far = f"OVER (PARTITION BY identity ORDER BY {order} ROWS UNBOUNDED PRECEDING)"
-    if comparison.shape == "each":
-        lacks = f"sum(IF({INPUT}, {NEEDED}, 0L)) {so_far} > outputs"
-    else:  # its output was written for the first input
-        lacks = "outputs < greatest(all_least, 1L)"
+    if shared := comparison.shape == "one-per-id":  # its output was written for the first input
         first = {
             name: f"min_by({name}, struct(NOT input, written_ms)) {_OF_IDENTITY}" for name in ("expired", "skipped")
         }
         records = records.selectExpr(
             *(f"IF(input, {first[n]}, {n}) AS {n}" if n in first else n for n in records.columns)
         )
-    return records.selectExpr(
-        "*",
-        f"{INPUT} AND {NEEDED} > 0 AND {lacks} AS lacks",
-        f"IF({OUTPUT}, greatest(count_if({OUTPUT}) {so_far} - all_most, 0L), 0L) AS extra",
-        "false AS differs",
+    asked = records.selectExpr(
+        "*", f"IF({INPUT}, {NEEDED}, NULL) AS needs", f"IF({INPUT}, most, NULL) AS allows", f"int({OUTPUT}) AS gives"
     )
+    found = unmatched(asked, ["identity"], order, shared=shared)
+    return found.selectExpr(*records.columns, "lacks", "extra", "false AS differs")
 
 
 def _last_values(evidence: Evidence, records: DataFrame) -> DataFrame:

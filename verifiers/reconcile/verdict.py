@@ -5,8 +5,8 @@ from collections.abc import Iterator, Sequence
 
 from onceproof.harness.record.balance import ROWS, Balance, Lag
 from onceproof.harness.record.examination import Examination, OffsetRange, Window, iso
-from onceproof.harness.record.results import CheckResult, Finding, Limit, Reason
-from onceproof.verifiers.evidence.check import ALLOWED
+from onceproof.harness.record.results import Finding, Limit, Reason
+from onceproof.verifiers.evidence.check import ALLOWED, Judged
 from onceproof.verifiers.reconcile import accounts, findings, incidents, places, reasons
 from onceproof.verifiers.reconcile.evidence import Account, Evidence
 
@@ -16,38 +16,28 @@ _WAITING = ("in-flight", "stalled")
 _FOUND = ("lost", "duplicate", "aborted-input")
 
 
-def judge(evidence: Evidence) -> tuple[CheckResult, Examination]:
-    """Return the result of the one check, and what else the report shows. Raises Spark's errors."""
+def judge(evidence: Evidence) -> Judged:
+    """Return the outcome of the check, and leave what else the report shows in the evidence. Raises Spark's errors."""
     snapshot, found = evidence.snapshot, accounts.of(evidence)
     every = [findings.finding(evidence, cls, wrong) for cls, wrong in findings.records(evidence, found).items()]
     allowed = ALLOWED[snapshot.guarantee]
     unsure, limits = list(snapshot.reasons), list[Limit]()
     for each in found:
         more, notes = reasons.of(evidence, each)
-        unsure, limits = unsure + more, limits + notes
+        unsure, limits = unsure + [it for it in more if it not in unsure], limits + notes
     balances = [_balance(each, every if each is found[0] else ()) for each in found]
     judged = max(sum(each.inputs[row] for row in _JUDGED) for each in balances)
     if not judged and not unsure and not every and not snapshot.increment:
         unsure.append(
             Reason(
                 kind="vacuous",
+                code="no-input-judged",
                 says="no input of the window was judged: each may be unprocessed, or its outputs expired",
             )
         )
     outputs = sum(sum(each.outputs.values()) for each in balances)
-    check = CheckResult(
-        name="reconciliation",
-        claim=CLAIM,
-        findings=[each for each in every if each.cls not in allowed],
-        reasons=list(dict.fromkeys(unsure)),
-        compared={"inputs": judged, "outputs": outputs, **({"keys": snapshot.keys} if snapshot.keys else {})},
-        limits=[
-            *limits,
-            *(Limit(says=f"{snapshot.guarantee} allows {each.line}") for each in every if each.cls in allowed),
-        ],
-    )
     wrong = [each for each in found if any(tally.row in _FOUND for tally in each.tallies)]
-    examination = Examination(
+    evidence.examination = Examination(
         kind="reconciliation",
         subject=snapshot.subject,
         window=_window(evidence, found),
@@ -55,7 +45,8 @@ def judge(evidence: Evidence) -> tuple[CheckResult, Examination]:
         incidents=[it for each in wrong for it in incidents.of(evidence, each) if it.cls not in allowed],
         lags=[lag for each in found for lag in _lags(evidence, each)],
     )
-    return check, examination
+    compared = {"inputs": judged, "outputs": outputs, **({"keys": snapshot.keys} if snapshot.keys else {})}
+    return Judged(compared=compared, findings=every, reasons=unsure, limits=limits)
 
 
 def _balance(account: Account, found: Sequence[Finding]) -> Balance:

@@ -71,6 +71,9 @@ NAMES: dict[str, dict[str, str]] = {
     "suite.auditing": {"save": "compat.markers.audit:save_audit"},
     "suite.examining": {"save": "compat.markers.audit:save_examination"},
     "suite.reconciling": _from("compat.reconcile.reconcile", "execute"),
+    "verifiers.reconcile.reading": {
+        f"Reading.{name}": f"compat.reconcile.reconcile:OfReading.{name}" for name in ("starts", "ends")
+    },
     "verifiers.reconcile.records": _from("verifiers.reconcile.places", "offset_of"),
     "verifiers.audit.checkpoints": {"Noted": "Checkpoints", "Notes": "DirectoryCheckpoints"},
     "verifiers.audit.copies": {
@@ -81,7 +84,10 @@ NAMES: dict[str, dict[str, str]] = {
     "verifiers.audit.transactions": {"judge": "judge_transactions"},
     "verifiers.collect.collect": _from("compat.collector", "collect", "collect_hidden"),
     "verifiers.collect.copied_logs": _from("compat.collector", "fetch"),
-    "verifiers.collect.database": {"read": "compat.collector:read_table"},
+    "verifiers.collect.database": {
+        "read": "compat.collector:read_table",
+        "positions": "compat.collector:read_positions",
+    },
     "verifiers.collect.final_offsets": _from("compat.collector", "standing"),
     "verifiers.collect.internal": _from("compat.transaction_log", "records"),
     "verifiers.collect.logs": _from("compat.collector", "readable", "steps"),

@@ -12,11 +12,25 @@ from onceproof.harness.base.progress import Progress
 from onceproof.harness.model.reconciliation import Reconciliation
 from onceproof.harness.record.results import Results
 from onceproof.suite.reconciling import Reconciler
-from onceproof.verifiers.reconcile import verdict
+from onceproof.verifiers.reconcile.check import CHECK
 from onceproof.verifiers.reconcile.export import export
 from onceproof.verifiers.reconcile.reading import Options
 from onceproof.verifiers.reconcile.recording import record
 from onceproof.verifiers.reconcile.topics import Topics
+
+
+class OfReading:
+    """The members of `Reading` that only these programs use."""
+
+    @property
+    def starts(self: Any) -> dict[int, int]:
+        """The offsets at which the window begins, by the logs of the inputs."""
+        return dict(self.inputs.logs(self._extents[self.inputs].window_from))
+
+    @property
+    def ends(self: Any) -> dict[int, int]:
+        """The offsets at which the first look has ended."""
+        return dict(self.inputs.logs(self._extents[self.inputs].first_end))
 
 
 def reconcile(
@@ -28,12 +42,13 @@ def reconcile(
         evidence, reading = record(
             spark, wanted, (inputs, outputs), folder.absolute(), options, {"subject": "", "command": ""}
         )
-        check, examined = verdict.judge(evidence)
+        check = CHECK.judge(evidence)
         export(evidence, reading, payloads=True)
     finally:
         spark.catalog.clearCache()
     lists: dict[str, Any] = {name: list(getattr(check, name)) for name in ("findings", "reasons", "limits")}
-    return Reconciled(**lists, compared=check.compared, window=examined.window)
+    assert evidence.examination is not None
+    return Reconciled(**lists, compared=check.compared, window=evidence.examination.window)
 
 
 def execute(

@@ -1,0 +1,177 @@
+"""A run as a `Subject`: its plan, history and pipeline, and what they add to the results of the checks.
+
+A folder may come from anyone, so no Python file that it names is loaded. What a verdict needs of the workload is data
+in the folder (`pipeline.json`), a fault by file has left what it saw in the history (`fault-witnessed`), and a check by
+file runs only if the caller names it.
+"""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import asdict, replace
+from pathlib import Path
+
+from onceproof.harness.judge import expectation, vacuity
+from onceproof.harness.judge.expectation import RunOutcome
+from onceproof.harness.migration import pipeline_file
+from onceproof.harness.migration.run_folder import Evidence
+from onceproof.harness.model import plan, registry
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.record import long_history, snapshot
+from onceproof.harness.record.events import RunDescribed
+from onceproof.harness.record.results import CheckResult, Mode, Reason, Results, decide
+from onceproof.verifiers import levels, lints, run_summary
+from onceproof.verifiers.causes.attribution import Attribution
+from onceproof.verifiers.causes.clients import Commit
+from onceproof.verifiers.collect import summaries
+from onceproof.verifiers.evidence import sql_guard
+from onceproof.verifiers.evidence.check import Check, Judged, Need
+from onceproof.verifiers.evidence.tables import Tables, work
+from onceproof.verifiers.spark import master as masters
+from onceproof.verifiers.spark.session import let_go
+from onceproof.verifiers.spark.time_limit import limit_s
+from onceproof.verifiers.subject import Request, RunChecks
+
+_OF_ANY_WORKLOAD = ("inputs", "replicas", "transactions")  # checks that do not depend on what a workload declares
+_COUNTS = Check(
+    name="counts",
+    claim="the inputs, outputs and transactions of the run can be counted",
+    run=lambda tables: Judged(compared=run_summary.counts(tables)),
+)
+
+
+class RunVerdict:
+    """The verdict of a run's folder."""
+
+    def __init__(self, request: Request) -> None:
+        self._request = request
+        self._plan = plan.read(request.folder / "plan.json")
+        self._events = long_history.read(request.folder / "history.jsonl")
+        self._troubles = run_summary.recorded_reasons(self._events)
+        self._reasons: list[Reason] = []  # of the tables, and of no single check
+        self._counts: dict[str, int] = {}
+        self._mode: Mode = "full"
+        self._pipeline: Pipeline | None = None
+        self._ahead: list[Commit] = []
+
+    def check(self, checks: Sequence[Check], run: RunChecks) -> list[CheckResult]:
+        """Run the checks, count the inputs, outputs and transactions, and find the causes."""
+        asked, folder, scenario = self._request, self._request.folder, self._plan.scenario
+        parent = folder if masters.elsewhere(asked.master) else None
+        with Evidence(folder, workload=asked.workload, parent=parent) as evidence:
+            pipeline_file.read(evidence.path)  # damage is refused before Spark starts
+            uri = None if asked.at is None or evidence.migrated else asked.at.uri
+            spark = asked.spark(
+                records=work(asdict(snapshot.read(evidence.path).rows)), uri=uri or str(evidence.path.absolute())
+            )
+            made = None if evidence.migrated else summaries.taken(folder)
+            tables = Tables(
+                evidence.path,
+                spark,
+                self._plan,
+                self._events,
+                look=asked.look,
+                at=uri,
+                samples_max=asked.samples_max,
+                summaries=made,
+            )
+            self._reasons, self._mode, self._pipeline = [*tables.undecodable], tables.snapshot.mode, tables.pipeline
+            if not evidence.workload_known:
+                checks = [_without_workload(check) for check in checks]
+                self._reasons.append(_workload_needed(scenario.workload.name))
+            limit = limit_s(sum(asdict(tables.snapshot.rows).values()))
+            try:
+                sql_guard.require_queries(spark, tables.pipeline, tables.folder)
+                # What is kept is known by the folder's files, and the workload of a migrated one is in none of them.
+                checked = run(checks, tables, limit_s=limit, resumable=not evidence.migrated)
+                [counted] = run([_COUNTS], tables, limit_s=limit)
+            finally:
+                with suppress(Exception):  # the session may have died, and then the checks have reported it
+                    let_go(spark)
+            self._counts, checked = dict(counted.compared), checked + [counted] * bool(counted.reasons)
+            summaries.forget(made)
+            if tables.recreated:
+                checked = list(map(tables.recreated.with_real_offsets, checked))
+            causes = Attribution(tables)
+            checked = list(map(causes.of_check, checked))
+            self._troubles, self._ahead = list(map(causes.of_reason, self._troubles)), causes.commits_ahead()
+        return checked + _left_out(scenario.checks, asked.checks)
+
+    def conclude(self, checked: Sequence[CheckResult], damage: Sequence[Reason]) -> Results:
+        """Return the results, with what the history shows and what the scenario expects."""
+        planned, events, declared = self._plan, self._events, self._pipeline
+        reasons = [*damage, *self._reasons, *(reason for check in checked for reason in check.reasons)]
+        run = events.first(RunDescribed)
+        versions = {**(run.versions if run else {}), **run_summary.libraries(events)}
+        reasons += vacuity.vacuous(planned, events) + self._troubles + run_summary.other_client(versions)
+        reasons.sort(key=lambda each: not each.cause)
+        if self._counts.get("outputs") == 0:
+            reasons.append(Reason(kind="vacuous", code="no-output", says="no output was written"))
+        findings = [finding for check in checked for finding in check.findings]
+        word = decide(findings, reasons)
+        came = RunOutcome(word=word, findings=findings, reasons=reasons, events=events, versions=versions)
+        met, bug = expectation.judge(planned.scenario, came), planned.scenario.bug
+        return Results(
+            name=planned.scenario.name,
+            seed=planned.seed,
+            command=run.command if run else "onceproof",
+            verdict=word,
+            as_expected=met.met,
+            expectation=met.says,
+            findings=findings,
+            reasons=reasons,
+            checks=list(checked),
+            counts=self._counts,
+            versions=versions,
+            mode=self._mode,
+            level=2 if declared is None else declared.level,
+            classes={} if declared is None else levels.by_class(declared, checked),
+            lints=None
+            if declared is None
+            else lints.of_run(
+                self._request.folder,
+                declared,
+                faults=bool(planned.faults),
+                events=events,
+                waived=planned.scenario.lints.waive,
+                ahead={(each.process, each.sent_at) for each in self._ahead},
+            ),
+            issue=bug.issue if bug else "",
+            result=met.result,
+            guarantee="exactly-once" if declared is None else declared.guarantee,
+            reference=declared is not None and declared.expectation.reference,
+        )
+
+
+def _without_workload(check: Check) -> Check:
+    unknown = Need(says="the run's workload is not known", met=lambda _: False)
+    return check if check.name in _OF_ANY_WORKLOAD else replace(check, needs=(unknown,))
+
+
+def _workload_needed(name: str) -> Reason:
+    remedy = "`onceproof verify --workload FILE.py:NAME` loads it"
+    return Reason(
+        kind="indeterminate",
+        code="workload-missing",
+        says=f"the outputs were not judged: the folder lacks the workload {name}; {remedy}",
+    )
+
+
+def _left_out(wanted: Sequence[str], given: Sequence[str]) -> list[CheckResult]:
+    """Return a result for each check that the scenario names and that did not run, because the caller did not name it.
+
+    A folder that has moved names another path, so a check is known by its file's name and its attribute.
+    """
+    names = {*registry.names("check"), *(Path(name).name for name in given)}
+    says = "its code is not part of the run folder; `onceproof verify --check FILE.py:NAME` loads and runs it"
+    return [
+        CheckResult(
+            name=name,
+            claim="a check of the scenario",
+            reasons=[
+                Reason(kind="indeterminate", code="check-not-judged", says=f"the check {name} was not judged: {says}")
+            ],
+            not_judged=says,
+        )
+        for name in wanted
+        if name not in names and Path(name).name not in names
+    ]
