@@ -16,6 +16,8 @@ from onceproof.harness.base.errors import HarnessError, WorkloadError
 from onceproof.harness.cluster import local_database
 from onceproof.harness.cluster.daemons import Daemons
 from onceproof.harness.cluster.topology import DATABASE
+from onceproof.harness.context.store import Place, RunSite
+from onceproof.stores.table.store import STORE
 from onceproof.verifiers.collect import database
 from onceproof.verifiers.spark.frames import rows
 
@@ -153,3 +155,10 @@ def test_a_refusal_has_the_words_of_the_driver(spark: SparkSession, url: str, mo
         says = str(refused.value)
         assert words in says and "hush" not in says and "\n" not in says
         assert not isinstance(refused.value, WorkloadError)
+
+
+def test_the_size_of_a_table_whose_url_only_the_jdbc_driver_knows(spark, url, tmp_path):
+    execute(url, "CREATE TABLE sized AS SELECT generate_series(1, 3) AS n")
+    run = RunSite(folder=tmp_path, database="", spark=lambda: spark, failed=None)
+    for params in (STORE.params(url=url), STORE.params(url=f"{url}&ApplicationName=a")):
+        assert STORE.open(params, Place(name="a", location="sized", run=run)).size() == 3

@@ -26,6 +26,7 @@ def described(output, **env):
         "about": "A consumer writes to a store, and then commits.",
         "app": {"command": [sys.executable, str(WRITER)], "env": env, "transactional": False},
         "workload": {"workers": 1, "partitions": 2, "records": 300, "records_per_s": 100},
+        "load": {"never": ["tombstone", "null-key", "poison"]},
         "outputs": {"lake": {"input": "json: $.number", **output}},
         "model": {"sql": "SELECT number, key, amount, text, number % 2 AS odd FROM inputs"},
     }

@@ -43,7 +43,7 @@ def test_a_zombie_whose_transaction_must_stay_open_has_time_for_a_slow_rebalance
     margins = {
         each.name: each.workload.transaction_timeout_ms - each.workload.session_timeout_ms
         for each in map(load_scenario, paths.scenarios_dir().rglob("*.toml"))
-        if not each.pipeline.tables
+        if not each.pipeline.outside_kafka
         and any(getattr(fault, "fenced", "") in ("generation", "never") for fault in each.faults)
     }
     assert "copy-under-fire" in margins and min(margins.values()) >= 45_000, margins

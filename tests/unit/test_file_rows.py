@@ -14,8 +14,10 @@ import pytest
 
 from onceproof.harness.base.errors import UnreadableStore
 from onceproof.harness.context.store import Place, RunSite, StoreChanged
+from onceproof.stores.files import committed
 from onceproof.stores.files.store import STORE
 from onceproof.verifiers.spark import frames
+from tests.stores import to_delta
 
 
 def read(folder, files=(), format="jsonl", live=False):
@@ -107,6 +109,12 @@ def test_a_compaction_under_a_reader_is_noticed(tmp_path):
     (tmp_path / "a").rename(tmp_path / "c")
     with pytest.raises(StoreChanged, match=r"^a was removed"):
         list(rows)
+
+
+def test_a_folder_that_becomes_a_table_under_a_reader_is_read_as_one(tmp_path, monkeypatch):
+    listed = committed.of
+    monkeypatch.setattr(committed, "of", lambda folder: (to_delta(folder, [{"n": 1}]), listed(folder))[1])
+    assert [each["at"] for each in read(tmp_path, format="parquet")] == ["version 0 of the table"]
 
 
 def log(folder, *names):

@@ -1,6 +1,8 @@
 """Every store keeps the contract, and it finds one that does not. Topic and PostgreSQL are chaos tests."""
 
 import os
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -10,6 +12,7 @@ from onceproof.harness.model import registry
 from onceproof.store_contract import StoreContract
 from onceproof.stores.files import store as files
 from onceproof.stores.service.store import ServiceOutput
+from onceproof.stores.table import disturbances
 from tests import stores
 from tests.extras import EXTRAS
 
@@ -53,6 +56,17 @@ class TestSqlite(StoreContract):
         monkeypatch.setitem(os.environ, "CONTRACT_DATABASE", place.run.database)
 
 
+def test_one_lock_of_sqlite_holds_all_of_its_tables(tmp_path):
+    url = f"jdbc:sqlite:{tmp_path / 'db'}"
+    held = [disturbances.of_table(url, name, "held", "0-hold-outputs") for name in "ab"]
+    with closing(sqlite3.connect(tmp_path / "db", timeout=0)) as writer:
+        with pytest.raises(sqlite3.OperationalError, match="locked"):
+            writer.execute("BEGIN IMMEDIATE")
+        for each in held:
+            each.end()
+        writer.execute("BEGIN IMMEDIATE")
+
+
 class TestMaildirByFile(StoreContract):
     store, write = f"{EXTRAS}/onceproof_extras/store.py:STORE", staticmethod(stores.to_maildir)
 
@@ -74,7 +88,7 @@ class TestBrokenStores(TestLines):
             StoreContract.test_each_row_is_read_as_often_as_it_was_written(self, output)
 
     def test_one_that_takes_a_missing_output_for_an_empty_one(self, output, place, monkeypatch):
-        monkeypatch.setattr(files._Folder, "read", lambda folder, _: folder._rows())
+        monkeypatch.setattr(files._Folder, "read", lambda folder, _: folder._rows(list(folder.path.glob("*"))))
         with pytest.raises(pytest.fail.Exception, match="DID NOT RAISE"):
             StoreContract.test_without_a_run_it_is_read_the_same_or_refused(self, output, place)
 

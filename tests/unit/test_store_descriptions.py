@@ -2,15 +2,19 @@
 
 import json
 import re
+import sys
+from types import SimpleNamespace
 
 import pytest
 
-from onceproof import BadInput, UnreadableStore
+from onceproof import BadInput, HarnessError, UnreadableStore
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.context import stores
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import plan, reconciliation, registry
 from onceproof.harness.model.pipeline import Sink
 from onceproof.suite import battery_plans
+from onceproof.verifiers.collect import store_rows
 from tests.extras import EXTRAS
 from tests.unit.test_effect_outputs import described
 
@@ -109,6 +113,15 @@ def test_a_pipeline_of_version_2_gets_the_traits_of_its_kinds(tmp_path):
     (tmp_path / "pipeline.json").write_text(json.dumps(raw).replace('"service"', f'"{MAILDIR}"'))
     with pytest.raises(BadInput, match=r"pipeline\.json: kind: .*; allowed: topic, table, service, file"):
         pipeline_file.read(tmp_path)
+
+
+def test_what_a_store_raises_is_told_in_a_line(monkeypatch):
+    sink = described(TOLD, out={"store": "delta"}).pipeline.sink("out")
+    monkeypatch.setattr(registry.store("delta"), "open", lambda *_: sys.exit(0))
+    with pytest.raises(BadInput, match=r"^outputs.out: store 'delta': it cannot be opened: SystemExit"):
+        stores.opened(sink)
+    with pytest.raises(HarnessError, match=r"^outputs.out cannot be read: KeyError: 'a'$"):
+        store_rows.check(None, "out", SimpleNamespace(read=lambda _: {}["a"]))
 
 
 def test_an_unreadable_store_is_not_waited_for():

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from onceproof.harness.base.errors import BadInput, UnreadableStore
-from onceproof.harness.context.store import Place, Recognising, StoreChanged
+from onceproof.harness.context.store import Place, Readable, Recognising, StoreChanged
 from onceproof.harness.model import registry
 from onceproof.harness.model.input_store import Owner
 from onceproof.harness.model.outputs import FileFormat
@@ -50,13 +50,20 @@ class _Folder:
     def read(self, spark: "SparkSession") -> "Iterable[Row] | DataFrame":
         if self.place.run is None and not self.path.is_dir():
             raise UnreadableStore(f"{self.path}: no such folder")
-        for store in _recognising():
-            if (other := store.in_folder(self.path, self.place)) is not None:
+        if other := self._of_other_store():
+            return other.read(spark)
+        try:
+            return self._rows(list(committed.of(self.path)))
+        except UnreadableStore:
+            if other := self._of_other_store():  # its first commit has come between
                 return other.read(spark)
-        return self._rows()
+            raise
 
-    def _rows(self) -> Iterator[Row]:
-        live, paths = self.place.run is None, list(committed.of(self.path))
+    def _of_other_store(self) -> Readable | None:
+        return next(filter(None, (each.in_folder(self.path, self.place) for each in _recognising())), None)
+
+    def _rows(self, paths: list[Path]) -> Iterator[Row]:
+        live = self.place.run is None
         for path in paths:
             yield from rows.of_file(self.path, path, self.format, live=live)
         # Its rows may be in a file that a compaction has written since the folder was listed.
