@@ -5,7 +5,7 @@
     opened.read(spark)                      what a reader sees now
 
 `Store` and `Opened` are all that a store must be. What it can do beyond that is an optional protocol each.
-`onceproof.stores.contract` tests these promises.
+`onceproof.store_contract` tests these promises.
 """
 
 from collections.abc import Callable, Iterable, Sequence
