@@ -19,7 +19,10 @@ def pipeline(folder, *, lost=(), again=(), cut=(0, 0), late=0.0, aborted=(), pen
     """Write the tables of a shuffling pipeline whose outputs keep their timestamps; `cut` is by inputs and outputs."""
     rng, first_ms = random.Random(1), NOW - INPUTS * STEP_MS
     times = [first_ms + n * STEP_MS - (rng.random() < late) * rng.randrange(10**8) for n in range(INPUTS)]
-    written = [(n, n) for n in range(INPUTS - pending) if n not in lost] + [(n + 9_000, n) for n in again]
+    delays = more.pop("delays", {})
+    written = [(n + delays.get(n, 0), n) for n in range(INPUTS - pending) if n not in lost] + [
+        (n + 9_000, n) for n in again
+    ]
     sides = {"inputs": [(n, n) for n in range(INPUTS)], "outputs": sorted(written)}
     logs = {}
     for (name, records), gone in zip(sides.items(), cut, strict=True):
@@ -94,3 +97,15 @@ def test_the_suspects_show_what_all_records_do(spark, tmp_path, monkeypatch, tra
     if "expired" in rows:
         assert inputs["expired"] + inputs.get("undecided", 0) == sum(each.removed for each in found.outputs.logs)
     assert inputs == {row: count or inputs.get(row, 1) for row, count in rows.items()}
+
+
+@pytest.mark.long
+def test_a_straggler_that_no_sample_has_still_excuses_what_has_expired(spark, tmp_path):
+    """Inputs behind a late one have expired outputs, and only another late one shows that this happens."""
+    lost = range(2_700, 2_790, 3)
+    found = pipeline(
+        tmp_path, cut=(0, 2_000), lost={*range(2_001, 2_700, 3), *lost}, delays={1_500: 1_400, 20_610: 3_000}
+    )
+    (_, examination), _ = judged(spark, found, tmp_path)
+    [incident] = examination.incidents
+    assert incident.inputs >= len(lost) and min(each.start for each in incident.ranges) >= 2_001 // PARTITIONS

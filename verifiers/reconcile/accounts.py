@@ -53,31 +53,35 @@ def of(evidence: Evidence) -> list[Account]:
     for each in evidence.snapshot.comparisons:
         if each.number not in evidence.accounts:
             regular = None if evidence.snapshot.increment else overview.account(evidence, each)
-            evidence.accounts[each.number] = regular or _explained(evidence, each, _closely(evidence, each))
+            evidence.accounts[each.number] = regular or _of_suspects(evidence, each) or _of_all(evidence, each)
     return [evidence.accounts[each.number] for each in evidence.snapshot.comparisons]
 
 
-def _closely(evidence: Evidence, comparison: Comparison) -> _Examined:
-    """Examine as few records as the explanations allow."""
-    ids = None
-    if selection.applies(evidence, comparison):
-        if comparison.by_content or any(each["repeats"] for each in overview.of(evidence, comparison).suspected):
-            ids = identities.examine(evidence, comparison, evidence.records(comparison))
-        # Otherwise an id with one input and one output need not be matched.
-        if ids is None or (ids.contents if comparison.by_content else not ids.reused):
-            selector, old_ends = selection.Selector(evidence, comparison), dict[int, int]()
-            while True:
-                found = _examined(evidence, comparison, selector.select(old_ends), ids or identities.UNIQUE)
-                asked = (
-                    {}
-                    if found.chosen.counts is None
-                    else retention.old_ends(evidence, comparison, found.records, found.measures)
-                )
-                if not (further := {log: end for log, end in asked.items() if end > old_ends.get(log, -1)}):
-                    return found
-                old_ends |= further
+def _of_suspects(evidence: Evidence, comparison: Comparison) -> Account | None:
+    """Return the account from a selection of the records; None if only all of them can give it."""
+    if not selection.applies(evidence, comparison):
+        return None
+    ids = identities.UNIQUE
+    if comparison.by_content or any(each["repeats"] for each in overview.of(evidence, comparison).suspected):
+        ids = identities.examine(evidence, comparison, evidence.records(comparison))
+    if not ids.contents if comparison.by_content else ids.reused:  # one input and one output are no match then
+        return None
+    selector, old_ends = selection.Selector(evidence, comparison), dict[int, int]()
+    while chosen := selector.select(old_ends):
+        found = _examined(evidence, comparison, chosen, ids)
+        asked = retention.old_ends(evidence, comparison, found.records, found.measures)
+        if not (further := {log: end for log, end in asked.items() if end > old_ends.get(log, -1)}):
+            return _explained(evidence, comparison, found)
+        old_ends |= further
+    return None
+
+
+def _of_all(evidence: Evidence, comparison: Comparison) -> Account:
     chosen = selection.of_all(evidence, comparison)
-    return _examined(evidence, comparison, chosen, ids or identities.examine(evidence, comparison, chosen.records))
+    ids = identities.examine(evidence, comparison, chosen.records)
+    found = _explained(evidence, comparison, _examined(evidence, comparison, chosen, ids))
+    assert found is not None
+    return found
 
 
 def _examined(evidence: Evidence, comparison: Comparison, chosen: Selection, ids: Ids) -> _Examined:
@@ -93,8 +97,8 @@ def _examined(evidence: Evidence, comparison: Comparison, chosen: Selection, ids
     return _Examined(chosen=chosen, records=records, ids=ids, measures=measures)
 
 
-def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) -> Account:
-    """Return the account of a comparison, with a row for each record that is examined."""
+def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) -> Account | None:
+    """Return the account, with a row for each suspect; None if records that were not examined might change one."""
     records, ids, measures = examined.records, examined.ids, examined.measures
     rest = None if examined.chosen.counts is None else overview.of(evidence, comparison)
     done = {log: each.done for log, each in measures.items()}
@@ -121,6 +125,8 @@ def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) 
     records = _with_expired(records, of_outputs, of_inputs).selectExpr(
         "*", f"coalesce(offset < skipped_below AND {older} AND {may_skip}, false) AS skipped"
     )
+    if rest and retention.rests_on_disorder(evidence, comparison, records, measures):
+        return None
     records = compaction.with_cleaned(evidence, comparison, records, measures).where("suspect")
     ran = comparison.ran or any(each.first_paired is not None for each in measures.values())
     records = rows.labelled(

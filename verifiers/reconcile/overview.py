@@ -38,7 +38,7 @@ _SUMS = {
     "first_ms": ("min", f"IF({_INSIDE}, ms, NULL)"),
     "last_ms": ("max", f"IF({_INSIDE}, ms, NULL)"),
     "records": ("sum", "inputs + found"),
-    "repeats": ("max", "inputs > 1"),
+    "repeats": ("max", "id IS NOT NULL AND inputs > 1"),
     "irregular": ("max", f"concerned > 0 AND NOT ({_REGULAR})"),
     "oldest_ms": ("min", "IF(concerned > 0, ms, NULL)"),
     "first_paired": ("min", f"IF(found > 0, {_OFFSET}, NULL)"),

@@ -82,12 +82,12 @@ class Selector:
                 low, high = self._ends.get(log, (first, last))
                 self._ends[log] = min(low, first), max(high, last)
 
-    def select(self, old_ends: Mapping[int, int]) -> Selection:
-        """Return the records to examine, with all those up to an offset of each log in `old_ends`."""
+    def select(self, old_ends: Mapping[int, int]) -> Selection | None:
+        """Return the records to examine, with all up to an offset of each log in `old_ends`; None if too many are."""
         cells = set(self._chosen(old_ends))
         count = len(cells) * _CELL
         if count * _SHARE > self._overview.records:
-            return of_all(self._evidence, self._comparison)
+            return None
         chosen = F.broadcast(small(self._evidence.spark, cells, "log bigint, cell bigint")).withColumn(
             "chosen", F.lit(True)
         )
