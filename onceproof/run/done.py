@@ -171,7 +171,7 @@ class Sentinel:
 
     def __init__(self, context: FaultContext, ledger: Path, master: str) -> None:
         self._context, self._ledger = context, ledger
-        self._spark = sessions.session(master)
+        self._spark, self._source = sessions.session(master), source_of(context, ledger.parent)
         self._read: dict[Partition, int] = {}
         pipeline, last = context.names.pipeline, self._last()
         self._missing: dict[str, set[int]] = {}  # sinks that are alternatives share their set
@@ -200,8 +200,9 @@ class Sentinel:
             OffsetRange(topic=topic, partition=partition, start=self._read.get((topic, partition), 0), end=end)
             for (topic, partition), end in ends.items()
         ]
-        source = source_of(context, self._ledger.parent)
-        frames = records.outputs(self._spark, context.names.pipeline, source, unread, "read_committed", self._ledger)
+        frames = records.outputs(
+            self._spark, context.names.pipeline, self._source, unread, "read_committed", self._ledger
+        )
         for role, frame in frames.items():
             wanted = self._missing[role]
             found = frame.where(F.col("number").isin(list(wanted))).select("number").distinct()  # speed

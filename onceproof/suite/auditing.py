@@ -40,7 +40,10 @@ class AuditFolder:
         self._path: Path | None = None
 
     def judge(self, logs: LogCopies, batches: int, master: str, say: Callable[[str], None] | None) -> Audit | None:
-        """Record the logs and return the outcome of their folder; None, and no folder is left, if they do not fit."""
+        """Record the logs and return the outcome of their folder; None, and no folder is left, if they do not fit.
+
+        Raises HarnessError, and leaves no folder either, when they cannot be judged.
+        """
         try:
             folder = self._path = new_folder(self._runs, "audit")
             if batches > min(_BATCHES_MAX, shutil.disk_usage(folder).free // _BATCH_BYTES):
@@ -50,7 +53,6 @@ class AuditFolder:
             write, limit = partial(audit_folder.write, logs, folder, **self._about), limit_s(batches)
             examining.in_spark("audit's tables", write, logs.batches.sparkSession, limit_s=limit, say=None)
             results = judge.judge(folder, master=master, say=say)
-            judge.require_finished(results)
         except BaseException as error:
             if self._path is not None:
                 shutil.rmtree(self._path, ignore_errors=True)
@@ -59,6 +61,11 @@ class AuditFolder:
                 raise
             _log.warning("the audit's folder gets no tables, so it cannot be judged again: %s", in_a_line(error))
             return None
+        try:
+            judge.require_finished(results)
+        except HarnessError:
+            shutil.rmtree(folder, ignore_errors=True)
+            raise
         return outcome(folder, results)
 
     def report(self, done: Audit) -> Path:

@@ -108,6 +108,7 @@ class Evidence:
     at: str
     overviews: dict[int, Overview] = field(default_factory=dict)
     accounts: dict[int, Account] = field(default_factory=dict)
+    wrong: Mapping[str, DataFrame] = field(default_factory=dict)  # `findings.records`
     examination: Examination | None = None
 
     @property

@@ -12,7 +12,7 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.balance import ACCEPTABLE
 from onceproof.verifiers.collect.parquet import write
-from onceproof.verifiers.reconcile import accounts, findings
+from onceproof.verifiers.reconcile import accounts
 from onceproof.verifiers.reconcile.evidence import Evidence
 from onceproof.verifiers.reconcile.reading import Reading
 
@@ -22,9 +22,9 @@ _OPEN = [each for each in ACCEPTABLE if each != "expired"]
 
 
 def export(evidence: Evidence, reading: Reading, *, payloads: bool) -> None:
-    """Write the tables. With `payloads`, the records of findings are read again for their keys, values and headers."""
+    """Write the tables of judged evidence. With `payloads`, the records of findings are read again for these."""
     found = accounts.of(evidence)
-    for cls, wrong in findings.records(evidence, found).items():
+    for cls, wrong in evidence.wrong.items():
         if "place" in wrong.columns:
             side, once = reading.inputs if cls == "lost" else reading.outputs, wrong.dropDuplicates(["place", "id"])
             wrong = side.whole(once) if payloads else once.selectExpr(*_COORDINATES)

@@ -19,7 +19,8 @@ _FOUND = ("lost", "duplicate", "aborted-input")
 def judge(evidence: Evidence) -> Judged:
     """Return the outcome of the check, and leave what else the report shows in the evidence. Raises Spark's errors."""
     snapshot, found = evidence.snapshot, accounts.of(evidence)
-    every = [findings.finding(evidence, cls, wrong) for cls, wrong in findings.records(evidence, found).items()]
+    evidence.wrong = findings.records(evidence, found)
+    every = [findings.finding(evidence, cls, wrong) for cls, wrong in evidence.wrong.items()]
     allowed = ALLOWED[snapshot.guarantee]
     unsure, limits = list(snapshot.reasons), list[Limit]()
     for each in found:
