@@ -92,7 +92,8 @@ def test_the_suspects_show_what_all_records_do(spark, tmp_path, monkeypatch, tra
     closely, examined = judged(spark, found, tmp_path)
     monkeypatch.setattr(selection, "applies", lambda *_: False)
     wholly, every = judged(spark, found, tmp_path)
-    assert closely == wholly and 0 < examined < every / 10
+    assert closely == wholly
+    assert examined == every if "undecided" in rows else 0 < examined < every / 10  # the disorder may decide those
     inputs = {row: count for row, count in closely[1].balances[0].inputs.items() if count and row != "matched"}
     if "expired" in rows:
         assert inputs["expired"] + inputs.get("undecided", 0) == sum(each.removed for each in found.outputs.logs)
