@@ -159,7 +159,12 @@ def test_a_table_in_increments(past, url):  # noqa: F811
     past.commit(past.write(past.inputs, inputs[30:]))
     found = past.reconcile(*with_state(past, "--output-jdbc", url))
     assert found.outputs == {"matched": 29, "duplicate": 1} and found.lost == [inputs[59].place]
+    execute(url, "DELETE FROM paid WHERE ctid = (SELECT max(ctid) FROM paid WHERE id = 'p4')")  # a repair
     assert past.reconcile(*with_state(past, "--output-jdbc", url)).verdict == "valid"
+    execute(url, "DELETE FROM paid WHERE id IN ('p7', 'p29')")
+    assert "2 ids have no row in paid any more" in past.reconcile(*with_state(past, "--output-jdbc", url)).reasons
+    execute(url, "DELETE FROM paid WHERE id = 'p8'")
+    assert past.reconcile(*with_state(past, "--output-jdbc", url, "--accept", "expired")).verdict == "valid"
 
 
 @pytest.mark.parametrize(("where", "name"), [(states.State, "commit"), (Reconciler, "_published")])

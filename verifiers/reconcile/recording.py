@@ -4,13 +4,15 @@ The first look reads the window. If each record is matched or in flight, that is
 read, outputs that may be in flight are waited for, and the offsets without a committed record are explained.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from pyspark.sql import SparkSession
 
+from onceproof.harness.base.text import counted
 from onceproof.harness.model.reconciliation import Reconciliation, selects_many
+from onceproof.harness.record.results import Reason
 from onceproof.verifiers.reconcile import accounts, model_tables, overview, selection
 from onceproof.verifiers.reconcile.evidence import Evidence
 from onceproof.verifiers.reconcile.reading import Options, Reading
@@ -134,4 +136,23 @@ def _snapshot(
         accept=list(options.accept),
         kept=reading.kept,
         model=wanted.expectation.compare if wanted.expectation.model else "",
+        reasons=_vanished(wanted, comparisons, state) if state and "expired" not in options.accept else (),
     )
+
+
+def _vanished(wanted: Reconciliation, comparisons: Sequence[Comparison], state: State) -> list[Reason]:
+    """Return a reason for each table that has lost rows. A clean-up looks like a pipeline that overwrites."""
+    reasons = []
+    for number in (number for each in comparisons if each.shape != "last-per-key" for number in each.sinks):
+        if count := state.vanished.get(number):
+            name, those = wanted.sinks[number].location, counted(count, "id|ids has|have")
+            says = f"{those} no row in {name} any more; a pass without --state names their inputs"
+            reasons.append(
+                Reason(
+                    kind="indeterminate",
+                    code="rows-removed",
+                    says=f"{says}; --accept expired accepts that",
+                    partitions=[(name, 0)],
+                )
+            )
+    return reasons

@@ -117,7 +117,7 @@ class Snapshot:
 
     So many `records` were read, and not all of those before `read_from_ms`. `increment` counts from 1 with a state.
     `kept` says what kept outputs from being readable. `model` is how a model is compared, which has compared so many
-    `keys` and has these `reasons` to be unsure.
+    `keys`. `reasons` to be unsure are those that the tables do not show.
     """
 
     __pydantic_config__ = _CONFIG

@@ -28,7 +28,7 @@ from onceproof.verifiers.reconcile.records import ROWS
 from onceproof.verifiers.reconcile.snapshot import ABORTED, CARRIED, COLUMNS, COMMITTED, RECORDS, UNSTABLE, WRITTEN_OFF
 from onceproof.verifiers.reconcile.state_file import PARTS, Part, Stored
 from onceproof.verifiers.reconcile.topics import Offsets, Topics
-from onceproof.verifiers.spark.frames import kept
+from onceproof.verifiers.spark import frames
 
 _SIDES = ("inputs", "outputs")
 _HISTORY = f"{RECORDS}, input boolean, hash bigint"  # `hash` is that of the id, and all that a search reads
@@ -45,6 +45,7 @@ class State:
     def __init__(self, folder: Path, *, digest: str, subject: str, horizon_s: float) -> None:
         """Raises BadInput when the folder has a damaged state, or that of another description."""
         self.folder, self._horizon_ms = folder, round(horizon_s * 1000)
+        self.vanished: dict[int, int] = {}  # by the number of a sink: the ids that had a row, and have none now
         self.stored = state_file.read(folder) or Stored(digest=digest, subject=subject)
         if self.stored.digest != digest:
             says = f"it has the state of another description ({self.stored.subject:.200})"
@@ -96,16 +97,20 @@ class State:
         few = reading.records + self.waiting <= _BROADCAST
         history = self._read(spark, self.stored.history, _HISTORY)
         known = history.join(F.broadcast(hashes) if few else hashes, "hash", "left_semi").distinct()
-        found = kept(known.unionByName(waiting))
+        found = frames.kept(known.unionByName(waiting))
         for each in sides:
             write(found.where(f"input = {each is reading.inputs}").select(*COLUMNS), each.folder / "carried")
 
     def _mark_rows(self, spark: SparkSession, table: Path) -> None:
         """A database is read whole each time. Mark the rows that it had before, by their number for each id."""
+        self.vanished = {}
         if self.stored.rows is None or not table.exists():
             return
         before = self._read(spark, [self.stored.rows], _ROWS).withColumn("known", F.lit(True))
-        found = _numbered(spark.read.schema(RECORDS).parquet(str(table))).join(before, ["hash", "sink", "nth"], "left")
+        now, same = _numbered(spark.read.schema(RECORDS).parquet(str(table))), ["hash", "sink", "nth"]
+        gone = before.where("nth = 1").join(now, same, "left_anti").groupBy("sink").count()
+        self.vanished = {row[0]: row[1] for row in frames.rows(gone)}
+        found = now.join(before, same, "left")
         marked = found.withColumn("status", F.expr(f"IF(known, {CARRIED}, {COMMITTED})"))
         write(marked.select(*COLUMNS), new := table.with_name(f"marked-{table.name}"))
         shutil.rmtree(table)
@@ -114,8 +119,8 @@ class State:
     def advanced(self, evidence: Evidence, reading: Reading, findings: Sequence[Finding]) -> Stored:
         """Write the parts of the state after an increment, and return that state, which does not count yet."""
         snapshot, found, spark = evidence.snapshot, accounts.of(evidence), evidence.spark
-        frames = (it.records.withColumn("comparison", F.lit(it.comparison.number)) for it in found if it.records)
-        records = reduce(DataFrame.unionAll, frames).where(f"status != {UNSTABLE} AND NOT {evidence.is_row}")
+        parts = (it.records.withColumn("comparison", F.lit(it.comparison.number)) for it in found if it.records)
+        records = reduce(DataFrame.unionAll, parts).where(f"status != {UNSTABLE} AND NOT {evidence.is_row}")
         history = [each for each in self.stored.history if each.closed_ms >= snapshot.now_ms - self._horizon_ms]
         part = self._write("history", _kept(self._closed(evidence, reading, records)), closed_ms=snapshot.now_ms)
         rows = None
