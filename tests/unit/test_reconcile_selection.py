@@ -12,6 +12,8 @@ from onceproof.verifiers.reconcile.check import CHECK
 from onceproof.verifiers.reconcile.snapshot import ABORTED, COLUMNS, COMMITTED, PLAIN, Comparison, Log, Side, Snapshot
 
 NOW, STEP_MS, INPUTS, PARTITIONS = 1_800_000_000_000, 2_000, 30_000, 3
+# Each batch of 900 inputs is written one partition after the other, so the timestamps of outputs go up and down.
+_IN_BATCHES = {n: n % PARTITIONS * 300 + n % 900 // PARTITIONS - n % 900 for n in range(INPUTS)}
 _TYPES = (pa.int64(), pa.int64(), pa.string(), pa.int64(), pa.int64(), pa.int32(), pa.int32(), pa.int32())
 
 
@@ -82,6 +84,7 @@ def long(*values):
         long({"again": range(15_000, 15_050), "since_ms": NOW - 8_000 * STEP_MS}, {}),
         long({"lost": [3_500], "cut": (0, 2_000), "late": 0.03}, {"lost": 1, "expired": None, "undecided": None}),
         long({"lost": [3_500], "cut": (2_000, 500)}, {"lost": 1}),
+        long({"cut": (0, 2_100), "delays": _IN_BATCHES, "lost": [20_000]}, {"lost": 1, "expired": None}),
         long({"lost": range(900)}, {"before-pipeline": 900}),
         long({"aborted": range(7_000, 7_020), "pending": 3_000}, {"stalled": None, "in-flight": None}),
         long({"lost": [9_000, 12_000], "repeated": [9_000, 21_000]}, {"lost": 2}),
@@ -92,8 +95,7 @@ def test_the_suspects_show_what_all_records_do(spark, tmp_path, monkeypatch, tra
     closely, examined = judged(spark, found, tmp_path)
     monkeypatch.setattr(selection, "applies", lambda *_: False)
     wholly, every = judged(spark, found, tmp_path)
-    assert closely == wholly
-    assert examined == every if "undecided" in rows else 0 < examined < every / 10  # the disorder may decide those
+    assert closely == wholly and 0 < examined < every / 10
     inputs = {row: count for row, count in closely[1].balances[0].inputs.items() if count and row != "matched"}
     if "expired" in rows:
         assert inputs["expired"] + inputs.get("undecided", 0) == sum(each.removed for each in found.outputs.logs)

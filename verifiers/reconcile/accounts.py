@@ -2,7 +2,7 @@
 
 overview, selection                 which ids are matched, and which records are examined closely
 identities                          which inputs and outputs belong together
-pairs                               when they were written
+pairs, clocks                       when they were written
 retention, compaction, beginning    what explains that one is missing
 shapes                              which records lack a partner, or have one too many
 rows                                the row of each
@@ -15,6 +15,7 @@ from pyspark.sql import DataFrame
 
 from onceproof.verifiers.reconcile import (
     beginning,
+    clocks,
     compaction,
     identities,
     overview,
@@ -24,6 +25,7 @@ from onceproof.verifiers.reconcile import (
     selection,
     shapes,
 )
+from onceproof.verifiers.reconcile.clocks import Clocks
 from onceproof.verifiers.reconcile.evidence import NEVER, Account, Evidence
 from onceproof.verifiers.reconcile.identities import Ids
 from onceproof.verifiers.reconcile.pairs import SINGLE, Measures
@@ -46,6 +48,7 @@ class _Examined:
     records: DataFrame
     ids: Ids
     measures: Mapping[int, Measures]
+    clocks: Clocks | None
 
 
 def of(evidence: Evidence) -> list[Account]:
@@ -66,9 +69,11 @@ def _of_suspects(evidence: Evidence, comparison: Comparison) -> Account | None:
         ids = identities.examine(evidence, comparison, evidence.records(comparison))
     if not ids.contents if comparison.by_content else ids.reused:  # one input and one output are no match then
         return None
-    selector, old_ends = selection.Selector(evidence, comparison), dict[int, int]()
+    records, exact = evidence.records(comparison), clocks.matter(evidence, comparison)
+    selector = selection.Selector(evidence, comparison, kept(pairs.with_time(evidence, records)) if exact else records)
+    measured, old_ends = clocks.of(comparison, selector.records) if exact else None, dict[int, int]()
     while chosen := selector.select(old_ends):
-        found = _examined(evidence, comparison, chosen, ids)
+        found = _examined(evidence, comparison, chosen, ids, measured)
         asked = retention.old_ends(evidence, comparison, found.records, found.measures)
         if not (further := {log: end for log, end in asked.items() if end > old_ends.get(log, -1)}):
             return _explained(evidence, comparison, found)
@@ -79,26 +84,29 @@ def _of_suspects(evidence: Evidence, comparison: Comparison) -> Account | None:
 def _of_all(evidence: Evidence, comparison: Comparison) -> Account:
     chosen = selection.of_all(evidence, comparison)
     ids = identities.examine(evidence, comparison, chosen.records)
-    found = _explained(evidence, comparison, _examined(evidence, comparison, chosen, ids))
-    assert found is not None
-    return found
+    return _explained(evidence, comparison, _examined(evidence, comparison, chosen, ids, None))
 
 
-def _examined(evidence: Evidence, comparison: Comparison, chosen: Selection, ids: Ids) -> _Examined:
-    records = identities.with_identity(evidence, comparison, pairs.with_time(evidence, chosen.records), ids)
+def _examined(
+    evidence: Evidence, comparison: Comparison, chosen: Selection, ids: Ids, measured: Clocks | None
+) -> _Examined:
+    records = chosen.records if measured else pairs.with_time(evidence, chosen.records)
+    records = identities.with_identity(evidence, comparison, records, ids)
     records = kept(pairs.with_partners(comparison, records), few=chosen.few)
     measures = pairs.measures(comparison, records)
     if chosen.counts is not None:
         measures = {log: replace(each, records=chosen.counts.get(log, 0)) for log, each in measures.items()}
-    clocks = {log: (min(0, each.latency_ms or 0), each.disorder_ms) for log, each in measures.items()}
-    records = records.join(evidence.by_log(clocks, "skew_ms", "disorder_ms"), "log").selectExpr(
+    if measured:
+        measures = {log: measured.completed(log, each) for log, each in measures.items()}
+    margins = {log: (min(0, each.latency_ms or 0), each.disorder_ms) for log, each in measures.items()}
+    records = records.join(evidence.by_log(margins, "skew_ms", "disorder_ms"), "log").selectExpr(
         "*", "IF(input, greatest(written_ms + skew_ms, earlier_output_ms - disorder_ms), written_ms) AS partner_ms"
     )
-    return _Examined(chosen=chosen, records=records, ids=ids, measures=measures)
+    return _Examined(chosen=chosen, records=records, ids=ids, measures=measures, clocks=measured)
 
 
-def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) -> Account | None:
-    """Return the account, with a row for each suspect; None if records that were not examined might change one."""
+def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) -> Account:
+    """Return the account of a comparison, with a row for each suspect."""
     records, ids, measures = examined.records, examined.ids, examined.measures
     rest = None if examined.chosen.counts is None else overview.of(evidence, comparison)
     done = {log: each.done for log, each in measures.items()}
@@ -109,7 +117,9 @@ def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) 
     spared: Mapping[int, int] = {}
     if outputs_cut:
         paired = records.where(f"suspect AND {SINGLE}").select("log", "offset", "output_place")
-        spared = retention.spared_from(evidence, comparison, paired.unionAll(rest.pairs) if rest else paired)
+        spared = retention.spared_from(
+            evidence, comparison, paired.unionAll(examined.clocks.pairs) if examined.clocks else paired
+        )
     by_log = evidence.by_log(
         {log: (spared.get(log), skipped.get(log)) for log in measures}, "spared_from", "skipped_below"
     )
@@ -125,8 +135,6 @@ def _explained(evidence: Evidence, comparison: Comparison, examined: _Examined) 
     records = _with_expired(records, of_outputs, of_inputs).selectExpr(
         "*", f"coalesce(offset < skipped_below AND {older} AND {may_skip}, false) AS skipped"
     )
-    if rest and retention.rests_on_disorder(evidence, comparison, records, measures):
-        return None
     records = compaction.with_cleaned(evidence, comparison, records, measures).where("suspect")
     ran = comparison.ran or any(each.first_paired is not None for each in measures.values())
     records = rows.labelled(

@@ -78,14 +78,12 @@ class Account:
 class Overview:
     """The result of one pass over all ids (`overview`): sums of the `matched` and the `suspected` ids of each log.
 
-    `suspects` has their ids, as the column `suspect`. `pairs` has the log, the offset and the `output_place` of each
-    matched input with an output; a query on it makes the pass again.
+    `suspects` has their ids, as the column `suspect`.
     """
 
     matched: Sequence[dict[str, Any]]
     suspected: Sequence[dict[str, Any]]
     suspects: DataFrame
-    pairs: DataFrame
 
     @property
     def suspect_records(self) -> int:

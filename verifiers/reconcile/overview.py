@@ -21,7 +21,6 @@ _SKEW_MS = 1_800_000  # the outputs of an input are not dated further before it
 _BY_ID = {
     "inputs": "count(needs)",
     "place": "min(IF(gives = 0, place, NULL))",
-    "output_place": "min(IF(gives = 1, place, NULL))",
     "ms": "min(IF(gives = 0, timestamp_ms, NULL))",
     "early": "count_if(early)",
     "outputs_inside": "count_if(gives = 1 AND inside)",
@@ -39,6 +38,7 @@ _SUMS = {
     "last_ms": ("max", f"IF({_INSIDE}, ms, NULL)"),
     "records": ("sum", "inputs + found"),
     "repeats": ("max", "id IS NOT NULL AND inputs > 1"),
+    "nameless": ("max", "id IS NULL"),
     "irregular": ("max", f"concerned > 0 AND NOT ({_REGULAR})"),
     "oldest_ms": ("min", "IF(concerned > 0, ms, NULL)"),
     "first_paired": ("min", f"IF(found > 0, {_OFFSET}, NULL)"),
@@ -85,7 +85,6 @@ def _compared(evidence: Evidence, comparison: Comparison) -> Overview:
         matched=[each for each in sums if each["matched"]],
         suspected=[each for each in sums if not each["matched"]],
         suspects=found.where("suspect IS NOT NULL").select("suspect"),
-        pairs=ids.where("matched AND found > 0").selectExpr("log", f"{_OFFSET} AS offset", "output_place"),
     )
 
 

@@ -16,6 +16,7 @@ from onceproof.verifiers.spark.frames import rows
 
 INPUT, OUTPUT = f"input AND {STABLE}", f"NOT input AND {STABLE}"
 SINGLE = f"{INPUT} AND inputs = 1 AND outputs > 0"  # its output is known
+JITTER = "greatest(percentile_approx(written_ms - timestamp_ms, 0.9, 100), 0L)"
 KINDS = (PLAIN, TOMBSTONE, UNDECODABLE)
 _IN_LOG = "PARTITION BY log ORDER BY place"
 _SO_FAR = f"OVER ({_IN_LOG} ROWS UNBOUNDED PRECEDING)"
@@ -112,7 +113,7 @@ def measures(comparison: Comparison, records: DataFrame) -> Mapping[int, Measure
         "records": f"count_if({STABLE})",
         "first_ms": f"min(IF({STABLE}, written_ms, NULL))",
         "last_ms": f"max(IF({STABLE}, written_ms, NULL))",
-        "jitter_ms": "greatest(percentile_approx(written_ms - timestamp_ms, 0.9, 100), 0L)",
+        "jitter_ms": JITTER,
         "unpaired": f"count_if({STABLE} AND IF(input, outputs < all_least, outputs > all_most))",
         "cleaned_ms": f"min(IF({behind}, written_ms, NULL))",
         "nameless": f"array({', '.join(nameless)})",

@@ -16,11 +16,11 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.verifiers.reconcile import places
-from onceproof.verifiers.reconcile.evidence import NEVER, STABLE, Evidence
+from onceproof.verifiers.reconcile.evidence import NEVER, Evidence
 from onceproof.verifiers.reconcile.pairs import INPUT, OUTPUT, Measures
 from onceproof.verifiers.reconcile.places import log_of
 from onceproof.verifiers.reconcile.snapshot import Comparison, Log
-from onceproof.verifiers.spark.frames import is_empty, rows
+from onceproof.verifiers.spark.frames import rows
 
 _EDGES = 64
 _PER_PARTITION = 20  # so many records for each partition are looked at together
@@ -60,7 +60,8 @@ def old_ends(
     evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]
 ) -> dict[int, int]:
     """Return an offset of each log up to which the boundaries ask about all records, also about the matched ones."""
-    if not (last_ms := _last_beginnings(evidence, comparison, of)):
+    cut = (each for each in (True, False) if explains(evidence, comparison, of, inputs=each))
+    if not (last_ms := {each: max(_begins(evidence, comparison, of, inputs=each).values()) for each in cut}):
         return {}
     sides = " OR ".join(f"input != {inputs}" for inputs in last_ms)
     later = f"NOT {evidence.is_row} AND partner_ms > IF(input, {last_ms.get(False, 0)}L, {last_ms.get(True, 0)}L)"
@@ -68,32 +69,6 @@ def old_ends(
     return {
         row[0]: row[1] for row in rows(records.where(f"({sides}) AND partner_ms IS NOT NULL").groupBy("log").agg(first))
     }
-
-
-def rests_on_disorder(
-    evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]
-) -> bool:
-    """Return whether a missing partner that has not `expired` might have, if outputs were further out of their order.
-
-    Samples can miss a rare straggler, so that takes all records to decide.
-    """
-    if not (last_ms := _last_beginnings(evidence, comparison, of)):
-        return False
-    own_ms = "written_ms + skew_ms"
-    of_inputs = (
-        f"processed AND outputs < all_least AND {own_ms} <= least(partner_ms - 1, {last_ms.get(False, -NEVER)}L)"
-    )
-    of_outputs = f"inputs = 0 AND partner_ms IS NOT NULL AND {True in last_ms}"
-    doubtful = records.where(
-        f"{STABLE} AND NOT expired <=> true AND NOT spared AND IF(input, {of_inputs}, {of_outputs})"
-    )
-    return not is_empty(doubtful)
-
-
-def _last_beginnings(evidence: Evidence, comparison: Comparison, of: Mapping[int, Measures]) -> dict[bool, int]:
-    """Return the last beginning of each side whose retention `explains` anything, by whether it is that of inputs."""
-    sides = (each for each in (True, False) if explains(evidence, comparison, of, inputs=each))
-    return {each: max(_begins(evidence, comparison, of, inputs=each).values()) for each in sides}
 
 
 def of_outputs(evidence: Evidence, comparison: Comparison, records: DataFrame, of: Mapping[int, Measures]) -> Boundary:

@@ -2,8 +2,8 @@
 
     a log     ####..#...#.......#......##S##.......#.......##          S a suspect, # examined with it
 
-These are the neighbours of each suspect, which date it; both ends of each log and samples in between, which measure its
-clock; and its *old end*, as far as retention may have removed partners. Each comes with all records of its id. The
+These are the neighbours of each suspect, which date it; both ends of each log and samples in between, which keep its
+time; and its *old end*, as far as retention may have removed partners. Each comes with all records of its id. The
 other records are only counted.
 """
 
@@ -59,17 +59,17 @@ def applies(evidence: Evidence, comparison: Comparison) -> bool:
 
 
 class Selector:
-    """The suspects of a comparison, and where they are in their logs."""
+    """The suspects among all records of a comparison, and where they are in their logs. `records` has `suspect`."""
 
-    def __init__(self, evidence: Evidence, comparison: Comparison) -> None:
-        self._evidence, self._comparison = evidence, comparison
+    def __init__(self, evidence: Evidence, comparison: Comparison, records: DataFrame) -> None:
+        self._evidence, self._all = evidence, records
         self._overview = found = overview.of(evidence, comparison)
         known = _hinted(found.suspects, found.suspect_records).withColumnRenamed("suspect", "known")
-        records = evidence.records(comparison).join(known, F.expr(f"{overview.key(comparison)} = known"), "left")
+        records = records.join(known, F.expr(f"{overview.key(comparison)} = known"), "left")
         suspect = f"known IS NOT NULL OR id IS NULL OR status = {UNSTABLE} AS suspect"
-        self._records = records.selectExpr("* EXCEPT (known)", suspect)
+        self.records = records.selectExpr("* EXCEPT (known)", suspect)
         stable, aborted = f"IF({STABLE}, offset div {_CELL}, NULL)", f"count_if(status = {ABORTED})"
-        by_cell = self._records.groupBy("log", F.expr(f"IF(suspect, offset div {_CELL}, NULL)"))
+        by_cell = self.records.groupBy("log", F.expr(f"IF(suspect, offset div {_CELL}, NULL)"))
         sums = by_cell.agg(*map(F.expr, (aborted, f"count({stable})", f"min({stable})", f"max({stable})")))
         self._counts, self._cells = Counter[int](), defaultdict[int, set[int]](set)
         self._ends: dict[int, tuple[int, int]] = {}
@@ -91,13 +91,13 @@ class Selector:
         chosen = F.broadcast(small(self._evidence.spark, cells, "log bigint, cell bigint")).withColumn(
             "chosen", F.lit(True)
         )
-        placed = self._evidence.records(self._comparison).withColumn("cell", F.expr(f"offset div {_CELL}"))
+        placed = self._all.withColumn("cell", F.expr(f"offset div {_CELL}"))
         # How many aborted inputs have outputs says whether the pipeline reads them.
         wanted = placed.join(chosen, ["log", "cell"], "left").where(f"chosen OR status = {ABORTED}")
         count += self._aborted
         hashes = _hinted(wanted.selectExpr("xxhash64(id) AS hash"), count)
         few = count <= _BROADCAST
-        records = self._records.join(hashes, F.expr("xxhash64(id) = hash"), "left_semi")
+        records = self.records.join(hashes, F.expr("xxhash64(id) = hash"), "left_semi")
         return Selection(records=kept(records, few=few), few=few, counts=self._counts)
 
     def _chosen(self, old_ends: Mapping[int, int]) -> Iterator[tuple[int, int]]:
