@@ -82,7 +82,8 @@ def long(*values):
         long({"lost": range(15_000, 15_600), "tracked": []}, {"lost": 600}),
         long({"again": range(5_000, 5_200), "late": 0.03}, {"duplicate": 200}),
         long({"again": range(15_000, 15_050), "since_ms": NOW - 8_000 * STEP_MS}, {}),
-        long({"lost": [3_500], "cut": (0, 2_000), "late": 0.03}, {"lost": 1, "expired": None, "undecided": None}),
+        # The oldest output that one partition has left is a late event.
+        long({"lost": [3_500], "cut": (0, 2_000), "late": 0.03}, {"lost": 1, "expired": None}),
         long({"lost": [3_500], "cut": (2_000, 500)}, {"lost": 1}),
         long({"cut": (0, 2_100), "delays": _IN_BATCHES, "lost": [20_000]}, {"lost": 1, "expired": None}),
         long({"lost": range(900)}, {"before-pipeline": 900}),
@@ -98,7 +99,7 @@ def test_the_suspects_show_what_all_records_do(spark, tmp_path, monkeypatch, tra
     assert closely == wholly and 0 < examined < every / 10
     inputs = {row: count for row, count in closely[1].balances[0].inputs.items() if count and row != "matched"}
     if "expired" in rows:
-        assert inputs["expired"] + inputs.get("undecided", 0) == sum(each.removed for each in found.outputs.logs)
+        assert inputs["expired"] == sum(each.removed for each in found.outputs.logs)
     assert inputs == {row: count or inputs.get(row, 1) for row, count in rows.items()}
 
 

@@ -57,14 +57,24 @@ class Measures:
 
 
 def with_time(evidence: Evidence, records: DataFrame) -> DataFrame:
-    """Add `written_ms`. Rows of a table have no order, and keep their own time."""
+    """Add `written_ms`. Rows of a table have no order, and keep their own time.
+
+    The first two outputs of a log have no earlier ones to date them, and may be late events. They are taken to be as
+    late as any other record of the log, but were written before the third.
+    """
     now_ms = evidence.snapshot.now_ms
     sane = records.selectExpr("*", f"IF(timestamp_ms <= {now_ms + AHEAD_MS}L, greatest(timestamp_ms, 0L), 0L) AS ms")
     later = [f"coalesce(lead(ms, {n}) OVER ({_IN_LOG}), ms)" for n in (1, 2)]
     earlier = [f"coalesce(lag(ms, {n}) OVER ({_IN_LOG}), least(ms, {', '.join(later)}))" for n in (1, 2)]
     median = sane.selectExpr("*", f"sort_array(array(ms, {', '.join([*earlier, *later])}))[2] AS median_ms")
     in_order = f"coalesce(nullif(max(median_ms) {_SO_FAR}, 0L), least(timestamp_ms, {now_ms}L))"
-    return median.selectExpr(*records.columns, f"IF({evidence.is_row}, timestamp_ms, {in_order}) AS written_ms")
+    dated = median.selectExpr("*", f"{in_order} AS log_ms", f"lag(ms, 2) OVER ({_IN_LOG}) IS NULL AS at_head")
+    third_ms, late_ms = (
+        f"{each} OVER (PARTITION BY log)" for each in ("min(IF(at_head, NULL, log_ms))", "max(log_ms - nullif(ms, 0L))")
+    )
+    of_head = f"greatest(log_ms, least(coalesce({third_ms}, log_ms), log_ms + coalesce({late_ms}, 0L)))"
+    written = f"CASE WHEN {evidence.is_row} THEN timestamp_ms WHEN at_head AND NOT input THEN {of_head} ELSE log_ms END"
+    return dated.selectExpr(*records.columns, f"{written} AS written_ms")
 
 
 def with_partners(comparison: Comparison, records: DataFrame) -> DataFrame:
