@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from onceproof.faults import fail_output
+from onceproof.harness.model.workload import Claim
 from onceproof.harness.record.events import Outcome
 
 
@@ -14,7 +15,7 @@ from onceproof.harness.record.events import Outcome
 )
 def test_fetches_do_not_end_an_outage(transactional, position, ends_early):
     progress = SimpleNamespace(type="ok", at=time.monotonic() + 60, worker=0)
-    pipeline = SimpleNamespace(claim=SimpleNamespace(transactional=transactional, position=position))
+    pipeline = SimpleNamespace(claim=Claim(transactional=transactional, position=position))
     workers = SimpleNamespace(incarnations=SimpleNamespace(workers=[0]))
     waits = []
     recovery = SimpleNamespace(

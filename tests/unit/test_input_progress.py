@@ -78,7 +78,7 @@ def test_an_input_without_an_output_is_lost_only_if_its_range_is_processed(spark
         Tables(folder, spark, plan.read(folder / "plan.json"), long_history.read(folder / "history.jsonl"))
     )
     assert [(each.cls, it["offset"]) for each in check.findings for it in each.samples] == [("lost", n) for n in lost]
-    assert [(each.code, each.partitions) for each in check.reasons] == [
+    assert [(each.code, list(each.partitions)) for each in check.reasons] == [
         (it, [(f"{PREFIX}-input", 1)]) for it in reasons
     ]
 

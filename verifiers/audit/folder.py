@@ -16,7 +16,7 @@ from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.record import documents, manifest
 from onceproof.harness.record.results import Limit, Reason
-from onceproof.harness.record.tables import BATCHES, DAMAGE, DIFFERENCES, SCHEMA_VERSION, STATES
+from onceproof.harness.record.tables import BATCHES, DAMAGE, DIFFERENCES, READ_AS_THEY_ARE, SCHEMA_VERSION, STATES
 from onceproof.verifiers.audit.checkpoints import Checkpoints
 from onceproof.verifiers.audit.copies import LogCopies, Start
 from onceproof.verifiers.collect import parquet
@@ -72,7 +72,8 @@ def write(copies: LogCopies, folder: Path, *, subject: str, command: str) -> Non
 
 def snapshot(folder: Path) -> LogSnapshot:
     """Return the content of logs.json. Raises BadInput when it is missing, damaged or too new."""
-    raw = documents.read(folder / manifest.AUDIT, schema_version=SCHEMA_VERSION, missing="`onceproof audit` writes it")
+    missing, older = "`onceproof audit` writes it", READ_AS_THEY_ARE[:-1]
+    raw = documents.read(folder / manifest.AUDIT, schema_version=SCHEMA_VERSION, missing=missing, older=older)
     return documents.parse(folder / manifest.AUDIT, raw, TypeAdapter(LogSnapshot))
 
 
