@@ -64,12 +64,12 @@ def _of_suspects(evidence: Evidence, comparison: Comparison) -> Account | None:
     """Return the account from a selection of the records; None if only all of them can give it."""
     if not selection.applies(evidence, comparison):
         return None
-    ids = identities.UNIQUE
+    records, ids = evidence.records(comparison), identities.UNIQUE
     if comparison.by_content or any(each["repeats"] for each in overview.of(evidence, comparison).suspected):
-        ids = identities.examine(evidence, comparison, evidence.records(comparison))
+        ids = identities.examine(evidence, comparison, records)
     if not ids.contents if comparison.by_content else ids.reused:  # one input and one output are no match then
         return None
-    records, exact = evidence.records(comparison), clocks.matter(evidence, comparison)
+    exact = clocks.matter(evidence, comparison)
     selector = selection.Selector(evidence, comparison, kept(pairs.with_time(evidence, records)) if exact else records)
     measured, old_ends = clocks.of(comparison, selector.records) if exact else None, dict[int, int]()
     while chosen := selector.select(old_ends):

@@ -77,8 +77,6 @@ def record(
     if wanted.expectation.model:
         keys, reasons = model_tables.write_differences(wanted, reading, evidence, payloads=options.payloads)
         evidence.snapshot = replace(evidence.snapshot, keys=keys, reasons=reasons)
-        reading.inputs.forget_contents()
-        reading.outputs.forget_contents()
     evidence.snapshot.write(folder)
     return evidence, reading
 

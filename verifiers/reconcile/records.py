@@ -26,7 +26,7 @@ from onceproof.verifiers.reconcile.topics import Offsets, Topics, ranges
 from onceproof.verifiers.spark.frames import frozen, rows, small
 
 ROWS = "rows"  # the part with the rows of stores that are no topics
-STAGED = "staged"  # beside `tables`: rows on their way to Spark, which must be removed at the end
+STAGED = "staged"  # beside `tables`: files with payloads for Spark, which must be removed at the end
 _SAMPLED = 100
 _CONTENT = ("key", "value", "header")
 # JSON in the registry's wire format. No JSON begins with a zero byte, and it is read without its schema.
@@ -62,7 +62,7 @@ class Records:
         self._selectors = selectors or {
             each.name: Selectors(id=each.input if isinstance(each, Sink) else each.id) for each in endpoints
         }
-        self._scratch = folder.parent.with_name(f".contents-of-{folder.name}")
+        self._staged = folder.parent.with_name(STAGED)
         self._contents: dict[Path, DataFrame] | None = {} if contents else None
 
     def read(self, starts: Offsets, ends: Offsets, *, tables: bool = False) -> None:
@@ -107,15 +107,10 @@ class Records:
         )
         found = reduce(DataFrame.unionAll, named)
         if kept and self._contents is not None:
-            found = self._contents[target] = frozen(found, self._scratch / target.name)
+            found = self._contents[target] = frozen(found, self._staged / self.folder.name / target.name)
         count = write(found.drop(*_CONTENT), target)
         if status == COMMITTED:
             self.counts[target] = count
-
-    def forget_contents(self) -> None:
-        """Drop the keys, values and headers that were kept for a model."""
-        self._contents = None
-        shutil.rmtree(self._scratch, ignore_errors=True)
 
     def _names_other_schemas(self, table: Path) -> bool:
         if not any(map(schemas.parts_with_ids, self.endpoints)):
@@ -207,7 +202,7 @@ class Records:
         return frames
 
     def _of_table(self, sink: Source | Sink) -> DataFrame:
-        staged = self.folder.parents[1] / STAGED / f"{uuid.uuid4().hex}.parquet"  # earlier reads may be in use
+        staged = self._staged / f"{uuid.uuid4().hex}.parquet"  # earlier reads may be in use
         frame = store_rows.read(self._spark, sink.name, stores.opened(sink), staged)
         return frame.withColumns({"place": self._place(sink), "timestamp_ms": F.lit(None).cast("bigint")})
 

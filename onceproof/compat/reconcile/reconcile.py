@@ -16,6 +16,7 @@ from onceproof.verifiers.reconcile.check import CHECK
 from onceproof.verifiers.reconcile.export import export
 from onceproof.verifiers.reconcile.reading import Options
 from onceproof.verifiers.reconcile.recording import record
+from onceproof.verifiers.reconcile.records import STAGED
 from onceproof.verifiers.reconcile.topics import Topics
 
 
@@ -45,6 +46,7 @@ def reconcile(
         check = CHECK.judge(evidence)
         export(evidence, reading, payloads=True)
     finally:
+        shutil.rmtree(folder / STAGED, ignore_errors=True)
         spark.catalog.clearCache()
     lists: dict[str, Any] = {name: list(getattr(check, name)) for name in ("findings", "reasons", "limits")}
     assert evidence.examination is not None
