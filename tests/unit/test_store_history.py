@@ -10,6 +10,7 @@ from onceproof.harness.record.results import Finding, place_of
 from onceproof.harness.record.store_history import Commit, DamagedFile, DataFile, StoreHistory
 from onceproof.verifiers.collect import store_histories
 from onceproof.verifiers.reconcile import histories
+from onceproof.verifiers.reconcile.acknowledgements import Acknowledgement
 from onceproof.verifiers.reconcile.evidence import Evidence
 from onceproof.verifiers.reconcile.snapshot import Ledger, Side, Snapshot
 from onceproof.verifiers.reconcile.state import totals
@@ -123,3 +124,9 @@ def test_the_commits_of_one_batch_are_compared_by_their_rows(spark):
     frame = spark.sql(f"SELECT {header}, digest FROM VALUES {rows} AS it(file, digest)")
     a, b, c, compacted = (each.rows_digest for each in store_histories.take("lake", Table(), lambda: frame).commits)
     assert a == b != c and a and c and not compacted
+
+
+@pytest.mark.parametrize(("keys", "closed"), [({}, ["k"]), ({"partition": 0}, []), ({"topic": "orders"}, [])])
+def test_a_filter_by_place_acknowledges_no_commit(keys, closed):
+    asked = Acknowledgement(comment="", user="", at_ms=0, until_ms=0, **keys)
+    assert asked.with_others(Ledger(commits={"k": "duplicate"})).commits == closed

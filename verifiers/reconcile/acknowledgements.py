@@ -61,7 +61,7 @@ class Acknowledgement:
             and all(self.topic in ("", topic) and self.partition in (None, n) for topic, n in each.partitions)
         )
         commits = [key for key, cls in ledger.commits.items() if cls in (self.classes or [cls])]
-        return replace(self, unread=list(unread), commits=[] if self.topic else commits)
+        return replace(self, unread=list(unread), commits=[] if self.topic or self.partition is not None else commits)
 
     def covers(self, items: pa.Table) -> pa.ChunkedArray:
         """Return whether it covers each record of the part `open`."""
