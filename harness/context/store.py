@@ -35,6 +35,7 @@ class RunSite:
     """What a run offers a store. `cluster` and `history` are None in contract tests that need no cluster.
 
     `folder`    an empty folder for this store, if it is `provided`; the run removes it
+    `shared_folder`  what has that folder and the folders `{state}` of all instances
     `database`  the JDBC URL of the run's database; `database_is_node` if that is a node of the cluster
     `workers`   the number of the instances that write
     `running`   whether the instances are yet to be stopped for good
@@ -46,6 +47,7 @@ class RunSite:
     """
 
     folder: Path
+    shared_folder: Path | None = None
     database: str
     database_is_node: bool = False
     workers: int = 1

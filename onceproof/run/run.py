@@ -155,6 +155,7 @@ class Run:
         for sink in self.names.pipeline.sinks:
             site = RunSite(
                 folder=outputs_in(self.folder.resolve() / "state") / sink.name,
+                shared_folder=self.folder.resolve() / "state",
                 database=databases.url(self.plan, self.cluster, self.folder),
                 database_is_node=databases.of_cluster(self.plan),
                 workers=scenario.workload.workers,

@@ -220,3 +220,10 @@ def committed_file_gone(run):
     last = max((row for row in run.outputs if row["partition"] == 0), key=lambda row: row["offset"])
     run.remove_output(last)
     return Table(run).damage(None)
+
+
+@mutant(APP_LEVEL_1, alone=True, unknown="only its catalog knows whether that was committed")
+def metadata_that_no_catalog_names(run):
+    """Nothing is asserted: the table was read at its newest metadata file, which its catalog may have refused."""
+    Table(run).row("unconfirmed", path="00002-a.metadata.json")
+    return {}

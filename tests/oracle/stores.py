@@ -18,6 +18,8 @@ def judge(case):
     for row in history:
         if row["entry"] == "damaged":
             case.add("corrupted", "output", 0, int(row["commit"]))
+        if row["entry"] == "unconfirmed":
+            case.wonder("indeterminate", "unconfirmed", row["path"])
 
 
 def damaged(case):

@@ -208,3 +208,17 @@ def test_the_whole_files_that_no_commit_names_can_be_read(lake):
     (output := opened(lake, in_run=True)).read(None)
     [whole] = output.read_uncommitted(output.history().uncommitted).files
     assert (whole.uri, whole.records) == (str(file.with_name("left.parquet")), 2)
+
+
+def test_a_run_reads_the_metadata_that_its_catalog_names_and_doubts_any_other(lake):
+    def seen(shared, **keys):
+        run = RunSite(folder=lake, shared_folder=shared, database="", spark=None, failed=None)
+        output = STORE.open(STORE.params(**keys), Place(name="lake", location="lake", run=run))
+        return len(list(read(output))), bool(output.history().unconfirmed)
+
+    to_iceberg(lake, [{"n": 0}])
+    shutil.copy(catalog := lake.with_suffix(".db"), before := lake / "before")
+    to_iceberg(lake, [{"n": 1}])
+    before.rename(catalog)  # as if it had refused the second commit
+    assert seen(lake.parent) == (1, False)
+    assert (seen(lake), seen(lake, accept_newest_metadata=True)) == ((2, True), (2, False))

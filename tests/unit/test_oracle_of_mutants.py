@@ -48,6 +48,7 @@ _SAYS = {
     "compacted": "the group's log was compacted",
     "not-kept": "{about}: segments were removed before they were kept",
     "position": "the last one in its log is",
+    "unconfirmed": "only its catalog knows",
     "group-not-stable": "below the high watermark",
 }
 _SINGULAR = {"are": "is", "is": "is", "have": "has", "has": "has", "were": "was", "was": "was"}

@@ -19,7 +19,7 @@ from urllib.parse import unquote
 
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import store_commits
-from onceproof.harness.record.results import Limit
+from onceproof.harness.record.results import Limit, Reason
 from onceproof.harness.record.store_commits import Attempt, Landed
 from onceproof.harness.record.store_history import StoreHistory
 from onceproof.verifiers.evidence import commit_anomalies
@@ -48,7 +48,13 @@ def _judge(tables: Tables) -> Judged:
         anomalies += [replace(it, details={**it.details, "committed_at": times.get(it.commit)}) for it in found]
     commits = sum(len(each.commits) for each in tables.histories.values())
     findings = commit_anomalies.findings(anomalies, tables.samples_max)
-    return Judged(compared={"commits of stores": commits}, findings=findings, limits=limits)
+    return Judged(compared={"commits of stores": commits}, findings=findings, reasons=_doubts(tables), limits=limits)
+
+
+def _doubts(tables: Tables) -> list[Reason]:
+    remedy = 'use the run\'s catalog (catalog = "rest") or one in SQLite in {state}, or set accept_newest_metadata'
+    histories = tables.histories.items()
+    return [it for name, each in histories for it in commit_anomalies.unconfirmed(tables.topic(name), each, remedy)]
 
 
 def _absent(history: StoreHistory, tried: Sequence[Attempt]) -> Iterator[Attempt]:

@@ -15,7 +15,7 @@ from operator import attrgetter
 from typing import Any
 
 from onceproof.harness.base.text import counted
-from onceproof.harness.record.results import Finding, Limit
+from onceproof.harness.record.results import Finding, Limit, Reason
 from onceproof.harness.record.store_history import Commit, StoreHistory
 
 CLAIM = "no batch or file is committed twice, no acknowledged commit is gone, and each file is as its commit says"
@@ -130,3 +130,11 @@ def _stands(path: str, live: set[str], moved_to: Mapping[str, Sequence[str]]) ->
             waiting += set(moved_to[current]) - seen
             seen.update(moved_to[current])
     return True
+
+
+def unconfirmed(location: str, history: StoreHistory, remedy: str) -> Iterator[Reason]:
+    """Yield a reason if a table was read in a state that its catalog may have refused."""
+    if history.unconfirmed:
+        says = f"{location} was read as {history.unconfirmed} describes it, but only its catalog knows whether that was"
+        says = f"{says} committed; {remedy}"
+        yield Reason(kind="indeterminate", code="metadata-unconfirmed", says=says, partitions=[(location, 0)])

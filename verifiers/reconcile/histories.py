@@ -73,12 +73,9 @@ def _unread(snapshot: Snapshot, location: str, history: StoreHistory) -> Iterato
 
 
 def _unconfirmed(snapshot: Snapshot, location: str, history: StoreHistory) -> Iterator[Reason]:
-    if history.unconfirmed and NEWEST_METADATA not in snapshot.accept:
-        says = (
-            f"{location} was read as {history.unconfirmed} describes it, but only its catalog knows whether that was "
-            f"committed; name the catalog, or its current metadata file as path, or --accept {NEWEST_METADATA}"
-        )
-        yield Reason(kind="indeterminate", code="metadata-unconfirmed", says=says, partitions=[(location, 0)])
+    if NEWEST_METADATA not in snapshot.accept:
+        remedy = f"name the catalog, or its current metadata file as path, or --accept {NEWEST_METADATA}"
+        yield from commit_anomalies.unconfirmed(location, history, remedy)
 
 
 def _key(anomaly: Anomaly) -> str:

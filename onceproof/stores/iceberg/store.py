@@ -33,7 +33,7 @@ from onceproof.harness.model.store_traits import Maintenance, Mode, StoreTraits
 from onceproof.harness.record import offset_json
 from onceproof.harness.record.rows import Row
 from onceproof.harness.record.store_history import DataFile, StoreHistory
-from onceproof.stores.iceberg import metadata, requests
+from onceproof.stores.iceberg import metadata, requests, sql_catalog
 from onceproof.stores.iceberg.metadata import NOUN, Json
 
 if TYPE_CHECKING:
@@ -53,12 +53,15 @@ class IcebergSpec(TableSpec):
     - `table`: the table in that catalog, with its namespace: `shop.orders`. A run makes the namespace.
     - `warehouse`: for `reconcile`, the name of the warehouse, if the catalog asks for one.
     - `token`: for `reconcile`, the catalog's bearer token, as `{env:NAME}`.
+    - `accept_newest_metadata`: whether the newest metadata file in a folder is taken as committed, although no catalog
+      has said so.
     """
 
     catalog: Annotated[str, Field(max_length=1_000)] = ""
     table: Annotated[str, Field(max_length=1_000)] = ""
     warehouse: Annotated[str, Field(max_length=1_000)] = ""
     token: Secret = ""
+    accept_newest_metadata: bool = False
 
     def wrong_path(self, *, run: bool) -> str:
         """Return why neither `path` nor `catalog` names the table."""
@@ -84,7 +87,7 @@ class _Table:
         self._reader = Reader(NOUN, self._newest, in_run=place.run is not None)
         self._root: str | None = None
         self._newest_files: tuple[list[Entry], Json | None] = [], None
-        self._unconfirmed = ""
+        self._unconfirmed = self._read_unconfirmed = ""
         self._writes: set[int] = set()
         self._lock = threading.Lock()
 
@@ -102,7 +105,7 @@ class _Table:
         return self._reader.read()
 
     def history(self) -> StoreHistory:
-        return replace(self._reader.history(), unconfirmed=self._unconfirmed)
+        return replace(self._reader.history(), unconfirmed=self._read_unconfirmed)
 
     def version(self) -> str:
         return self._reader.version()
@@ -143,16 +146,26 @@ class _Table:
         files = metadata.newest_files(self._storage, self._root) if self._root else []
         if self._root and not files:
             raise (WorkloadError if in_run else UnreadableStore)(f"{self._root}: no metadata file has a number")
+        if self._root and search:
+            files = self._confirmed(self._root, files)
         known, table = self._newest_files
         if files != known:
             table = metadata.current_of(self._storage, files) if files else None
             self._newest_files = files, table
         return table
 
+    def _confirmed(self, root: str, files: list[Entry]) -> list[Entry]:
+        """Return the file that a catalog in the run's folders names, or else these; and note whether that is proved."""
+        doubted, run = metadata.unconfirmed(files), self._place.run
+        named = sql_catalog.current(run.shared_folder, root) if doubted and run and run.shared_folder else ""
+        entry = self._storage.entry(named) if named else None
+        self._unconfirmed = "" if entry or self._params.accept_newest_metadata else doubted
+        return [entry] if entry else files
+
     def _newest(self) -> Snapshot | None:
         if (table := self._metadata()) is None:
             return None
-        manifests, self._unconfirmed = self._manifests, metadata.unconfirmed(self._newest_files[0])
+        manifests, self._read_unconfirmed = self._manifests, self._unconfirmed
         from onceproof.stores.iceberg import snapshots
 
         return snapshots.current(table, manifests, None if self._place.run else COMMITS_MAX)
