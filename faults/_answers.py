@@ -69,7 +69,7 @@ class AnswerWithSpec(RecoverySpec):
 
     def _impossible(self) -> str:
         table, entries = answers.of(self.api), self.entries
-        if not table:
+        if not table and (self.api, self.answer) != ("ShareAcknowledge", CLOSE):
             return f"api: {self.api}; allowed: {', '.join(dict.fromkeys(each.api for each in answers.table()))}"
         if not entries and self.answer != CLOSE:
             states = [state for state in STATES if any(each.state == state for each in table)]

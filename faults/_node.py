@@ -31,7 +31,7 @@ class NodeSpec(FaultSpec):
     - `target`: the node by its number or role, resolved when the fault starts: `broker-1` to `broker-3`, `controller-1`
       to `controller-3`, `broker-random` and `controller-random` (chosen by the plan), `leader:TOPIC/PARTITION`,
       `follower-1:TOPIC/PARTITION` and `follower-2:…`, `transaction-coordinator:worker-N`, `group-coordinator`,
-      `controller-leader`, or `database`, which is the cluster's PostgreSQL.
+      `share-coordinator:TOPIC/PARTITION`, `controller-leader`, or `database`, which is the cluster's PostgreSQL.
     """
 
     target: Annotated[str, Key(pattern=f"^({NODE_ROLE})$")]

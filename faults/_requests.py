@@ -35,7 +35,8 @@ class RequestSpec(LinksSpec):
     - `peer`: a second broker by its number or role (default: every broker).
     - `api`: the request's API: `Produce`, `Fetch`, `OffsetCommit`, `FindCoordinator`, `InitProducerId`,
       `AddPartitionsToTxn`, `AddOffsetsToTxn`, `EndTxn`, `WriteTxnMarkers`, `TxnOffsetCommit`, `OffsetFetch`,
-      `JoinGroup`, `SyncGroup`, `Heartbeat`, `LeaveGroup`, `ConsumerGroupHeartbeat` or `StreamsGroupHeartbeat`.
+      `JoinGroup`, `SyncGroup`, `Heartbeat`, `LeaveGroup`, `ConsumerGroupHeartbeat`, `StreamsGroupHeartbeat`,
+      `ShareGroupHeartbeat`, `ShareFetch`, or `ShareAcknowledge`, which includes a ShareFetch with acknowledgements.
     - `client`: affect only requests whose client id begins with this text (default: any). A worker's client id is
       `worker-0-1`, with its incarnation at the end.
     - `requests`: how many requests are affected, 1 by default, 1000 at most; 0 means every one until the fault is

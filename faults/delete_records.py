@@ -11,6 +11,7 @@ all of them, as Kafka Streams does with its repartition topics. Neither may lose
 the records between the committed offset and the end of the log. A consumer that fetches from its committed offset then
 gets OFFSET_OUT_OF_RANGE and follows auto.offset.reset, and `reset-skip` must be found.
 
+Of several groups the lowest offset counts, and of a share group its first input that has not ended.
 Only records that are still in the log count. `behind` and `up-to` wait up to 30 s for such records, and a run in which
 the fault deletes nothing is vacuous.
 
@@ -27,6 +28,7 @@ from pydantic import Field as Key
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster.described import Partition
+from onceproof.harness.context import settled
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
 from onceproof.harness.model.pipeline import Pipeline
@@ -84,7 +86,7 @@ class DeleteRecords:
         partitions = context.names.pipeline.partitions(fault.spec.topic)
 
         def committed() -> dict[Partition, int]:
-            return {tp: offset for tp, (offset, _) in admin.group_offsets(group).items() if tp[0] == topic}
+            return settled.committed(context, [topic])
 
         def deletable() -> dict[Partition, int]:
             found, first = committed(), admin.offsets(partitions, "earliest", "read_uncommitted")

@@ -83,10 +83,13 @@ class DropResponse:
                 )
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
-        """Return keys that drop the answer to a worker's commit.
+        """Return keys that drop the answer to a worker's commit, or to its acknowledgement in a share group.
 
-        None if the pipeline has no transactions, or if every worker is already hit.
+        None if the pipeline has neither, or if every worker is already hit.
         """
+        if chance.workload.claim.acknowledges:
+            member = chance.worker()
+            return None if member is None else {"target": f"worker-{member}", "api": "ShareAcknowledge"}
         wiring = chance.workload.wiring
         worker = chance.worker() if chance.workload.claim.transactional and wiring.transactional else None
         if worker is None:

@@ -6,9 +6,9 @@
     action = "SIGKILL"               # default; or "SIGTERM"
     at_s = 3
 
-No write that is held is acknowledged, and none takes effect. So an application that commits an offset, or saves its
-place in another way, before its outputs are acknowledged loses them, however short that moment otherwise is. For a
-second only one write is held, so that a pool of threads can overtake it; then all are.
+No write that is held is acknowledged, and none takes effect. So an application that commits an offset, accepts a
+record, or saves its place in another way, before its outputs are acknowledged loses them, however short that moment
+otherwise is. For a second only one write is held, so that a pool of threads can overtake it; then all are.
 
 With `SIGKILL`, the outputs are held for six seconds more, which is longer than the default interval of auto-commit, or
 for longer than the application's own interval between two commits. Files cannot be held: the instances are then killed
@@ -36,6 +36,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.store import Disturbance, Locking
 from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.record.apis import Api
 from onceproof.harness.record.events import Assigned, Outcome, RequestDropped
 from onceproof.harness.record.history import Events
 
@@ -144,9 +145,11 @@ def _await_commit(recovery: Recovery, deadline_s: float) -> None:
     """Wait for the next commit. No OffsetCommit is answered, so what an instance would do after it stays undone."""
     context, rule, now = recovery.context, f"{recovery.id}/commit", time.monotonic()
     links = topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
-    wire(context).rule(rule, links=links, action="keep-response", api="OffsetCommit", requests=0)
+    claim = context.names.pipeline.claim
+    api: Api = "ShareAcknowledge" if claim.acknowledges else "OffsetCommit"
+    wire(context).rule(rule, links=links, action="keep-response", api=api, requests=0)
     recovery.undos.append(partial(wire(context).release, rule))
-    if context.names.pipeline.claim.commits_by_consumer:
+    if claim.commits_by_consumer or claim.acknowledges:
         recovery.wait(RequestDropped, lambda each: each.fault == rule, deadline_s)
     else:
         recovery.wait(Outcome, lambda each: each.type == "ok" and each.at > now, deadline_s)

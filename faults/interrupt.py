@@ -48,7 +48,7 @@ class InterruptSpec(RecoverySpec):
         """Return the key that this pipeline cannot have; empty if there is none."""
         if not app:
             return "name: interrupt: allowed only with [app]; for onceproof's own workers: kill-worker, zombie"
-        if self.phase != "fetched" and not pipeline.claim.transactional:
+        if self.phase != "fetched" and not pipeline.of_worker(self.worker).claim.transactional:
             return f"phase: {self.phase}: not with an application without transactions; allowed: fetched"
         return ""
 
@@ -68,7 +68,8 @@ class Interrupt:
             return recovery
         if spec.phase == "fetched":
             links = topology.worker_links(spec.worker, context.cluster.brokers)
-            wire(context).rule(fault.id, links=links, action="watch", api="Fetch")
+            shares = context.names.pipeline.stage_of(spec.worker).share
+            wire(context).rule(fault.id, links=links, action="watch", api="ShareFetch" if shares else "Fetch")
             recovery.undos.append(lambda: wire(context).release(fault.id))
         else:
             wire(context).stop(_stop(fault.id), lane=topology.lane_name(spec.worker), phase=spec.phase, transaction=1)

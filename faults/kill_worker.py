@@ -19,7 +19,7 @@ the checkpoint or offset commit that covers it:
 
 - with an output topic, when a broker has answered its next Produce, and that answer is dropped;
 - behind the store proxy, when the store has applied its next commit, before it gets the answer;
-- with committed offsets, at its next OffsetCommit, which is not delivered;
+- with committed offsets, at its next OffsetCommit or acknowledgement to a share group, which is not delivered;
 - otherwise, when rows have become visible and no file in its `{state}` has changed since. For that it runs in steps of
   a few milliseconds, and the other instances are stopped.
 
@@ -41,6 +41,7 @@ from onceproof.harness.context.store import Proxied
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.record.apis import Api
 from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, KillAimed, Outcome
 from onceproof.harness.record.history import Events
 
@@ -77,7 +78,11 @@ class KillWorker:
         worker = int(fault.spec.target.removeprefix("worker-"))
         killed = context.note_worker(fault.id, worker)
         context.aborted.wait(fault.spec.after_s)
-        if context.plan.scenario.app is None or context.names.pipeline.claim.transactional or fault.spec.after_s:
+        if (
+            context.plan.scenario.app is None
+            or context.names.pipeline.of_worker(worker).claim.transactional
+            or fault.spec.after_s
+        ):
             context.workers.kill(worker)
         else:
             context.note(KillAimed(fault=fault.id, missed=_kill_aimed(context, fault.id, worker)))
@@ -106,7 +111,7 @@ class KillWorker:
 
 def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     """Kill an instance in the surest way that its outputs allow. Return why that was not aimed; nothing if it was."""
-    pipeline = context.names.pipeline
+    pipeline = context.names.pipeline.of_worker(worker)
     mains = [each for each in pipeline.sinks if each.compared and not each.instead_of]
     feeds_a_stage = set(pipeline.read_topics) & set(pipeline.topics) - set(pipeline.stage_of(worker).reads)
     if feeds_a_stage or any(each.traits.log for each in mains):
@@ -114,8 +119,9 @@ def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     outputs = [context.stores[each.name] for each in mains if each.traits.commits]
     if proxied := [each for each in outputs if isinstance(each, Proxied)]:
         return _aiming.at_store_commit(context, fault, worker, proxied)
-    if pipeline.claim.commits_by_consumer:
-        return _aiming.at_request(context, fault, worker, "OffsetCommit")
+    if pipeline.claim.commits_by_consumer or pipeline.claim.acknowledges:
+        api: Api = "ShareAcknowledge" if pipeline.claim.acknowledges else "OffsetCommit"
+        return _aiming.at_request(context, fault, worker, api)
     return _aiming.at_visible_write(context, worker, [context.stores[each.name] for each in mains])
 
 

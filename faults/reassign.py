@@ -25,6 +25,7 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.record import share_states
 from onceproof.harness.record.events import FaultTarget, Reassigned
 from onceproof.harness.record.history import Events
 
@@ -35,14 +36,16 @@ States = dict[int, PartitionState]  # by partition number
 class ReassignSpec(FaultSpec):
     """The key of `reassign`.
 
-    - `topic`: the topic, by the workload's own name of it, `__transaction_state` or `__consumer_offsets`.
+    - `topic`: the topic, by the workload's own name of it, `__transaction_state`, `__consumer_offsets`, or with a
+      share group `__share_group_state`.
     """
 
     topic: str
 
     def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the topics whose replicas can be reassigned."""
-        return (*workload.input_topics, *workload.topics, *INTERNAL_TOPICS)
+        of_shares = [share_states.TOPIC] if workload.share_stages else []
+        return (*workload.input_topics, *workload.topics, *INTERNAL_TOPICS, *of_shares)
 
 
 class Reassign:
@@ -59,7 +62,7 @@ class Reassign:
         Both raise DeadlineError when the brokers have not done so within 60 s.
         """
         role = fault.spec.topic
-        topic = role if role in INTERNAL_TOPICS else context.names.topic(role)
+        topic = role if role in (*INTERNAL_TOPICS, share_states.TOPIC) else context.names.topic(role)
         admin = context.cluster.admin
         before = admin.partitions(topic)
         context.note(FaultTarget(fault=fault.id, role=role, node=topic, partitions=sorted(before)))
@@ -93,6 +96,8 @@ class Reassign:
         if chance.node() is None:
             return None
         topic = chance.dice.choice((*chance.workload.input_topics, *chance.topics, *INTERNAL_TOPICS))
+        if topic == "__transaction_state" and not chance.workload.claim.transactional:  # it may not exist
+            topic = share_states.TOPIC if chance.workload.share_stages else "__consumer_offsets"
         return {"topic": topic, "lasts_s": chance.seconds(3, 6)}
 
     def missing(self, fault: PlannedFault[ReassignSpec], events: Events) -> str | None:

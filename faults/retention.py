@@ -65,8 +65,7 @@ class Retention:
         topic = context.names.topic(role)
         partitions = context.names.pipeline.partitions(role)
         until(f"the group to have read {topic}", lambda: settled.lag(context, topic) == 0, deadline_s=_DEADLINE_S)
-        group = next(group for group, read in context.names.read if read == topic)
-        stable = admin.group_offsets(group)
+        stable = settled.committed(context, [topic])
         starts = admin.offsets(partitions, "earliest", "read_uncommitted")
         ends = admin.offsets(partitions, "latest", "read_uncommitted")
         try:
@@ -86,7 +85,7 @@ class Retention:
                 partitions=[
                     DeletedTo(
                         partition=place[1],
-                        position=stable.get(place, (0, ""))[0],
+                        position=stable.get(place, 0),
                         start=starts[place],
                         low_watermark=ends[place],
                         end=ends[place],

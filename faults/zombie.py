@@ -176,7 +176,7 @@ class Zombie:
         fenced past its session, in whichever way. If no group assigns the partitions, only the transaction's time-out
         counts.
         """
-        if not chance.grouped and not (chance.epochs and chance.expires):
+        if chance.workload.share_stages or (not chance.grouped and not (chance.epochs and chance.expires)):
             return None  # nothing fences it
         worker = chance.worker()
         if worker is None:

@@ -38,6 +38,7 @@ FOUND_BY: Mapping[str, tuple[str, ...]] = {
     "wrong-aggregate": ("aggregate", "model"),
     "unprotected": ("protection",),
 }
+OF_SHARE_GROUPS = dict.fromkeys(("accepted-redelivery", "lock-overlap", "state-regression"), ("share-groups",))
 # What the log shows by itself of classes whose proof needs the input of each output: repeated or missing sequence
 # numbers, older epochs, committed offsets that go back, outputs of aborted transactions.
 _OF_LOG = ("lost", "duplicate", "aborted-read", "torn-transaction", "zombie-write", "offset-divergence", "unprotected")
@@ -55,7 +56,8 @@ _BY_MODEL = ("lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-r
 def by_class(pipeline: Pipeline, checks: Sequence[CheckResult]) -> dict[str, str]:
     """Return how far each class was judged, by class. `checks` are the results of the run."""
     judged = {each.name for each in checks if not each.not_judged}
-    found = {cls: _how(cls, needed, pipeline, judged) for cls, needed in FOUND_BY.items()}
+    of_shares = OF_SHARE_GROUPS if pipeline.share_stages else {}
+    found = {cls: _how(cls, needed, pipeline, judged) for cls, needed in {**FOUND_BY, **of_shares}.items()}
     if pipeline.outside_kafka:
         found |= {cls: PRESENCE if pipeline.judged else how for cls, how in _OF_TABLES.items() if found[cls] == PROVED}
     limited = {cls for check in checks for limit in check.limits for cls in limit.classes}
@@ -63,6 +65,12 @@ def by_class(pipeline: Pipeline, checks: Sequence[CheckResult]) -> dict[str, str
         limited |= _hidden_by(pipeline.claim)
     found |= {cls: PRESENCE for cls in limited if found.get(cls) in (PROVED, MODEL)}
     return found | dict.fromkeys(ALLOWED[pipeline.guarantee], "allowed")
+
+
+def of_all(each: Sequence[Mapping[str, str]]) -> dict[str, str]:
+    """Return how far each class was judged in several services: as in the one that shows least of it."""
+    order = [NOT_JUDGED, "allowed", PRESENCE, MODEL, PROVED]
+    return {cls: min((it[cls] for it in each if cls in it), key=order.index) for one in each for cls in one}
 
 
 def _hidden_by(claim: Claim) -> set[str]:
@@ -73,7 +81,7 @@ def _hidden_by(claim: Claim) -> set[str]:
     """
     if claim.commits_in_steps:
         return {"zombie-write", "offset-divergence", "unprotected"}
-    return {"zombie-write"} if claim.commits_by_consumer or not claim.records_progress else set()
+    return {"zombie-write"} if claim.commits_by_consumer or claim.acknowledges or not claim.records_progress else set()
 
 
 def _how(cls: str, needed: tuple[str, ...], pipeline: Pipeline, judged: set[str]) -> str:

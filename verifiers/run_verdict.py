@@ -6,10 +6,12 @@ file runs only if the caller names it.
 """
 
 from collections.abc import Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import asdict, replace
+from functools import partial
 from pathlib import Path
 
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.judge import expectation, vacuity
 from onceproof.harness.judge.expectation import RunOutcome
 from onceproof.harness.migration import pipeline_file
@@ -18,10 +20,9 @@ from onceproof.harness.model import plan, registry
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import long_history, snapshot
 from onceproof.harness.record.events import KillAimed, RunDescribed
-from onceproof.harness.record.results import CheckResult, Mode, Reason, Results, decide
-from onceproof.verifiers import levels, lints, run_summary, unsplit_calls
+from onceproof.harness.record.results import CheckResult, Lint, Mode, Reason, Results, decide
+from onceproof.verifiers import levels, lints, run_summary, service_view, unsplit_calls
 from onceproof.verifiers.causes.attribution import Attribution
-from onceproof.verifiers.causes.clients import Commit
 from onceproof.verifiers.collect import summaries
 from onceproof.verifiers.evidence import sql_guard
 from onceproof.verifiers.evidence.check import Check, Judged, Need
@@ -51,52 +52,73 @@ class RunVerdict:
         self._counts: dict[str, int] = {}
         self._mode: Mode = "full"
         self._pipeline: Pipeline | None = None
-        self._ahead: list[Commit] = []
+        self._classes: list[dict[str, str]] = []
+        self._lints: dict[str, list[Lint]] = {}
 
     def check(self, checks: Sequence[Check], run: RunChecks) -> list[CheckResult]:
-        """Run the checks, count the inputs, outputs and transactions, and find the causes."""
+        """Run the checks, count the inputs, outputs and transactions, and find the causes; for each service apart."""
         asked, folder, scenario = self._request, self._request.folder, self._plan.scenario
         parent = folder if masters.elsewhere(asked.master) else None
-        with Evidence(folder, workload=asked.workload, parent=parent) as evidence:
-            pipeline_file.read(evidence.path)  # damage is refused before Spark starts
+        with Evidence(folder, workload=asked.workload, parent=parent) as evidence, ExitStack() as views:
+            pipeline = pipeline_file.read(evidence.path)  # damage is refused before Spark starts
+            if pipeline.divided and asked.at is not None:
+                raise BadInput(
+                    f"{folder}: a run of several services; allowed: to judge it in its folder, without a copy"
+                )
             uri = None if asked.at is None or evidence.migrated else asked.at.uri
             spark = asked.spark(
                 records=work(asdict(snapshot.read(evidence.path).rows)), uri=uri or str(evidence.path.absolute())
             )
             made = None if evidence.migrated else summaries.taken(folder)
-            tables = Tables(
-                evidence.path,
-                spark,
-                self._plan,
-                self._events,
-                look=asked.look,
-                at=uri,
-                samples_max=asked.samples_max,
-                summaries=made,
-            )
-            self._reasons, self._mode, self._pipeline = [*tables.undecodable], tables.snapshot.mode, tables.pipeline
+            open_ = partial(Tables, spark=spark, planned=self._plan, samples_max=asked.samples_max)
+            whole = open_(evidence.path, events=self._events, look=asked.look, at=uri, summaries=made)
+            if pipeline.divided and asked.look and scenario.collect.read_uncommitted:
+                asked.look()
+            paths = [
+                views.enter_context(service_view.view(folder, it, parent=parent))
+                for it in pipeline.parts
+                if it.service_name
+            ]
+            parts = [open_(each, events=long_history.read(each / "history.jsonl")) for each in paths] or [whole]
+            self._reasons, self._mode, self._pipeline = [*whole.undecodable], whole.snapshot.mode, whole.pipeline
             if not evidence.workload_known:
                 checks = [_without_workload(check) for check in checks]
                 self._reasons.append(_workload_needed(scenario.workload.name))
-            limit = limit_s(sum(asdict(tables.snapshot.rows).values()))
+            limit, checked = limit_s(sum(asdict(whole.snapshot.rows).values())), {}
             try:
-                sql_guard.require_queries(spark, tables.pipeline, tables.folder)
-                # What is kept is known by the folder's files, and the workload of a migrated one is in none of them.
-                checked = run(checks, tables, limit_s=limit, resumable=not evidence.migrated)
-                [counted] = run([_COUNTS], tables, limit_s=limit)
+                for tables in parts:
+                    sql_guard.require_queries(spark, tables.pipeline, tables.folder)
+                    # What is kept is known by the folder's files, which a migrated workload or a view is none of.
+                    checked[tables] = run(checks, tables, limit_s=limit, resumable=tables.folder == folder.resolve())
+                [counted] = run([_COUNTS], whole, limit_s=limit)
             finally:
                 with suppress(Exception):  # the session may have died, and then the checks have reported it
                     let_go(spark)
-            self._counts, checked = dict(counted.compared), checked + [counted] * bool(counted.reasons)
+            self._counts = dict(counted.compared)
             summaries.forget(made)
-            if tables.recreated:
-                checked = list(map(tables.recreated.with_real_offsets, checked))
-            checked, unsplit = unsplit_calls.weighed(evidence.path, checked, troubled=bool(self._troubles))
-            self._reasons[:0] = unsplit
-            causes = Attribution(tables)
-            checked = list(map(causes.of_check, checked))
-            self._troubles, self._ahead = list(map(causes.of_reason, self._troubles)), causes.commits_ahead()
-        return checked + _left_out(scenario.checks, asked.checks)
+            results = service_view.joined({it.pipeline.service_name: self._explained(it, checked[it]) for it in parts})
+        return results + [counted] * bool(counted.reasons) + _left_out(scenario.checks, asked.checks)
+
+    def _explained(self, tables: Tables, checked: list[CheckResult]) -> list[CheckResult]:
+        """Return the results of a pipeline or of one service with their causes, and note its lints and its levels."""
+        if tables.recreated:
+            checked = list(map(tables.recreated.with_real_offsets, checked))
+        checked, unsplit = unsplit_calls.weighed(tables.folder, checked, troubled=bool(self._troubles))
+        self._reasons[:0] = unsplit
+        causes, planned = Attribution(tables), self._plan
+        checked = list(map(causes.of_check, checked))
+        self._troubles = [each if each.cause else causes.of_reason(each) for each in self._troubles]
+        self._classes.append(levels.by_class(tables.pipeline, checked))
+        found = lints.of_run(
+            tables.folder if tables.pipeline.service_name else self._request.folder,
+            tables.pipeline,
+            faults=bool(planned.faults),
+            events=tables.events,
+            waived=planned.scenario.lints.waive,
+            ahead={(each.process, each.sent_at) for each in causes.commits_ahead()},
+        )
+        self._lints |= {} if found is None else {tables.pipeline.service_name: found}
+        return checked
 
     def conclude(self, checked: Sequence[CheckResult], damage: Sequence[Reason]) -> Results:
         """Return the results, with what the history shows and what the scenario expects."""
@@ -126,17 +148,8 @@ class RunVerdict:
             versions=versions,
             mode=self._mode,
             level=2 if declared is None else declared.level,
-            classes={} if declared is None else levels.by_class(declared, checked),
-            lints=None
-            if declared is None
-            else lints.of_run(
-                self._request.folder,
-                declared,
-                faults=bool(planned.faults),
-                events=events,
-                waived=planned.scenario.lints.waive,
-                ahead={(each.process, each.sent_at) for each in self._ahead},
-            ),
+            classes=levels.of_all(self._classes),
+            lints=service_view.named(self._lints) if self._lints else None,
             issue=bug.issue if bug else "",
             result=met.result,
             guarantee="exactly-once" if declared is None else declared.guarantee,

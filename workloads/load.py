@@ -66,6 +66,11 @@ def contents(config: Mapping[str, Any], record: Record) -> tuple[bytes | None, b
     return key, value
 
 
+def renumbered(record: Record, number: int) -> Record:
+    """Return an input of an application with another number in its header."""
+    return Record(record.key, record.value, [*(e for e in record.headers if e[0] != NUMBER), (NUMBER, b"%d" % number)])
+
+
 class _Payload:
     """The payload of onceproof's own workloads."""
 

@@ -162,14 +162,19 @@ class Admin:
 
         The call is idempotent and needs an active controller, so it is retried. Raises DeadlineError after 30 s.
         """
-        entry = self._admin_package.ConfigEntry(key, value)
-        change = self._admin_package.AlterConfigOp(entry, self._admin_package.AlterConfigOp.OpType.SET)
-        changes = jpype.java.util.Map.of(self._resource("TOPIC", topic), jpype.java.util.List.of(change))
         until(
             f"{key} of {topic} to be set to {value}",
-            lambda: self._get(self._client.incrementalAlterConfigs(changes).all()) is None,
+            lambda: self._alter("TOPIC", topic, {key: value}) is None,
             deadline_s=_CONFIG_DEADLINE_S,
         )
+
+    def _alter(self, kind: str, owner: str, settings: Mapping[str, str | None]) -> Any:
+        change, changes = self._admin_package.AlterConfigOp, jpype.java.util.ArrayList()
+        for key, value in settings.items():
+            how = change.OpType.DELETE if value is None else change.OpType.SET
+            changes.add(change(self._admin_package.ConfigEntry(key, value), how))
+        asked = jpype.java.util.Map.of(self._resource(kind, owner), changes)
+        return self._get(self._client.incrementalAlterConfigs(asked).all())
 
     def topics(self) -> set[str]:
         """Return the names of all topics, internal topics included."""
@@ -301,6 +306,14 @@ class Admin:
             if entry.getValue() is not None
         }
 
+    def set_group_config(self, group: str, settings: Mapping[str, str | None]) -> None:
+        """Set settings of a group, which need not exist yet; None gives one its default back."""
+        self._alter("GROUP", group, settings)
+
+    def group_setting(self, group: str, name: str) -> str:
+        """Return the value of a setting of a group; empty if the brokers have none of that name."""
+        return self._setting("GROUP", group, name)
+
     def groups(self) -> set[str]:
         """Return the ids of all groups."""
         return {str(each.groupId()) for each in self._get(self._client.listGroups().all())}
@@ -325,14 +338,11 @@ class Admin:
 
     def members(self, group: str) -> list[Member]:
         """Return the members of a group with their assignments."""
-        return [
-            Member(
-                member_id=str(member.consumerId()),
-                client_id=str(member.clientId()),
-                partitions=tuple(sorted(_partition(tp) for tp in member.assignment().topicPartitions())),
-            )
-            for member in self._group(group).members()
-        ]
+        return _members(self._group(group))
+
+    def share_members(self, group: str) -> list[Member]:
+        """Return the same of a share group."""
+        return _members(self._get(self._client.describeShareGroups(_strings([group])).all()).get(group))
 
     def offsets_partition(self, group: str) -> Partition:
         """Return the partition of `__consumer_offsets` that holds this group."""
@@ -404,6 +414,17 @@ class Admin:
 
     def _tp(self, partition: Partition) -> Any:
         return self._common.TopicPartition(partition[0], partition[1])
+
+
+def _members(group: Any) -> list[Member]:
+    return [
+        Member(
+            member_id=str(member.consumerId()),
+            client_id=str(member.clientId()),
+            partitions=tuple(sorted(_partition(tp) for tp in member.assignment().topicPartitions())),
+        )
+        for member in group.members()
+    ]
 
 
 def _partition(tp: Any) -> Partition:

@@ -21,7 +21,17 @@ from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.record.apis import ALL_KEYS, AnyApi
 
 Action = Literal[
-    "hold", "withhold", "delay", "drop-response", "keep-response", "hold-response", "close", "late", "answer", "watch"
+    "hold",
+    "withhold",
+    "delay",
+    "drop-response",
+    "keep-response",
+    "hold-response",
+    "close",
+    "late",
+    "answer",
+    "watch",
+    "hold-watch",
 ]
 _UP_DEADLINE_S = 90
 _CONNECTED_DEADLINE_S = 5.0

@@ -7,6 +7,7 @@ A scenario names the target of a fault by its role, which is resolved when the f
     follower-1:output/3  follower-2:output/3   its other replicas, by their numbers
     transaction-coordinator:worker-0           the coordinator of that worker's transactional id
     group-coordinator                          the coordinator of the workers' group
+    share-coordinator:input/0                  the coordinator of that partition's state in their share group
     controller-leader                          the leader of the KRaft quorum
     database                                   PostgreSQL as a node of the cluster
     worker-1                                   a worker
@@ -22,6 +23,7 @@ from typing import Any, TypeVar
 from onceproof.harness.base.deadlines import Seconds, until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.cluster import protocols, topology
+from onceproof.harness.cluster.input_progress.share_log import ShareLog
 from onceproof.harness.cluster.protocols import Cluster, Nodes
 from onceproof.harness.context.journal import Journal
 from onceproof.harness.context.owned_resources import OwnedResources
@@ -30,7 +32,8 @@ from onceproof.harness.context.visible_rows import NO_ROWS, VisibleRows
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.names import Names
 from onceproof.harness.model.plan import Plan
-from onceproof.harness.record.events import Event, FaultTarget, Finished, Stalled
+from onceproof.harness.record import share_states
+from onceproof.harness.record.events import Event, FaultTarget, Finished, Outcome, Stalled
 from onceproof.harness.record.history import History
 
 _RESOLVE_DEADLINE_S = 20
@@ -46,6 +49,7 @@ class FaultContext:
     `requests` has what the workers' clients asked the brokers for, if the scenario wants it recorded, and `created`
     what the run has created on the cluster. `aborted` is set when the run is given up; waits then end at once.
     `stores` has each output in its store, by name, and `visible` follows those whose rows may come after the offsets.
+    `share_log` has the states of its share groups.
     """
 
     plan: Plan
@@ -58,6 +62,7 @@ class FaultContext:
     aborted: threading.Event = field(default_factory=threading.Event)
     stores: Mapping[str, Opened] = field(default_factory=dict)
     visible: VisibleRows = field(default_factory=VisibleRows)
+    share_log: ShareLog = field(default_factory=ShareLog)
 
     @property
     def nodes(self) -> Nodes:
@@ -142,7 +147,8 @@ class FaultContext:
             self.check_aborted()
             tracker = self.workers.tracker
             interval_s = tracker.profile.usual_interval_s if tracker and self.writing else 0.0
-            if not interval_s:
+            commit = next((each.at for each in self.history.events().of(Outcome, type="ok")[-1:]), 0.0)
+            if not interval_s or commit > silent_at:  # that of another instance, whose writes these may be
                 silent_at = time.monotonic()
             elif (seconds := time.monotonic() - silent_at) > max(_UNCOMMITTED_S, 3 * interval_s):
                 raise DeadlineError(f"it has written for {seconds:.0f} s without a commit")
@@ -178,6 +184,12 @@ class FaultContext:
             return topology.broker(admin.transaction(self.workers.transactional_id(worker)).coordinator)
         if kind == "group-coordinator":
             return topology.broker(admin.group_coordinator(self.names.group))
+        if kind == "share-coordinator":
+            topic, _, partition = of.partition("/")
+            groups = (each.group for each in self.names.pipeline.share_stages if topic in each.reads)
+            states = self.share_log.of(next(groups, ""), (self.names.topic(topic), int(partition)))
+            leader = admin.partitions(share_states.TOPIC)[states[-1].log].leader if states else None
+            return None if leader is None else topology.broker(leader)
         if kind == topology.DATABASE:
             return kind
         if kind == "controller-leader":

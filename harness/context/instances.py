@@ -88,9 +88,9 @@ class Instances(WorkerSet):
             named=topics.named,
             failed=self.failures.crashes.append,
             transactional=self._pipeline.claim.transactional,
-            commits=self._pipeline.claim.records_progress,
-            produces=bool(self._pipeline.topics),
+            ways=self._ways,
         )
+        self.on_next: set[int] = set()  # the workers whose further incarnations run the next version
         self._given = copy.copy(self._names)  # a run may learn another group than the one that it hands out
         self._faults: set[str] = set()  # those that last
         self._broker_session_s = 0.0
@@ -103,6 +103,10 @@ class Instances(WorkerSet):
     @property
     def tracker(self) -> TransactionTracker:
         return self._tracking.tracker
+
+    def _ways(self, worker: int) -> tuple[bool, bool, bool]:
+        own = self._pipeline.of_worker(worker)
+        return own.claim.transactional, own.claim.records_progress, bool(own.topics)
 
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id that an instance uses; before its first transaction, the one it was given."""
@@ -145,6 +149,7 @@ class Instances(WorkerSet):
             max(self.session_timeout_s, profile.transaction_timeout_s if blocked else 0)
             + (profile.rebalance_timeout_s if tracker.last_requests.rebalancing else 0)
             + tracker.memberships.delay_s
+            + tracker.locks.lock_s
             + 2 * profile.commit_interval_s
         )
 
@@ -178,7 +183,8 @@ class Instances(WorkerSet):
 
     def _on_crash(self, worker: int, code: int, log: Path) -> None:
         says = f"{last_error(log)}; {self.tracker.last_requests.says(worker, time.monotonic())}"
-        self.failures.ended(worker, code, says, under_fault=bool(self._faults))
+        until_archived = self._names.pipeline.stage_of(worker).share  # a poison record comes only so many times
+        self.failures.ended(worker, code, says, under_fault=bool(self._faults) or until_archived)
 
     def _on_last_restart(self, worker: int, says: str) -> None:
         self.failures.end(WorkloadError(f"{says}: {self._last_error(worker)}"))
@@ -237,6 +243,7 @@ class Instances(WorkerSet):
 
     def _launch(self, worker: int, incarnation: int) -> None:
         app = self._app.of_stage(self._pipeline.stage_of(worker).name)
+        app = (worker in self.on_next and app.next_version) or app
         bootstrap = self._cluster.bootstrap(topology.lane_of_worker(worker))
         state = self.state_folder(worker)
         if app.state == "wiped":

@@ -2,8 +2,8 @@
 
 The request proxy reports each request of these APIs, with its response: Produce, OffsetCommit, OffsetFetch,
 FindCoordinator, JoinGroup, SyncGroup, LeaveGroup, CreateTopics, InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn,
-EndTxn, TxnOffsetCommit, ConsumerGroupHeartbeat and StreamsGroupHeartbeat; and the first Heartbeat of a connection. It
-reports a Fetch without its response: the first one of a connection for each topic, and after that one a second.
+EndTxn, TxnOffsetCommit, ShareFetch, ShareAcknowledge and the heartbeats that assign; and the first Heartbeat of a
+connection. It reports a Fetch without its response: the first one of a connection for each topic, then one a second.
 
     tables/requests.parquet    one row for each request (`harness/record/tables.py`)
 """

@@ -35,6 +35,7 @@ class OwnedResources:
         self._named: set[str] = set()  # names and ids of topics
         self._groups: set[str] = set()
         self._groups_before: frozenset[str] | None = None  # None without an application
+        self._configured: dict[str, list[str]] = {}
         self._tables: list[tuple[str, str]] = []
         self.log_starts: Mapping[Partition, int] = {}
         self.seen_topics: set[str] = set()
@@ -80,6 +81,10 @@ class OwnedResources:
             named = set(topics)
             self._named |= named
             self._record(dict.fromkeys(named, ""))
+
+    def configured(self, group: str, names: Iterable[str]) -> None:
+        """Record settings that a group is given. They outlive the group."""
+        self._configured.setdefault(group, []).extend(names)
 
     def table(self, url: str, name: str, columns: str) -> None:
         """Create a table in the database of a JDBC URL, and record it. Raises HarnessError when it exists."""
@@ -134,6 +139,10 @@ class OwnedResources:
         for group in self._groups:
             with suppress(AdminError):  # it was never joined, or has lost its offsets with the topics and is gone
                 admin.delete_group(group)
+        while self._configured:
+            group, names = self._configured.popitem()
+            with suppress(AdminError):  # they were refused
+                admin.set_group_config(group, dict.fromkeys(names))
         self._named, self._groups = set(), set()
         if self._creations:
             self._creations.delete(admin)  # what an earlier run could not, and the record

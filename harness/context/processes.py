@@ -89,7 +89,7 @@ class Processes:
             cast(Loadable, registry.store(source["kind"])).create_input(source, created)
         if not any(each.preloaded for each in self.pipeline.sources):
             return
-        self.starter.submit(self._start_generator, preload=True).result()
+        self.starter.submit(self._start_generator, "preloader", {"preload": True}).result()
         child, ledger = self.children["preloader"], self._folder / "ledger"
         until(
             "the inputs to be preloaded",
@@ -161,6 +161,20 @@ class Processes:
         if self._history.events().first(Finished, source="generator") is None:
             raise HarnessError(f"the generator ended early: {tail(generator.log)}")
 
+    def close_windows(self, sent: int, timestamp_ms: int) -> bool:
+        """Send the last of `sent` inputs again with this timestamp; return False if they have timestamps of their own.
+
+        Raises DeadlineError when they are not taken, and HarnessError when the generator fails.
+        """
+        closing = {"closing": {"sent": sent, "timestamp_ms": timestamp_ms}}
+        self.starter.submit(self._start_generator, "window-closer", closing).result()
+        child = self.children["window-closer"]
+        until("the inputs that close the windows to be sent", lambda: not child.running, deadline_s=_HOLD_DEADLINE_S)
+        child.wait(5)
+        if (finished := self._history.events().first(Finished, source="window-closer")) is None:
+            raise HarnessError(f"the inputs that close the windows were not sent: {tail(child.log)}")
+        return finished.records > 0
+
     def stop_observers(self, empty: Sequence[str] = ()) -> None:
         """Stop every observer, those of `empty` topics at once; kill those that have not ended after 75 seconds."""
         for name in (f"observer-{each}" for each in empty):
@@ -195,10 +209,10 @@ class Processes:
             source["aborted"] = 0 if replay else source["aborted"]
         return sources
 
-    def _start_generator(self, *, preload: bool = False) -> None:
+    def _start_generator(self, name: str = "generator", keys: Mapping[str, Any] | None = None) -> None:
         replay = self.replay
         config = {
-            "preload": preload,
+            "preload": False,
             "sources": self._sources(),
             "records": replay.records if replay else self.plan.scenario.workload.records,
             "records_max": replay.records if replay else self.plan.records_max,
@@ -207,7 +221,7 @@ class Processes:
             "prefix": self._names.prefix,
             "schema_registry": self.schema_registry,
         }
-        self._spawn_other("preloader" if preload else "generator", self._programs.generator, config)
+        self._spawn_other(name, self._programs.generator, {**config, **(keys or {})})
 
     def _start_observers(self) -> None:
         other = "librdkafka" if clients.family(self.plan.scenario.workload.client) == "java" else "java"

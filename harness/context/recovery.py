@@ -80,6 +80,8 @@ def remove_members(context: FaultContext, workers: Iterable[int]) -> bool:
     removed = []
     for worker in workers:
         group, tracker = context.names.pipeline.stage_of(worker).group, context.workers.tracker
+        if context.names.pipeline.stage_of(worker).share:  # such a member can only leave by itself
+            continue
         with suppress(AdminError):
             members = (
                 list(tracker.members.get(worker, set()).copy())
@@ -123,6 +125,7 @@ class RecoveryWatch:
         workers = self.context.workers
         tracker = workers.tracker
         own_s = self.backoff_s + (2 * tracker.profile.usual_interval_s + tracker.memberships.delay_s if tracker else 0)
+        own_s += tracker.locks.lock_s if tracker else 0
         timeouts_s = workers.session_timeout_s + min(workers.transaction_timeout_s, _TRANSACTION_MAX_S)
         return self._margin_s + own_s + timeouts_s + 2 * self._slow_start_s() + self.context.visible.longest_wait_s
 

@@ -1,11 +1,17 @@
 """Queries that show whether a run has come to rest: consumer lag, last stable offsets and in-sync replicas."""
 
+from collections import Counter
+from collections.abc import Collection, Iterator
+from dataclasses import replace
+
 from onceproof.harness.base.deadlines import coded, until_none
 from onceproof.harness.cluster import input_progress, protocols, topology
 from onceproof.harness.cluster.described import INTERNAL_TOPICS, Partition
-from onceproof.harness.cluster.input_progress.protocol import Reader
+from onceproof.harness.cluster.input_progress.protocol import InputProgress, Reader
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.pipeline import Stage
+from onceproof.harness.model.workload import Claim
+from onceproof.harness.record import share_states
 from onceproof.harness.record.progress_ranges import first_offsets
 
 
@@ -21,38 +27,64 @@ def lag(context: FaultContext, only: str | None = None) -> int:
 
 def lags(context: FaultContext, only: str | None = None, *, exact: bool = True) -> dict[Partition, int]:
     """Return the lag of each partition that has any, as for `lag`; `exact` is as for `InputProgress.lag`."""
-    claim, found = context.names.pipeline.claim, dict[Partition, int]()
-    for reader in _readers(context, only):
-        found |= input_progress.of(claim, reader).lag(exact=exact)
-    return found
+    found = Counter[Partition]()
+    for _, progress in _progress(context, only):
+        found |= Counter(progress.lag(exact=exact))
+    return dict(found)
+
+
+def committed(context: FaultContext, topics: Collection[str], *, to_end: bool = True) -> dict[Partition, int]:
+    """Return the first pending offset of those partitions of these topics of which all their groups have progress.
+
+    Without `to_end`, that of a share group may be a moment old.
+    """
+    pipeline, found = context.names.pipeline, dict[Partition, list[int | None]]()
+    for stage in pipeline.stages:
+        partitions = [each for each in pipeline.partitions(*stage.reads) if each[0] in topics]
+        if partitions and (not pipeline.divided or pipeline.of_stage(stage).claim.records_progress):
+            reader = replace(_reader(context, stage, partitions), to_end=to_end)
+            pending = first_offsets(input_progress.of(Claim(), reader).ranges(), "processed", "rejected")
+            for each in partitions:
+                found.setdefault(each, []).append(pending.get(each))
+    return {each: min(it or 0 for it in offsets) for each, offsets in found.items() if None not in offsets}
 
 
 def positions(context: FaultContext) -> dict[Partition, tuple[int, int]]:
     """Return the first pending offset and the end of each partition that the workers read."""
     admin, found = context.cluster.admin, dict[Partition, tuple[int, int]]()
-    for reader in _readers(context, None):
+    for reader, progress in _progress(context, None):
         ends = admin.offsets(reader.partitions, "latest", "read_uncommitted")
         starts = admin.offsets(reader.partitions, "earliest", "read_uncommitted")
-        pending = first_offsets(
-            input_progress.of(context.names.pipeline.claim, reader).ranges(), "processed", "rejected"
-        )
-        found |= {each: (max(starts[each], pending.get(each, 0)), ends[each]) for each in reader.partitions}
+        pending = first_offsets(progress.ranges(), "processed", "rejected")
+        for each in reader.partitions:
+            own = max(starts[each], pending.get(each, 0)), ends[each]
+            found[each] = min(own, found.get(each, own))
     return found
 
 
-def _readers(context: FaultContext, only: str | None) -> list[Reader]:
-    readers = (
-        Reader(
-            admin=context.cluster.admin,
-            connection=context.cluster.connection(topology.OBSERVER_LANE),
-            group=stage.group,
-            partitions=[each for each in _read_by(context, stage) if only in (None, each[0])],
-            database=context.workers.processes.database,
-            table=context.names.table("positions"),
-        )
-        for stage in context.names.pipeline.stages
+def _progress(context: FaultContext, only: str | None) -> Iterator[tuple[Reader, InputProgress]]:
+    """Yield the progress of each stage that reads anything. A service that records none is left out."""
+    pipeline = context.names.pipeline
+    for stage in pipeline.stages:
+        claim = pipeline.of_stage(stage).claim
+        partitions = [each for each in _read_by(context, stage) if only in (None, each[0])]
+        if partitions and (claim.records_progress or not pipeline.divided):
+            reader = _reader(context, stage, partitions)
+            yield reader, input_progress.of(claim, reader)
+
+
+def _reader(context: FaultContext, stage: Stage, partitions: list[Partition]) -> Reader:
+    return Reader(
+        admin=context.cluster.admin,
+        connection=context.cluster.connection(topology.OBSERVER_LANE),
+        group=stage.group,
+        partitions=partitions,
+        database=context.workers.processes.database,
+        table=context.names.table("positions"),
+        share=stage.share,
+        share_log=context.share_log,
+        all_topics=list(context.names.pipeline.on_cluster),
     )
-    return [each for each in readers if each.partitions]
 
 
 def _read_by(context: FaultContext, stage: Stage) -> list[Partition]:
@@ -62,7 +94,7 @@ def _read_by(context: FaultContext, stage: Stage) -> list[Partition]:
     """
     admin, pipeline = context.cluster.admin, context.names.pipeline
     declared = pipeline.partitions(*stage.reads)
-    if context.plan.scenario.app is None:
+    if context.plan.scenario.app is None or stage.share:
         return declared
     others = {topic for topic, _ in admin.group_offsets(stage.group)} - set(pipeline.reads(stage))
     own = others & {*pipeline.on_cluster, *context.created.topics(admin)} if others else others
@@ -78,7 +110,8 @@ def transactions(context: FaultContext) -> dict[str, str]:
 
 def own_internal_topics(context: FaultContext) -> tuple[str, ...]:
     """Return Kafka's internal topics; none on a shared cluster, where no fault touches them and they may be hidden."""
-    return () if protocols.has_neighbours(context.cluster) else INTERNAL_TOPICS
+    of_shares = (share_states.TOPIC,) if context.names.pipeline.share_stages else ()
+    return () if protocols.has_neighbours(context.cluster) else (*INTERNAL_TOPICS, *of_shares)
 
 
 def own_offsets_partitions(context: FaultContext) -> list[Partition]:

@@ -10,7 +10,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.context.journal import AT_PHASES, is_answered
-from onceproof.harness.record.transaction_tracker import Emit, Read, TransactionTracker
+from onceproof.harness.record.transaction_tracker import Emit, Read, TransactionTracker, Ways
 
 _CLOSES_S = 10.0
 
@@ -28,6 +28,7 @@ class TrackerThread:
         transactional: bool,
         commits: bool = True,
         produces: bool = True,
+        ways: Ways | None = None,
     ) -> None:
         """`named` adds the names of topics to a body (`TopicNames`); the others are as for the tracker.
 
@@ -35,7 +36,7 @@ class TrackerThread:
         """
         self._named, self._failed = named, failed
         self.tracker = TransactionTracker(
-            read=read, emit=emit, transactional=transactional, commits=commits, produces=produces
+            read=read, emit=emit, transactional=transactional, commits=commits, produces=produces, ways=ways
         )
         self._requests: dict[tuple[str, int, int], tuple[Mapping[str, Any], Any]] = {}
         self._steps = ThreadPoolExecutor(max_workers=1, thread_name_prefix="transaction tracker")

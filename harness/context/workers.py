@@ -74,7 +74,7 @@ class Workers(WorkerSet):
         return member.client_id.startswith(f"worker-{worker}-")
 
     def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
-        members = self._cluster.admin.members(stage.group)
+        members = (self._cluster.admin.share_members if stage.share else self._cluster.admin.members)(stage.group)
         return {
             worker: {each for member in members if self.is_member(worker, member) for each in member.partitions}
             for worker in self.incarnations.of_stage(stage)
@@ -145,6 +145,7 @@ class Workers(WorkerSet):
             "input": topic,
             "group": group,
             "stage": stage,
+            "share": pipeline.stage_of(worker).share,
             "fixed": self.fixed(worker),
             "transactional_id": self._names.transactional_id(worker),
             "isolation": pipeline.wiring.isolation if stage else "read_committed",

@@ -83,6 +83,9 @@ def _problem(pipeline: Pipeline) -> str:
     named = {*pipeline.read_topics, *(name for each in pipeline.sinks for name in (*each.sources, each.instead_of))}
     if unknown := sorted(named - {"", *pipeline.endpoints}):
         return f"{unknown[0]!r:.80}: no such source or sink; allowed: {', '.join(pipeline.endpoints)}"
+    for each in pipeline.divided:
+        if not (each.stages and set(each.stages) <= {it.name for it in pipeline.stages}) or not each.sinks:
+            return f"divided: {each.name!r:.80}; allowed: at least one of the stages, and of the sinks"
     if not set(pipeline.schedule) <= set(range(len(pipeline.stages))):
         return f"schedule: allowed: numbers from 0 to {len(pipeline.stages) - 1}"
     return ""

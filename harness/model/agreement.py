@@ -80,6 +80,8 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     if chosen and not ageing.known_ids(workload, work.workers, scenario.app):
         says = "allowed if the run knows the transactional ids before they are used, as with {transactional_id}"
         raise BadInput(f"{where}: cluster.aged: epochs; {says}")
+    if work.static_member and workload.share_stages:
+        raise BadInput(f"{where}: workload.static_member: not with a share group, which has no static members")
     in_transactions = workload.wiring.transactional and workload.wiring.position == "in-transaction"
     if work.mix and (scenario.app or workload.outside_kafka or not in_transactions):
         says = "allowed without [app], for a workload that commits its offsets in Kafka's transactions"
@@ -164,21 +166,21 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
     app, work = scenario.app, scenario.workload
     if app is None:
         return ""
-    named = [each.placeholders[0] for each in pipeline.endpoints.values()] + [f"file:{name}" for name in app.files]
+    named = [each.placeholders[0] for each in pipeline.endpoints.values()]
+    named += [f"file:{name}" for name in dict.fromkeys(name for each in app.programs for name in each.files)]
     known = {*PLAIN, *named, *(place for each in pipeline.endpoints.values() for place in each.placeholders)}
     of_files = [(f"app.files.{name}", app.template(name)) for name in app.files]
     of_stores = [(f"outputs.{name}.store", text) for name, each in scenario.outputs.items() for text in each.texts()]
-    for key, text in (*of_files, *of_stores, *(("app", text) for text in app.texts())):
-        if problem := app.misplaced(text):
+    texts = [(app, key, text) for key, text in (*of_files, *of_stores)]
+    for program, key, text in (*texts, *((each, "app", text) for each in app.programs for text in each.own_texts())):
+        if problem := program.misplaced(text):
             return f"{key}: {problem}"
         if name := templates.unknown(text, known):
             allowed = ", ".join(f"{{{each}}}" for each in named)
             return f"{key}: {{{name}}}: allowed: {allowed}; another needs a table in [inputs], [outputs] or [app.files]"
     places = Counter((each.kind, each.url, each.location) for each in pipeline.endpoints.values())
-    for what, counted in (
-        ("topic, table or file", places),
-        ("group", Counter((each.group,) for each in pipeline.stages)),
-    ):
+    groups = Counter((part.service_name, "", each.group) for part in pipeline.parts for each in part.stages)
+    for what, counted in (("topic, table or file", places), ("group", groups)):
         if twice := [place[-1] for place, count in counted.items() if count > 1]:
             return f"app: {twice[0]} is named twice; allowed: a {what} of its own for each"
     for sink in (each for each in pipeline.sinks if pipeline.expectation.placed and each.name in pipeline.judged):
@@ -237,8 +239,9 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         return problem
     if traits.of(spec).before_load and (spec.at_s != 0 or spec.after is not None):
         return f"name: {spec.name}: it is injected before the first input; allowed: at_s = 0, without when and after"
-    if app and (problem := _wrong_phase(pipeline, spec)):
-        return problem
+    for when in spec.stops.values() if app else ():
+        if problem := _wrong_phase(pipeline.of_worker(when.worker), spec):
+            return problem
     return targets.wrong(spec, scenario.workload, pipeline) or ""
 
 

@@ -64,7 +64,7 @@ PLAIN = (
 PACKAGES = "application's packages"  # a key of the versions of a run
 _PYSPARK_VERSION = "{pyspark_version}"
 _KINDS = ("file:", "service:", "store:", "table:", "topic:")
-Position = Literal["in-transaction", "transactional", "group", "none"]
+Position = Literal["in-transaction", "transactional", "group", "none", "share-group"]
 Variable = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
 Artifact = Annotated[str, Field(pattern=r"^[\w.-]+:[\w.-]+:([\w.-]+|\{pyspark_version\})$")]
 Word = Annotated[str, Field(min_length=1, max_length=4_000, pattern=r"^[^\x00]*$")]
@@ -74,6 +74,10 @@ Command = Annotated[tuple[Word, ...], Field(strict=False, max_length=100)]
 Environment = dict[Variable, Annotated[str, Field(max_length=4_000)]]
 Image = Annotated[str, Field(max_length=400, pattern=_IMAGE)]
 Id = Annotated[str, Field(max_length=249, pattern=r"^[^\x00-\x1f]*$")]
+GroupConfig = Annotated[
+    dict[Annotated[str, Field(pattern=r"^(share|consumer|streams)(\.[a-z]{1,40}){1,9}$")], Id | int | bool],
+    Field(max_length=20),
+]
 
 
 class _Run(Protocol):
@@ -83,29 +87,6 @@ class _Run(Protocol):
     pipeline: Pipeline
 
     def transactional_id(self, worker: int) -> str: ...
-
-
-class StageSpec(Strict):
-    """A table `[app.stages.NAME]`: one of several programs. What it leaves out is as in `[app]`.
-
-    - `reads`: the inputs and outputs that its group reads.
-    - `instances`: the number of its instances. Workers are numbered through the stages, in their order.
-    - `command`: as in `[app]`.
-    - `image`: as in `[app]`.
-    - `env`: environment variables, in addition to those of `[app]`.
-    - `ready`: as in `[app]`.
-    - `group`: as in `[app]`; by default each stage has a generated group of its own.
-    - `transactional_id`: as in `[app]`.
-    """
-
-    reads: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)]
-    instances: Annotated[int, Field(ge=1, le=_WORKERS_MAX)] = 1
-    command: Command = ()
-    image: Image | None = None
-    env: Environment = Field(default={})
-    ready: Annotated[str, Field(max_length=400)] = ""
-    group: Id = ""
-    transactional_id: Id = ""
 
 
 class PythonSpec(Strict):
@@ -174,6 +155,78 @@ def _pyspark_version(python: PythonSpec | None) -> str:
     raise BadInput(f"app.java.jars: {_PYSPARK_VERSION}: allowed with [app.python]: if its requirements include pyspark")
 
 
+class NextSpec(Strict):
+    """The table `[app.next]`: the version that a deploy brings. What it leaves out is as in `[app]`.
+
+    - `command`: as in `[app]`.
+    - `image`: as in `[app]`.
+    - `folder`: as in `[app]`.
+    - `build`: as in `[app]`.
+    - `env`: environment variables, in addition to those of `[app]`.
+    - `files`: configuration files, in addition to those of `[app]`.
+    - `java`: as in `[app]`.
+    - `python`: as in `[app]`.
+    """
+
+    command: Command = ()
+    image: Image | None = None
+    folder: Word | None = None
+    build: Command = ()
+    env: Environment = Field(default={})
+    files: dict[Name, Word] = Field(default={}, max_length=20)
+    java: JavaSpec | None = None
+    python: PythonSpec | None = None
+
+
+class StageSpec(Strict):
+    """A table `[app.stages.NAME]`: one of several programs. What it leaves out is as in `[app]`.
+
+    - `reads`: the inputs and outputs that its group reads. Stages that read the same topic are separate services.
+    - `writes`: of a service, the outputs that it writes (default: those that its own `command` and `env` name).
+    - `instances`: the number of its instances. Workers are numbered through the stages, in their order.
+    - `command`: as in `[app]`.
+    - `image`: as in `[app]`.
+    - `env`: environment variables, in addition to those of `[app]`.
+    - `ready`: as in `[app]`.
+    - `group`: as in `[app]`; by default each stage has a generated group of its own.
+    - `group_config`: settings of its group, in addition to those of `[app]`.
+    - `transactional_id`: as in `[app]`.
+    - `guarantee`: as in `[app]`.
+    - `transactional`: as in `[app]`.
+    - `position`: as in `[app]`.
+    - `next`: its next version, with the keys of `[app.next]`, in addition to these.
+    """
+
+    reads: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)]
+    writes: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)] = ()
+    instances: Annotated[int, Field(ge=1, le=_WORKERS_MAX)] = 1
+    command: Command = ()
+    image: Image | None = None
+    env: Environment = Field(default={})
+    ready: Annotated[str, Field(max_length=400)] = ""
+    group: Id = ""
+    group_config: GroupConfig = Field(default={})
+    transactional_id: Id = ""
+    guarantee: Guarantee | None = None
+    transactional: bool | None = None
+    position: Position | None = None
+    next: NextSpec | None = None
+
+    @model_serializer(mode="wrap")
+    def _without_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        later = ("writes", "group_config", "guarantee", "transactional", "position", "next")
+        return {key: each for key, each in serialize(self).items() if key not in later or each or each is False}
+
+
+def _over(tables: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
+    """Return tables with the keys that are set in `own` in the place of theirs. Tables of names are joined."""
+    found = {**tables, **{key: each for key, each in own.items() if each or each is False}}
+    for key in ("env", "files", "group_config", "next"):
+        if tables.get(key) and own.get(key):
+            found[key] = _over(tables[key], own[key]) if key == "next" else {**tables[key], **own[key]}
+    return found
+
+
 class AppSpec(Strict):
     """The table `[app]`.
 
@@ -201,6 +254,8 @@ class AppSpec(Strict):
       placeholders of `env`, and is filled for each instance; `{file:NAME}` is the path of the result.
     - `names`: whether the topics have `generated` names, or the `fixed` ones of their tables.
     - `group`: the consumer group, which may contain `{prefix}` (default: a generated one).
+    - `group_config`: settings of the group by Kafka's names, such as `share.isolation.level`. The run sets them before
+      the instances start.
     - `transactional_id`: the transactional id, which may contain `{prefix}` and `{instance}` (default: a generated one
       for each instance). An application that makes its ids itself needs neither this key nor the placeholder.
     - `port`: a port on 127.0.0.1 at which a single instance finds the brokers, such as 9092.
@@ -209,6 +264,9 @@ class AppSpec(Strict):
     - `s3`: a test server in the place of the run's S3 server, or the bucket and the keys of that.
     - `iceberg_catalog`: a test catalog in the place of the run's.
     - `stages`: the programs of an application that has several.
+    - `next`: its next version, which the fault `deploy` brings.
+    - `archived`: whether an input that a share group has archived, as rejected or after its last delivery, is `allowed`
+      to have no output, or is `lost` then.
     - `guarantee`: what it promises. `at-least-once` allows duplicates, and `at-most-once` lost inputs.
     - `java`: the Java program and libraries in `{classpath}`.
     - `python`: the packages that `{python}` has.
@@ -226,7 +284,7 @@ class AppSpec(Strict):
       the outputs that were made from the same input (`in-transaction`); or in some transaction, as of an application
       with several steps (`transactional`); or anywhere (`group`). `none` is for one that keeps its place in its input
       elsewhere, such as in a checkpoint; then `[done]` says when it has processed its inputs. Without transactions,
-      the default is `group`.
+      the default is `group`. `share-group` is for a member of a share group, which a run also sees by itself.
     """
 
     model_config = Strict.model_config | {"serialize_by_alias": True}
@@ -238,12 +296,15 @@ class AppSpec(Strict):
     files: dict[Name, Word] = Field(default={}, max_length=20)
     names_are: Annotated[Literal["generated", "fixed"], Field(alias="names")] = "generated"
     group: Id = ""
+    group_config: GroupConfig = Field(default={})
     transactional_id: Id = ""
     port: Annotated[int, Field(ge=1024, le=65_535)] | None = None
     schema_registry: Annotated[str, Field(max_length=1_000)] = ""
     s3: S3ServerSpec | None = None
     iceberg_catalog: CatalogSpec | None = None
     stages: dict[Name, StageSpec] = Field(default={}, max_length=_WORKERS_MAX)
+    next: NextSpec | None = None
+    archived: Literal["allowed", "lost"] | None = None
     guarantee: Guarantee = "exactly-once"
     java: JavaSpec | None = None
     python: PythonSpec | None = None
@@ -271,8 +332,9 @@ class AppSpec(Strict):
 
     @model_serializer(mode="wrap")
     def _without_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        """Leave out the user's servers unless they are set, since explorations are resumed by a digest of plans."""
-        return {key: each for key, each in serialize(self).items() if each or key not in ("s3", "iceberg_catalog")}
+        """Leave out newer keys unless they are set, since explorations are resumed by a digest of plans."""
+        later = ("s3", "iceberg_catalog", "group_config", "next", "archived")
+        return {key: each for key, each in serialize(self).items() if each or key not in later}
 
     @model_validator(mode="after")
     def _known(self) -> "AppSpec":
@@ -285,6 +347,12 @@ class AppSpec(Strict):
                 self.of_stage(name)
             except ValidationError as error:
                 raise ValueError(f"stages.{name}: {error.errors()[0]['msg'].removeprefix('Value error, ')}") from None
+        if self.next == NextSpec():
+            raise ValueError(f"next: empty; allowed: {', '.join(NextSpec.model_fields)}")
+        try:
+            _ = None if self.stages else self.next_version
+        except ValidationError as error:
+            raise ValueError(f"next: {error.errors()[0]['msg'].removeprefix('Value error, ')}") from None
         if len(self.schedule) > _WORKERS_MAX:
             raise ValueError(f"stages: {len(self.schedule)} instances; allowed: at most {_WORKERS_MAX} in all")
         if not self.command and self.image is None and not self.stages:
@@ -323,14 +391,21 @@ class AppSpec(Strict):
         """Return the application as one of its stages runs it; for an empty name, as it is."""
         if not name:
             return self
-        stage = self.stages[name]
-        own = {key: each for key, each in stage.model_dump(exclude={"reads", "instances"}).items() if each}
-        return AppSpec.model_validate(self.model_dump() | own | {"env": self.env | stage.env, "stages": {}})
+        own = self.stages[name].model_dump(exclude={"reads", "writes", "instances"})
+        return AppSpec.model_validate(_over(self.model_dump(), own) | {"stages": {}})
+
+    @property
+    def next_version(self) -> "AppSpec | None":
+        """An application without stages as a deploy leaves it; None if it names no next version."""
+        if self.next is None:
+            return None
+        return AppSpec.model_validate(_over(self.model_dump(), self.next.model_dump()) | {"next": None})
 
     @property
     def programs(self) -> "list[AppSpec]":
-        """The application as each of its stages runs it."""
-        return [self.of_stage(name) for name in self.stages] or [self]
+        """The application as each of its stages runs it, and then their next versions."""
+        first = [self.of_stage(name) for name in self.stages] or [self]
+        return [*first, *filter(None, (each.next_version for each in first))]
 
     def template(self, name: str) -> str:
         """Return the template of a configuration file. Raises BadInput when it cannot be read."""
@@ -346,8 +421,11 @@ class AppSpec(Strict):
     def texts(self) -> Iterator[str]:
         """Yield everything that may have placeholders. Raises BadInput as `template` does."""
         for program in self.programs:
-            yield from (*program.command, *program.env.values())
-        yield from map(self.template, self.files)
+            yield from program.own_texts()
+
+    def own_texts(self) -> list[str]:
+        """Return those of `texts` that are of no stage and no next version."""
+        return [*self.command, *self.env.values(), *map(self.template, self.files)]
 
     @property
     def place(self) -> Path:
@@ -357,11 +435,15 @@ class AppSpec(Strict):
     @property
     def claim(self) -> Claim:
         """What the application promises, whatever it does."""
-        kept = self.transactional or self.position == "none"
+        kept = self.transactional or self.position in ("none", "share-group")
         return Claim(transactional=self.transactional, position=self.position if kept else "group")
 
     def prepare(self) -> None:
         """Build and download what an instance needs. Raises BadInput, or HarnessError when a download fails."""
+        for each in self.programs:
+            each._prepare()
+
+    def _prepare(self) -> None:
         if not self.place.is_dir():
             raise BadInput(f"app.folder: {self.folder:.200}: no such folder")
         if self.build:

@@ -3,14 +3,14 @@
 Its generated names begin with `{prefix}`, for which `Pipeline.of_run` puts that of a run.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs.codec import Codec
-from onceproof.harness.model import registry, selector
+from onceproof.harness.model import registry, selector, service_parts
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.contract import Contract, Expression
 from onceproof.harness.model.description import Description
@@ -22,9 +22,10 @@ from onceproof.harness.model.pipeline import PREFIX, Expectation, Pipeline, Sink
 from onceproof.harness.model.selector import PAYLOAD, Selector
 from onceproof.harness.model.spec import WorkloadSpec
 from onceproof.harness.model.store import Selecting
-from onceproof.harness.model.workload import Declaration, Wiring
+from onceproof.harness.model.workload import Claim, Declaration, Wiring
 
 _GROUP, _TRANSACTIONAL_ID = f"{PREFIX}-group", f"{PREFIX}-worker-{{instance}}"
+_OF_OWN_SHARE_GROUP = {"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed"}
 _OPTIONAL = "named_struct('partition', input.partition, 'offset', input.offset, 'least', 0)"
 
 
@@ -53,6 +54,8 @@ def table_at(url: str = "") -> dict[str, Any]:
 def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: AppSpec | None = None) -> Pipeline:
     """Return the pipeline of a workload that a scenario names by `key`. `app` runs in the place of its workers."""
     first, middle = _stage("", app, ("input",)), workload.intermediate_topic
+    if queue := workload.claim.acknowledges:
+        first = replace(first, share=True, group_config=_OF_OWN_SHARE_GROUP)
     stages = (first, replace(first, name=middle, group=f"{_GROUP}-{middle}", reads=(middle,))) if middle else (first,)
     fixed = app is not None and app.names_are == "fixed"
 
@@ -65,7 +68,7 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
             "config": config,
         }
 
-    made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",)}
+    made: dict[str, Any] = {"input": PAYLOAD, "sources": ("input",), "ordered": not queue}
     topics = (Sink(**topic(name), compared=name != middle, **made) for name in workload.topics)
     tables = (Sink(name=name, location=generated_identifier(name), **table_at(), **made) for name in workload.tables)
     pipeline = Pipeline(
@@ -82,9 +85,10 @@ def of_workload(workload: Declaration, *, partitions: int, key: str = "", app: A
             aggregate=workload.aggregate,
             changelog=workload.changelog,
         ),
-        guarantee="exactly-once" if app is None else app.guarantee,
+        guarantee=workload.guarantee if app is None else app.guarantee,
         claim=workload.claim,
         wiring=workload.wiring,
+        deployable=_deployable(app) if app else (),
     )
     return pipeline if workload.contract is None else _with_contract(pipeline, workload.contract)
 
@@ -136,10 +140,16 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
             "each" in each.model_fields_set and each.least == each.most for each in described.compared.values()
         )
         chosen["counted"] = model.compare == "each" and not (model.reference and stated)
+        if window := model.window:
+            chosen |= {"window_ms": round(window.size_s * 1000), "grace_ms": round(window.grace_s * 1000)}
         expectation = replace(expectation, model=sql, reference=bool(model.reference), **chosen)
     tracked = tuple(each.name for each in sources if each.tracked or (each.traits.log and app.position == "none"))
     stages = [_stage(name, app.of_stage(name), each.reads) for name, each in app.stages.items()]
-    return Pipeline(
+    services = (
+        replace(each, outputs=_expected(sources, [it for it in sinks if it.name in each.sinks], expectation))
+        for each in service_parts.services(app, described.outputs)
+    )
+    pipeline = Pipeline(
         name="application",
         about="What the tables [outputs] and [model] of the scenario say.",
         sources=sources,
@@ -147,16 +157,58 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
         stages=tuple(stages) or (_stage("", app, tracked),),
         schedule=app.schedule,
         expectation=replace(expectation, outputs=_expected(sources, sinks, expectation)),
-        guarantee=app.guarantee,
+        guarantee=described.guarantee,
         claim=described.claim,
         wiring=Wiring(assignment=app.assignment),
+        archived_lost=app.archived == "lost",
+        deployable=_deployable(app),
+        divided=tuple(services),
     )
+    return with_share_groups(pipeline, [each.name for each in pipeline.share_stages])
+
+
+def with_share_groups(pipeline: Pipeline, names: Collection[str]) -> Pipeline:
+    """Return the pipeline in which the stages with these names, and no others, are members of share groups.
+
+    Such a group records its progress, and keeps no order. So outputs have none.
+    """
+    stages = tuple(replace(each, share=each.name in names) for each in pipeline.stages)
+    sources = {each.name for each in pipeline.sources}
+
+    def claim(of: Pipeline) -> Claim:
+        firsts = [each.name in names for each in of.stages if sources.intersection(each.reads)]
+        if firsts and all(firsts):
+            return replace(of.claim, position="share-group")
+        return replace(of.claim, position="group") if of.claim.acknowledges else of.claim
+
+    read = {name for each in stages if each.share for name in each.reads}
+    unordered = {it.name for part in pipeline.parts for it in part.sinks if any(e.name in names for e in part.stages)}
+    return replace(
+        pipeline,
+        sources=tuple(replace(each, tracked=each.tracked or each.name in read) for each in pipeline.sources),
+        sinks=tuple(replace(each, ordered=each.ordered and each.name not in unordered) for each in pipeline.sinks),
+        stages=stages,
+        claim=claim(pipeline),
+        divided=tuple(replace(each, claim=claim(pipeline.of_service(each))) for each in pipeline.divided),
+    )
+
+
+def _deployable(app: AppSpec) -> tuple[str, ...]:
+    return tuple(name for name in app.stages or [""] if app.of_stage(name).next)
 
 
 def _stage(name: str, app: AppSpec | None, reads: tuple[str, ...]) -> Stage:
     group = (app and app.group) or (f"{_GROUP}-{name}" if name else _GROUP)
+    settings = app.group_config if app else {}
     return Stage(
-        name=name, group=group, reads=reads, transactional_id=(app and app.transactional_id) or _TRANSACTIONAL_ID
+        name=name,
+        group=group,
+        reads=reads,
+        transactional_id=(app and app.transactional_id) or _TRANSACTIONAL_ID,
+        share=app is not None and app.claim.acknowledges,
+        group_config={
+            key: str(each).lower() if isinstance(each, bool) else str(each) for key, each in settings.items()
+        },
     )
 
 

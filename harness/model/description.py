@@ -4,10 +4,12 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from onceproof.harness.model import service_parts
 from onceproof.harness.model.app import AppSpec
 from onceproof.harness.model.inputs import LoadSpec
 from onceproof.harness.model.numbering import NUMBER
 from onceproof.harness.model.outputs import ModelSpec, OutputSpec
+from onceproof.harness.model.pipeline import Guarantee
 from onceproof.harness.model.progress import DoneSpec
 from onceproof.harness.model.workload import Claim
 
@@ -35,7 +37,7 @@ class Description:
     def tracked(self, name: str) -> bool:
         """Return whether the application commits offsets of an input."""
         load = self.loads[name]
-        return load.traits.log and load.offsets == "group" and self.app.position != "none"
+        return load.traits.log and load.offsets == "group" and any(e.position != "none" for e in self.app.programs)
 
     def origins(self, name: str) -> tuple[str, ...]:
         """Return the inputs whose records have outputs on an output."""
@@ -44,10 +46,15 @@ class Description:
     @property
     def claim(self) -> Claim:
         """What the application promises. The offsets of the first of several stages are not in the last one's."""
-        claim = self.app.claim
+        claim = service_parts.common_claim([each.claim for each in self.app.programs])
         if not any(map(self.tracked, self.loads)):
             return Claim(transactional=claim.transactional, position="none")
         return Claim(position="transactional") if claim == Claim() and len(self.app.stages) > 1 else claim
+
+    @property
+    def guarantee(self) -> Guarantee:
+        """What all of its programs promise."""
+        return service_parts.weakest([each.guarantee for each in self.app.programs])
 
     @property
     def compared(self) -> dict[str, OutputSpec]:
@@ -120,27 +127,38 @@ class Description:
         rows = (each.store_key for each in self.outputs.values() if not each.traits.log)
         for key in rows if self.model.compare == "steps" else ():
             yield f"model.compare: steps; allowed with {key}: each, final-per-key, since rows have no order"
-        allowed = {"at-least-once": "each, final-per-key", "at-most-once": "each"}.get(self.app.guarantee, "")
-        if allowed and self.model.compare not in allowed:
-            yield f"model.compare: {self.model.compare}; allowed with {self.app.guarantee}: {allowed}"
-        if not first.input and not all(self.tracked(origin) for each in self.compared for origin in self.origins(each)):
-            says = "if each table of outputs has `input`, which shows the position"
+        for guarantee in (each.guarantee for each in self.app.programs):
+            allowed = {"at-least-once": "each, final-per-key", "at-most-once": "each"}.get(guarantee, "")
+            if allowed and self.model.compare not in allowed:
+                yield f"model.compare: {self.model.compare}; allowed with {guarantee}: {allowed}"
+        if self.model.window and first.input:
+            yield f"model.window: not with outputs.{name}.input, since the output of a window has many inputs"
+        tracked = all(self.tracked(origin) for each in self.compared for origin in self.origins(each))
+        placed = tracked and all(each.position != "none" for each in self.app.programs)
+        if not (first.input or placed or self.model.window):
+            says = "if each table of outputs has `input`, which shows the position, or with model.window"
             yield f"app.position: none; allowed with a model: {says}"
 
     def _of_stages(self) -> Iterator[str]:
         topics = (name for name, each in self.outputs.items() if each.traits.log)
-        readable = [*filter(self.tracked, self.loads), *topics]
+        several = service_parts.are_several(self.app)
+        readable = [
+            *(name for name, it in self.loads.items() if self.tracked(name) or (several and it.traits.log)),
+            *topics,
+        ]
         read = Counter(name for stage in self.app.stages.values() for name in stage.reads)
         for name, stage in self.app.stages.items():
-            for wrong in (each for each in stage.reads if each not in readable or read[each] > 1):
-                yield f"app.stages.{name}.reads: {wrong}; allowed, each in one stage: {', '.join(readable)}"
+            for wrong in (each for each in stage.reads if each not in readable or stage.reads.count(each) > 1):
+                yield f"app.stages.{name}.reads: {wrong}; allowed, each once: {', '.join(readable)}"
         for name in (name for name in self.loads if self.app.stages and self.tracked(name) and name not in read):
             yield f"app.stages: no stage reads {name}; allowed: its name in `reads` of one of them"
+        yield from service_parts.problems(self.app, self.outputs, {name: self.origins(name) for name in self.outputs})
 
     def _of_progress(self) -> Iterator[str]:
         if self.app.assignment == "fixed" and self.app.ready == "group":
             yield "app.ready: group; allowed with app.assignment fixed: log: REGEX, tcp: PORT"
-        if not self.tracked(next(iter(self.loads))) and self.done.by == "group":
+        unknown = not self.tracked(next(iter(self.loads))) or any(e.position == "none" for e in self.app.programs)
+        if unknown and self.done.by == "group":
             yield "done.by: group; allowed with app.position none: sentinel, quiet: 10s"
         unseen = (name for name, each in self.outputs.items() if each.traits.read_after_stop)
         if self.done.by != "group" and (name := next(unseen, "")):

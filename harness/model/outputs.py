@@ -196,6 +196,17 @@ class OutputSpec(EndpointSpec):
         return {name.strip() for kind, _, name in named if kind.strip() == "header"}
 
 
+class WindowSpec(Strict):
+    """The key `window` of `[model]`: the windows of event time by which its query groups.
+
+    - `size_s`: the size of a window in seconds; of a session, its gap.
+    - `grace_s`: for how many seconds of event time after its end a window takes late records.
+    """
+
+    size_s: Annotated[float, Field(ge=0.001, le=1e9)]
+    grace_s: Annotated[float, Field(ge=0, le=1e9)] = 0.0
+
+
 class ModelSpec(Strict):
     """The table `[model]` of a scenario: what is right, as Spark SQL over the inputs, or as a run without faults.
 
@@ -211,6 +222,7 @@ class ModelSpec(Strict):
     - `compare`: `each`, the outputs of each input; `final-per-key`, the last output of each key; or `steps`, all
       outputs of each key, in the order of its rows by `number`.
     - `tolerance`: by how much a number that is no integer may differ from the model's.
+    - `window`: the size and the grace of its windows. One that is still open when the load ends needs no output.
     """
 
     sql: Text | None = None
@@ -220,6 +232,11 @@ class ModelSpec(Strict):
     ] = ()
     compare: Compare = "each"
     tolerance: Annotated[float, Field(ge=0)] = 0.0
+    window: WindowSpec | None = None
+
+    @model_serializer(mode="wrap")
+    def _without_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
+        return {key: each for key, each in serialize(self).items() if each or key != "window"}
 
     @model_validator(mode="after")
     def _one_kind(self) -> "ModelSpec":
@@ -227,6 +244,8 @@ class ModelSpec(Strict):
             raise ValueError("give exactly one of sql and reference")
         if self.ignore and not self.reference:
             raise ValueError("ignore: allowed with reference; a query compares only the columns that it returns")
+        if self.window and (self.sql is None or self.compare == "each"):
+            raise ValueError("window: allowed with sql, and compare = final-per-key or steps")
         return self
 
 

@@ -19,11 +19,11 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model.selector import NO_OTHER_FIELDS, PAYLOAD, Selector
 from onceproof.harness.model.store_traits import KAFKA_LOG, StoreTraits
 from onceproof.harness.model.workload import CONTENT, Aggregate, Claim, Wiring
+from onceproof.harness.model.workload import Guarantee as Guarantee
 
 PREFIX = "{prefix}"  # in the names of a pipeline that belongs to no run yet
 Level = Literal[0, 1, 2]
 Compare = Literal["each", "final-per-key", "steps"]
-Guarantee = Literal["exactly-once", "at-least-once", "at-most-once"]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -117,9 +117,10 @@ class Sink(Endpoint):
 
 @dataclass(frozen=True, kw_only=True)
 class Stage:
-    """A read-process-write step: a consumer group, and the names of the sources and sinks that it reads.
+    """A read-process-write step: a group, and the names of the sources and sinks that it reads.
 
-    In `transactional_id`, `{instance}` is the number of a worker.
+    In `transactional_id`, `{instance}` is the number of a worker. `share` is whether the group is a share group, and
+    `group_config` has the settings that the run gives it.
     """
 
     __pydantic_config__ = NO_OTHER_FIELDS
@@ -127,6 +128,24 @@ class Stage:
     group: str
     reads: tuple[str, ...]
     transactional_id: str
+    share: bool = False
+    group_config: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Service:
+    """One of several parts of a pipeline that are judged apart, with the names of its stages and of its sinks.
+
+    `outputs` is its `Expectation.outputs`.
+    """
+
+    __pydantic_config__ = NO_OTHER_FIELDS
+    name: str
+    stages: tuple[str, ...]
+    sinks: tuple[str, ...]
+    outputs: str = ""
+    guarantee: Guarantee
+    claim: Claim
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -142,6 +161,7 @@ class Expectation:
     `compare`    what is compared with the model: the outputs of each input, the last one of each key, or all of a key
     `counted`    whether the model also says how many outputs an input has, in the place of the sinks
     `tolerance`  by how much numbers that are no integers may differ
+    `window_ms`  the size of the model's windows of event time, and `grace_ms` how long they stay open; 0 if not told
     """
 
     __pydantic_config__ = NO_OTHER_FIELDS
@@ -156,6 +176,13 @@ class Expectation:
     compare: Compare = "each"
     counted: bool = False
     tolerance: float = 0.0
+    window_ms: int = 0
+    grace_ms: int = 0
+
+    @property
+    def by_event_time(self) -> bool:
+        """Whether outputs are compared by key with a model that reads the timestamps of the inputs."""
+        return self.compare != "each" and "timestamp" in self.model.lower()
 
     @property
     def modelled(self) -> bool:
@@ -168,7 +195,11 @@ class Pipeline:
     """The pipeline of a run.
 
     `workload` is the key `workload.name` of its scenario. The first of `sources` sets the pace of the load. `schedule`
-    has the number of each worker's stage, and repeats itself for further workers.
+    has the number of each worker's stage, and repeats itself for further workers. `archived_lost` is whether an input
+    that a share group has archived needs its outputs, and `deployable` has the stages with a next version.
+
+    If it is `divided` into services, `guarantee` and `claim` are what holds for all of them. The pipeline of one
+    (`of_service`) has its `service_name`, its `workers`, and the stages of the others as `neighbours`.
     """
 
     __pydantic_config__ = NO_OTHER_FIELDS
@@ -184,6 +215,12 @@ class Pipeline:
     guarantee: Guarantee = "exactly-once"
     claim: Claim = field(default_factory=Claim)
     wiring: Wiring = field(default_factory=Wiring)
+    archived_lost: bool = False
+    deployable: tuple[str, ...] = ()
+    divided: tuple[Service, ...] = ()
+    service_name: str = ""
+    workers: tuple[int, ...] = ()
+    neighbours: tuple[Stage, ...] = ()
 
     def of_run(self, prefix: str) -> "Pipeline":
         """Return the pipeline with the names of a run, all of whose generated names begin with `prefix`."""
@@ -302,6 +339,47 @@ class Pipeline:
     def traced(self) -> tuple[Sink, ...]:
         """The sinks between two stages whose records the provenance headers of the outputs name."""
         return tuple(each for each in self.sinks if not each.compared and each.input == PAYLOAD)
+
+    # Services
+
+    def of_service(self, service: Service) -> "Pipeline":
+        """Return the pipeline of a service. Its workers and the partitions of its sources keep their numbers."""
+        stages = tuple(each for each in self.stages if each.name in service.stages)
+        numbers = {each.name: nth for nth, each in enumerate(stages)}
+        scheduled = [self.stages[each].name for each in self.schedule]
+        read = {name for each in stages for name in each.reads} if service.claim.records_progress else ()
+        return replace(
+            self,
+            sources=tuple(replace(each, tracked=each.tracked and each.name in read) for each in self.sources),
+            sinks=tuple(each for each in self.sinks if each.name in service.sinks),
+            stages=stages,
+            schedule=tuple(numbers.get(name, 0) for name in scheduled),
+            expectation=replace(self.expectation, outputs=service.outputs),
+            guarantee=service.guarantee,
+            claim=service.claim,
+            divided=(),
+            service_name=service.name,
+            workers=tuple(worker for worker, name in enumerate(scheduled) if name in numbers),
+            neighbours=tuple(each for each in self.stages if each.name not in numbers),
+        )
+
+    @cached_property
+    def parts(self) -> tuple["Pipeline", ...]:
+        """The pipelines of its services, or itself alone."""
+        return tuple(map(self.of_service, self.divided)) or (self,)
+
+    def of_stage(self, stage: Stage) -> "Pipeline":
+        """Return the first of `parts` that has a stage."""
+        return next(part for part in self.parts if any(each.name == stage.name for each in part.stages))
+
+    def of_worker(self, worker: int) -> "Pipeline":
+        """Return the first of `parts` that has a worker."""
+        return self.of_stage(self.stage_of(worker))
+
+    @property
+    def share_stages(self) -> tuple[Stage, ...]:
+        """The stages whose groups are share groups."""
+        return tuple(each for each in self.stages if each.share)
 
     # What can be judged
 

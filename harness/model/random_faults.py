@@ -130,7 +130,7 @@ def faults(scenario: Scenario, dice: random.Random) -> Iterator[FaultSpec]:
 
 def _of_period(scenario: Scenario, dice: random.Random, begins_s: float) -> Iterator[FaultSpec]:
     """Draw one set of faults, and yield those that the scenario can have."""
-    work, workload, drawable = scenario.workload, scenario.pipeline, _drawable()
+    work, workload, drawable = scenario.workload, scenario.pipeline, _drawable(scenario.pipeline)
     chance = Chance(
         scenario=scenario,
         dice=dice,
@@ -150,9 +150,14 @@ def _of_period(scenario: Scenario, dice: random.Random, begins_s: float) -> Iter
                 yield spec
 
 
-def _drawable() -> Mapping[str, Callable[[Chance], Mapping[str, Any] | None]]:
-    """Return the `draw` method of each fault that has one (`harness.context.fault.Drawn`), by the fault's name."""
-    draws = {name: getattr(registry.fault(name), "draw", None) for name in registry.names("fault")}
+def _drawable(pipeline: Pipeline) -> Mapping[str, Callable[[Chance], Mapping[str, Any] | None]]:
+    """Return the `draw` method of each fault that has one (`harness.context.fault.Drawn`), by the fault's name.
+
+    Those of share groups are left out for other pipelines, whose seeds so keep their plans.
+    """
+    kinds = {name: registry.fault(name) for name in registry.names("fault")}
+    fitting = (name for name, each in kinds.items() if pipeline.share_stages or not getattr(each, "of_shares", False))
+    draws = {name: getattr(kinds[name], "draw", None) for name in fitting}
     return {name: draw for name, draw in draws.items() if draw is not None}
 
 
@@ -171,5 +176,10 @@ def _roles(work: WorkloadSpec, workload: Pipeline) -> list[str]:
         "group-coordinator",
         *(f"transaction-coordinator:worker-{worker}" for worker in ids),
         *(f"leader:{topic.name}/{partition}" for topic in topics for partition in range(topic.partitions)),
+        *(
+            f"share-coordinator:{name}/{partition}"
+            for name in dict.fromkeys(name for stage in workload.share_stages for name in stage.reads)
+            for partition in range(workload.endpoints[name].partitions)
+        ),
         *(["database"] if work.database == POSTGRESQL else []),
     ]

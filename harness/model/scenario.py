@@ -70,6 +70,9 @@ FindingClass = Literal[
     "wrong-aggregate",
     "unprotected",
     "returned-key",
+    "accepted-redelivery",
+    "lock-overlap",
+    "state-regression",
 ]
 
 
@@ -192,6 +195,11 @@ class Scenario(Strict):
             workload = registry.workload(work.name)
             compiled = compiler.of_workload(workload, partitions=work.partitions, key=work.name, app=self.app)
         return topic_changes.with_room(compiled, self.faults)
+
+    @property
+    def records_requests(self) -> bool:
+        """Whether the requests of the workers are recorded: an application and a share group are judged by them."""
+        return self.collect.requests or self.app is not None or bool(self.pipeline.share_stages)
 
     @property
     def newest_release(self) -> str:

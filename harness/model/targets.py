@@ -15,12 +15,12 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.spec import TOPIC, FaultSpec, WorkloadSpec
 
 BROKER_ROLE = (
-    rf"broker-([1-3]|random)|(leader|follower-[12]):{TOPIC}/[0-9]{{1,3}}"
+    rf"broker-([1-3]|random)|(leader|follower-[12]|share-coordinator):{TOPIC}/[0-9]{{1,3}}"
     r"|transaction-coordinator:worker-[0-3]|group-coordinator"
 )
 NODE_ROLE = rf"{BROKER_ROLE}|controller-([1-3]|random)|controller-leader|database"
 _WORKER = re.compile(r"(?:.*:)?worker-(\d+)")
-_OF_PARTITION = re.compile(r"(?:leader|follower-[12]):(.+)/(\d+)")
+_OF_PARTITION = re.compile(r"(?:leader|follower-[12]|share-coordinator):(.+)/(\d+)")
 
 
 def wrong(fault: FaultSpec, work: WorkloadSpec, workload: Pipeline) -> str | None:
@@ -50,6 +50,8 @@ def _no_such(role: str, work: WorkloadSpec, workload: Pipeline) -> str | None:
         return f"{role}; allowed: worker-0 to worker-{work.workers - 1}"
     if place and place[1] not in (topics := (*workload.input_topics, *workload.topics)):
         return f"{role}; allowed topics: {', '.join(topics)}"
+    if place and role.startswith("share-coordinator") and place[1] not in workload.read_topics:
+        return f"{role}; allowed topics: {', '.join(dict.fromkeys(workload.read_topics))}"
     if place and int(place[2]) >= (count := workload.endpoints[place[1]].partitions):
         return f"{role}; allowed partitions: 0 to {count - 1}"
     return None

@@ -75,6 +75,7 @@ def problem(
         unfit |= {
             "an input whose offsets no group commits": pipeline.in_database
             or not next(each.tracked for each in pipeline.sources if each.name == does.topic),
+            "a share group": bool(pipeline.share_stages),
             "several stages": len(pipeline.stages) > 1,
             "a built-in workload that compacts its outputs": any(tombstones),
             "cluster.aged": aged,

@@ -12,6 +12,7 @@ from onceproof.harness.model.contract import Contract
 from onceproof.harness.model.selector import NO_OTHER_FIELDS
 
 CONTENT = "xxhash64(key, value)"
+Guarantee = Literal["exactly-once", "at-least-once", "at-most-once"]
 _TOPIC = re.compile("[a-z][a-z-]{0,79}")
 
 
@@ -91,11 +92,12 @@ class Claim:
     `position`        whether the offsets that the group commits are in the transaction of their outputs
                       (in-transaction), in any transaction, as those of an application with several steps
                       (transactional), or anywhere (group); or that it commits none, since it keeps its place in its
-                      input with the outputs in a database (database), or elsewhere (none)
+                      input with the outputs in a database (database), or elsewhere (none), or acknowledges each
+                      record to a share group (share-group)
     """
 
     transactional: bool = True
-    position: Literal["in-transaction", "transactional", "group", "database", "none"] = "in-transaction"
+    position: Literal["in-transaction", "transactional", "group", "database", "none", "share-group"] = "in-transaction"
 
     @property
     def records_progress(self) -> bool:
@@ -111,6 +113,11 @@ class Claim:
     def commits_by_consumer(self) -> bool:
         """Whether these offsets may be committed outside of any transaction."""
         return self.position == "group"
+
+    @property
+    def acknowledges(self) -> bool:
+        """Whether its progress is the acknowledgements of a share group."""
+        return self.position == "share-group"
 
     @property
     def commits_in_steps(self) -> bool:
@@ -173,6 +180,7 @@ class Declaration:
     `tables`              tables of a database that have the outputs, in place of topics
     `compacted`           the topics with `cleanup.policy=compact`. Only their outputs may be tombstones
     `contract`            what the outputs of an application are compared with; None for a workload with a name
+    `guarantee`           what onceproof's own workers promise with it
 
     In a chain, workers with even numbers read the input and write the intermediate topic, and workers with odd numbers
     read the intermediate topic. Its records are not compared, because they may be deleted below the committed offset;
@@ -193,6 +201,7 @@ class Declaration:
     contract: Contract | None = None
     tables: tuple[str, ...] = ()
     compacted: tuple[str, ...] = ()
+    guarantee: Guarantee = "exactly-once"
 
     def problem(self) -> str:
         """Return the first attribute that cannot be used, as `attribute: problem`; empty if there is none."""

@@ -21,6 +21,9 @@ Api = Literal[
     "LeaveGroup",
     "ConsumerGroupHeartbeat",
     "StreamsGroupHeartbeat",
+    "ShareGroupHeartbeat",
+    "ShareFetch",
+    "ShareAcknowledge",
 ]
 KEYS: Mapping[Api, int] = {
     "Produce": 0,
@@ -40,6 +43,9 @@ KEYS: Mapping[Api, int] = {
     "LeaveGroup": 13,
     "ConsumerGroupHeartbeat": 68,
     "StreamsGroupHeartbeat": 88,
+    "ShareGroupHeartbeat": 76,
+    "ShareFetch": 78,
+    "ShareAcknowledge": 79,
 }
 # With those that only `late-requests` takes, most of which nodes send to each other.
 AnyApi = Literal[
@@ -73,5 +79,6 @@ ALL_KEYS: Mapping[AnyApi, int] = {
 PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP, CREATE_TOPICS = 0, 1, 8, 9, 11, 14, 19
 INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, ADD_OFFSETS_TO_TXN, END_TXN, TXN_OFFSET_COMMIT = 22, 24, 25, 26, 28
 FIND_COORDINATOR, HEARTBEAT, LEAVE_GROUP, CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT = 10, 12, 13, 68, 88
+SHARE_GROUP_HEARTBEAT, SHARE_FETCH, SHARE_ACKNOWLEDGE = 76, 78, 79
 # The name of each API that the request proxy reports or acts on, by its key.
 NAMES: Mapping[int, str] = {**{key: name for name, key in KEYS.items()}, CREATE_TOPICS: "CreateTopics"}

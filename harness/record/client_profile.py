@@ -17,6 +17,7 @@ _NAMES_A_GROUP = (*memberships.JOINS, apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT
 _SESSION_SETTINGS = {
     apis.CONSUMER_GROUP_HEARTBEAT: "group.consumer.session.timeout.ms",
     apis.STREAMS_GROUP_HEARTBEAT: "group.streams.session.timeout.ms",
+    apis.SHARE_GROUP_HEARTBEAT: "group.share.session.timeout.ms",
 }
 
 
@@ -26,7 +27,8 @@ class ClientProfile:
 
     `session_setting` names the brokers' setting for a session that the clients do not choose. `commit_interval_s` is
     the time between two commits of one process. `sends_offsets` is whether a transaction has had offsets, and `groups`
-    has the groups that each worker has joined or committed offsets for.
+    has the groups that each worker has joined or committed offsets for; `last_groups` has those of its last
+    process that had any.
     """
 
     session_timeout_s: float = 0.0
@@ -36,6 +38,8 @@ class ClientProfile:
     commit_interval_s: float = 0.0
     sends_offsets: bool = False
     groups: dict[int, frozenset[str]] = field(default_factory=dict)
+    last_groups: dict[int, frozenset[str]] = field(default_factory=dict)
+    _restarted: set[int] = field(default_factory=set)
     _committed_at: dict[tuple[int, int], float] = field(default_factory=dict)
     _intervals_s: deque[float] = field(default_factory=lambda: deque(maxlen=_INTERVALS))
     _offsets_at: dict[tuple[int, int], float] = field(default_factory=dict)
@@ -51,6 +55,13 @@ class ClientProfile:
         self.sends_offsets |= api == apis.TXN_OFFSET_COMMIT
         if api in _NAMES_A_GROUP and body.get("groupId"):
             self.groups[worker] = self.groups.get(worker, frozenset()) | {body["groupId"]}
+            earlier = frozenset[str]() if worker in self._restarted else self.last_groups.get(worker, frozenset())
+            self.last_groups[worker] = earlier | {body["groupId"]}
+            self._restarted.discard(worker)
+
+    def on_start(self, worker: int) -> None:
+        """Note that a worker has a new process."""
+        self._restarted.add(worker)
 
     def on_commit(self, process: tuple[int, int], at: float) -> None:
         """Take the time at which a process, a worker and its incarnation, has committed."""

@@ -7,7 +7,14 @@ from onceproof.harness.record.refusals import error_codes, error_name
 from onceproof.harness.record.requests import Body
 
 # A client sends these in the background, whatever its application does.
-_BACKGROUND = (apis.FETCH, apis.FIND_COORDINATOR, apis.HEARTBEAT, apis.LEAVE_GROUP, *memberships.HEARTBEATS)
+_BACKGROUND = (
+    apis.FETCH,
+    apis.SHARE_FETCH,
+    apis.FIND_COORDINATOR,
+    apis.HEARTBEAT,
+    apis.LEAVE_GROUP,
+    *memberships.HEARTBEATS,
+)
 
 
 @dataclass(frozen=True)

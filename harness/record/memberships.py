@@ -4,6 +4,7 @@
     consumer    SyncGroup                 partitions (the classic protocol)
     consumer    ConsumerGroupHeartbeat    partitions (KIP-848)
     streams     StreamsGroupHeartbeat     tasks, each with a partition of its subtopology's source topics (KIP-1071)
+    share       ShareGroupHeartbeat       partitions, which several members may have at once (KIP-932)
     connect     SyncGroup                 tasks of connectors (KIP-415)
 
 A member of a group with another protocol is known, and its assignment is not read. A process may have any number of
@@ -16,13 +17,20 @@ import threading
 from dataclasses import dataclass, field
 
 from onceproof.harness.record import assignments
-from onceproof.harness.record.apis import CONSUMER_GROUP_HEARTBEAT, JOIN_GROUP, STREAMS_GROUP_HEARTBEAT, SYNC_GROUP
+from onceproof.harness.record.apis import (
+    CONSUMER_GROUP_HEARTBEAT,
+    JOIN_GROUP,
+    SHARE_GROUP_HEARTBEAT,
+    STREAMS_GROUP_HEARTBEAT,
+    SYNC_GROUP,
+)
 from onceproof.harness.record.requests import Body, Process
 
-HEARTBEATS = (CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT)  # these also join and assign
+HEARTBEATS = (CONSUMER_GROUP_HEARTBEAT, STREAMS_GROUP_HEARTBEAT, SHARE_GROUP_HEARTBEAT)  # these also join and assign
 JOINS = (JOIN_GROUP, *HEARTBEATS)
 APIS = (JOIN_GROUP, SYNC_GROUP, *HEARTBEATS)
-CONSUMER, STREAMS, CONNECT = "consumer", "streams", "connect"
+CONSUMER, STREAMS, CONNECT, SHARE = "consumer", "streams", "connect", "share"
+_PROTOCOLS = {STREAMS_GROUP_HEARTBEAT: STREAMS, SHARE_GROUP_HEARTBEAT: SHARE}
 Share = tuple[str, int]  # a topic and its partition, or a connector and its task
 
 
@@ -58,7 +66,7 @@ class Memberships:
                 return
             self.member_ids.setdefault(process[0], set()).add(body.get("memberId", ""))
             if api != SYNC_GROUP:
-                self.protocols[group] = STREAMS if api == STREAMS_GROUP_HEARTBEAT else CONSUMER
+                self.protocols[group] = _PROTOCOLS.get(api, CONSUMER)
             for each in (body.get("topology") or {}).get("subtopologies", ()):
                 repartitioned = [topic["name"] for topic in each.get("repartitionSourceTopics", ())]
                 self._source_topics[group, each["subtopologyId"]] = [*each.get("sourceTopics", ()), *repartitioned]
@@ -77,7 +85,9 @@ class Memberships:
             shares = self._assigned(member, api, response)
             if shares is None:
                 return False
-            for other in (each for each in self._members.values() if each.group == group):
+            for other in (
+                each for each in self._members.values() if each.group == group and api != SHARE_GROUP_HEARTBEAT
+            ):
                 other.shares -= shares
             member.shares = shares
             self._members[key] = member
@@ -96,10 +106,10 @@ class Memberships:
             }
         protocol = self.protocols.get(member.group, CONSUMER)
         assignment = response.get("assignment")
-        if assignment is None or protocol not in (CONSUMER, CONNECT):
+        if assignment is None or protocol not in (CONSUMER, CONNECT, SHARE):
             return None
         try:
-            if protocol == CONSUMER:
+            if protocol != CONNECT:
                 given = assignments.assigned(assignment) if assignment else {}
                 return {(topic, partition) for topic, partitions in given.items() for partition in partitions}
             change = assignments.of_connect(assignment)

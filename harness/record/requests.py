@@ -60,6 +60,7 @@ class Request:
     response: Body
     dropped: bool = False
     version: int = 0
+    connection: int = 0
 
     @property
     def worker(self) -> int:
@@ -169,6 +170,7 @@ def stream(
             link=row["link"],
             api=row["api"],
             version=row["version"],
+            connection=row["connection"],
             body=json.loads(row["request"]),
             response=json.loads(row["response"] or "{}"),
             dropped=(row["link"], row["connection"], row["correlation"]) in dropped,

@@ -1,7 +1,7 @@
 """The state of a cluster when a run's tables were read from it: the file tables/collect.json."""
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Annotated, Any
@@ -101,6 +101,7 @@ class Snapshot:
 
     `partitions`         those of the run's topics
     `positions`          the progress in each partition that one offset describes, and `ranges` that in the others
+    `services`           the progress of each service, if there are several; the two before are then of the first one
     `internal`           those of __consumer_offsets and __transaction_state that were read; None if no log was
     `compacted`          those in the table `at_rest`; None unless the cluster has aged
     `open_transactions`  None if the system does not report them
@@ -120,6 +121,7 @@ class Snapshot:
     compacted: Sequence[PartitionSnapshot] | None = None
     migrated_from: int | None = None
     ranges: Sequence[ProgressRange] | None = None
+    services: Mapping[str, Sequence[ProgressRange]] | None = None
 
     def of_internal(self, topic: str) -> list[InternalSnapshot]:
         """Return the partitions of an internal topic that were read."""

@@ -141,6 +141,14 @@ COMMITS = _table(
     "topic string, log int, offset bigint, partition int, position bigint, worker int, incarnation int, "
     "transaction bigint, committed_ms bigint, producer_id bigint, producer_epoch smallint, transactional boolean, "
     "marker bigint, fate string",
+    added="group_id string",
+)
+# The records of `__share_group_state` about the share groups of the run (`share_states.py`), with a row for each of
+# their batches, or one without `first`.
+SHARE_STATES = _table(
+    "share_states",
+    "group_id string, topic string, partition int, log int, offset bigint, timestamp_ms bigint, state_epoch int, "
+    "leader_epoch int, start_offset bigint, first bigint, last bigint, state int, deliveries int",
 )
 # The records of `__transaction_state` about the transactional ids of the run, in the order of their partition, which is
 # `log`. `state` is as Kafka spells it (PrepareCommit, …) or "Tombstone"; `partitions` are the "topic/partition" of the

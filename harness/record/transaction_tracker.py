@@ -20,23 +20,26 @@ on from the phase at which the first one waits. If it is never answered, the out
 what a worker polled: a transaction's inputs begin where the previous one of the same process ended.
 
 Without transactions, progress is told as a transaction that begins and is committed at once. It is an OffsetCommit that
-moved an offset; without those, a Produce that was acknowledged; without these, a Fetch from a later offset.
+moved an offset; without those, a Produce that was acknowledged; without these, a Fetch from a later offset. In a
+share group it is an acknowledgement that a broker has confirmed.
 """
 
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from onceproof.harness.base.spilled import SpilledDict
-from onceproof.harness.record import apis, memberships, undecodable
+from onceproof.harness.record import apis, memberships, share_requests, undecodable
 from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.last_requests import LastRequests
 from onceproof.harness.record.refusals import NOT_APPENDED, refusals
 from onceproof.harness.record.requests import Body, Call, partition_entries, produce_results, transactional_id_of
+from onceproof.harness.record.share_locks import ShareLocks
 from onceproof.harness.record.transaction_state import Owner, TrackedProcess, TrackedTransaction, batch_key
 from onceproof.harness.record.transactions import Transactions, aborts_previous, outcome
 
 Emit = Callable[[int, dict[str, Any]], None]
 Read = Callable[[int], str | Mapping[str, int]]
+Ways = Callable[[int], tuple[bool, bool, bool]]
 
 
 class TransactionTracker:
@@ -44,7 +47,8 @@ class TransactionTracker:
 
     `read` maps a worker to the topic that it reads, or to several, each with the partition index of its partition 0.
     `transactional`, `commits` and `produces` say whether the workers use transactions, commit offsets and write to
-    topics. Requests and responses are taken in the order of their times.
+    topics; `ways` says these three of each worker, if they differ. Requests and responses are taken in the order of
+    their times.
 
     `batches` maps each place of a batch that was sent (producer id, epoch, topic, partition, base sequence) to the CRCs
     that were sent there, each with the transaction (worker, incarnation, number) that sent it first: a client gives a
@@ -56,12 +60,18 @@ class TransactionTracker:
     """
 
     def __init__(
-        self, *, read: Read, emit: Emit, transactional: bool = True, commits: bool = True, produces: bool = True
+        self,
+        *,
+        read: Read,
+        emit: Emit,
+        transactional: bool = True,
+        commits: bool = True,
+        produces: bool = True,
+        ways: Ways | None = None,
     ) -> None:
         self._read, self._emit = read, emit
-        self._progress = (
-            None if transactional else apis.OFFSET_COMMIT if commits else apis.PRODUCE if produces else apis.FETCH
-        )
+        self._ways = ways or (lambda _: (transactional, commits, produces))
+        self.locks = ShareLocks()
         self.profile, self.memberships, self.last_requests = ClientProfile(), memberships.Memberships(), LastRequests()
         self.members = self.memberships.member_ids
         self.batches = SpilledDict[tuple[Any, ...], dict[int | None, Owner]]()
@@ -81,6 +91,7 @@ class TransactionTracker:
     def started(self, worker: int, incarnation: int) -> None:
         """Note that a process of a worker was started: connections that are opened from now on are its own."""
         self._latest[worker] = self._all[worker, incarnation] = TrackedProcess(worker, incarnation)
+        self.profile.on_start(worker)
         self._at_phase.discard(worker)
 
     def ended(self, worker: int, incarnation: int, at: float) -> None:
@@ -145,9 +156,9 @@ class TransactionTracker:
             self.profile.on_offset_commit(process.key, at)
         if api in memberships.APIS:
             self.memberships.on_request(process.key, api, body)
-        elif api == self._progress == apis.FETCH:
+        elif api == self._progress(process) == apis.FETCH:
             self._on_fetch(process, body, at)
-        elif api == self._progress == apis.PRODUCE and body.get("acks") == 0:
+        elif api == self._progress(process) == apis.PRODUCE and body.get("acks") == 0:
             self._at_once(process, {}, at)
         if name := transactional_id_of(body):
             self.all_transactional_ids.add(name)
@@ -182,9 +193,13 @@ class TransactionTracker:
             for gone in (each for each in self._all.values() if each.ended):
                 if left := gone.open.pop(transactional_id_of(body), None):
                     self._abandon(left, at)
-        elif api == self._progress == apis.OFFSET_COMMIT:
+        elif api in share_requests.APIS:
+            if api == apis.SHARE_FETCH:
+                self.locks.on_fetch(body, response, at)
+            self._on_acknowledgements(process, api, body, response, at)
+        elif api == self._progress(process) == apis.OFFSET_COMMIT:
             self._on_offset_commit(process, body, response, at)
-        elif api == self._progress == apis.PRODUCE:
+        elif api == self._progress(process) == apis.PRODUCE:
             if any(not each["errorCode"] for each in produce_results(response).values()):
                 self._at_once(process, {}, at)
         elif transaction is not None:
@@ -193,6 +208,11 @@ class TransactionTracker:
     def partition_index(self, topic: str, partition: int) -> int:
         """Return the partition index by which `positions` knows a partition."""
         return self._first_indexes.get(topic, 0) + partition
+
+    def _progress(self, process: TrackedProcess) -> int | None:
+        """Return the API whose requests show the progress of a process; None if its transactions do."""
+        transactional, commits, produces = self._ways(process.worker)
+        return None if transactional else apis.OFFSET_COMMIT if commits else apis.PRODUCE if produces else apis.FETCH
 
     def _begin(self, process: TrackedProcess, transaction: TrackedTransaction) -> None:
         """Begin a transaction. The outcome of the previous one of its id is unknown if no response has told it."""
@@ -282,6 +302,20 @@ class TransactionTracker:
         moved = any(process.read_to.get(partition, 0) != position for partition, position in positions.items())
         if moved and answers and not any(each["errorCode"] for _, each in answers):
             self._at_once(process, positions, at)
+
+    def _on_acknowledgements(self, process: TrackedProcess, api: int, body: Body, response: Body, at: float) -> None:
+        """What ends an input is progress. Its range is that from the first to the last such input of a partition."""
+        read, confirmed = self._topics(process.worker), share_requests.confirmed(api, response)
+        firsts, positions = dict[int, int](), dict[int, int]()
+        for (topic, partition), first, last, kind in share_requests.acknowledgements(body):
+            ends = kind in (share_requests.ACCEPT, share_requests.REJECT)
+            if ends and topic in read and (topic, partition) in confirmed:
+                firsts.setdefault(read[topic] + partition, first)
+                positions[read[topic] + partition] = last + 1
+        if positions and self._progress(process) is not None:
+            process.read_to |= firsts
+            self._at_once(process, positions, at)
+            self.profile.on_offset_commit(process.key, at)
 
     def _on_fetch(self, process: TrackedProcess, body: Body, at: float) -> None:
         offsets = {index: each["fetchOffset"] for index, each in self._inputs(process.worker, body)}

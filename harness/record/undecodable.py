@@ -20,6 +20,16 @@ from onceproof.harness.record.tables import REQUESTS, parts
 KEY = "unreadable"
 _OFFSETS = ("topics.name|topicId", "topics.partitions.partitionIndex", "topics.partitions.committedOffset")
 _ERRORS = ("topics.name|topicId", "topics.partitions.partitionIndex", "topics.partitions.errorCode")
+_ACKNOWLEDGEMENTS = (
+    *("groupId", "memberId", "shareSessionEpoch", "topics.topicId", "topics.partitions.partitionIndex"),
+    *(f"topics.partitions.acknowledgementBatches.{name}" for name in ("firstOffset", "lastOffset", "acknowledgeTypes")),
+)
+_SHARE_ERRORS = (
+    "errorCode",
+    "responses.topicId",
+    "responses.partitions.partitionIndex",
+    "responses.partitions.errorCode",
+)
 # The fields that are read, by API. A dot leads into each entry of a list, and | separates the names of versions.
 _FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
     ("Produce", "request"): ("transactionalId", "acks"),
@@ -43,6 +53,17 @@ _FIELDS: Mapping[tuple[str, str], tuple[str, ...]] = {
     ("ConsumerGroupHeartbeat", "response"): ("errorCode", "assignment"),
     ("StreamsGroupHeartbeat", "request"): ("memberId", "topology"),
     ("StreamsGroupHeartbeat", "response"): ("errorCode", "activeTasks"),
+    ("ShareGroupHeartbeat", "request"): ("memberId",),
+    ("ShareGroupHeartbeat", "response"): ("errorCode", "assignment"),
+    ("ShareFetch", "request"): _ACKNOWLEDGEMENTS,
+    ("ShareFetch", "response"): (
+        *_SHARE_ERRORS,
+        "acquisitionLockTimeoutMs",
+        "responses.partitions.acknowledgeErrorCode",
+        *(f"responses.partitions.acquiredRecords.{name}" for name in ("firstOffset", "lastOffset", "deliveryCount")),
+    ),
+    ("ShareAcknowledge", "request"): _ACKNOWLEDGEMENTS,
+    ("ShareAcknowledge", "response"): _SHARE_ERRORS,
 }
 _LINTS_ONLY = ("Fetch", "JoinGroup", "CreateTopics", "FindCoordinator", "Heartbeat", "LeaveGroup")
 

@@ -128,6 +128,21 @@ ANOMALIES: Mapping[str, Anomaly] = {
         resembles="the class phantom, where a record was never written at all",
         try_next="Find out how long that replica was out of the ISR, and compare it with delete.retention.ms.",
     ),
+    "accepted-redelivery": Anomaly(
+        right="A record whose accept or reject a broker has confirmed is never delivered again.",
+        resembles="the class duplicate, where the first delivery may have ended without a confirmed accept",
+        try_next="Look at the moves of the partition's leader and of its share coordinator between the two.",
+    ),
+    "lock-overlap": Anomaly(
+        right="A record has one holder while its lock lasts.",
+        resembles="the class accepted-redelivery, where the first holder had ended the record",
+        try_next="Compare the records of both ShareFetch responses with the state that the leader had read.",
+    ),
+    "state-regression": Anomaly(
+        right="Within a state epoch, a stored start offset only rises, and a confirmed end stays.",
+        resembles="the class accepted-redelivery, to which it leads when another leader reads that state",
+        try_next="Compare the record of __share_group_state with those before it, and with the log start at that time.",
+    ),
     "wrong-aggregate": Anomaly(
         right="Each total is the one before it of its key, plus its own input's amount.",
         resembles="the class corrupted, where an output depends on its own input only",
@@ -181,6 +196,24 @@ FIXES: Mapping[str, str] = {
     "batch-record-expired": "Let no snapshot expire that is the last of a writer which may still restart.",
     "object-name-reused": "Name an object by its partition and first offset, or write it with If-None-Match.",
     "zombie-overwrite": "Give an object of one name the same content in every attempt, or write it with If-None-Match.",
+    "services-in-one-group": "Give each service a group.id of its own.",
+    "position-left-behind": "Keep the group id and the checkpoint location, or give the new group the old one's "
+    "offsets while neither has members.",
+    "state-left-behind": "Name every store and repartition (Materialized.as, Grouped.as), so that a changed topology "
+    "keeps its topics. Keep the generated names when you first do so.",
+    "dropped-as-late": "Make the grace longer than the longest outage of an instance, or do not repartition before the "
+    "window.",
+    "accepted-after-failed-write": "Acknowledge explicitly: accept a record when its writes have succeeded, and "
+    "release it otherwise. In implicit mode, the next poll or commit accepts the whole batch.",
+    "accepted-ahead-of-outputs": "Wait for the writes of a batch before its accept, and in implicit mode before the "
+    "next poll.",
+    "accepted-without-output": "Acknowledge each record by itself, and accept only those that were processed.",
+    "archived-without-output": "Write a record to a dead-letter topic before its reject or its last delivery, and wait "
+    "before releasing records while an output is down.",
+    "share-reset-to-latest": "Set share.auto.offset.reset = earliest on the group; app.group_config does so in a run.",
+    "share-read-uncommitted": "Set share.isolation.level = read_committed on the group; app.group_config does so in a "
+    "run.",
+    "redelivered": "A share group delivers at least once. Make the write idempotent, or declare at-least-once.",
     "read-uncommitted": "Set isolation.level = read_committed.",
     "reset-to-latest": "Set auto.offset.reset = earliest.",
     "cursor-skips-late-rows": "Delete or mark each row that was sent, or read the database's log of changes.",

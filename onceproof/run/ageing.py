@@ -21,6 +21,7 @@ from onceproof.harness.cluster.described import Partition, Transaction
 from onceproof.harness.cluster.segment_archive import SegmentArchive
 from onceproof.harness.context import aged_topics
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.settled import committed
 from onceproof.harness.model import ageing
 from onceproof.harness.record import checkpoint_file
 from onceproof.harness.record.events import Aged, AgeingAwaited, HarnessFailed
@@ -150,8 +151,7 @@ class Ageing:
         admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
         for name in aged_topics.cut(self._context.plan, pipeline):
             places = pipeline.partitions(name)
-            committed = [admin.group_offsets(stage.group) for stage in pipeline.stages if name in stage.reads]
-            read = {each: min(offsets.get(each, (0, ""))[0] for offsets in committed) for each in places}
+            read = dict.fromkeys(places, 0) | committed(self._context, [pipeline.location(name)])
             below = {each: max((at for at in self._bases(each) if at <= read[each]), default=0) for each in places}
             if due := {each: at for each, at in below.items() if at > self._cut.get(each, 0)}:
                 self.link()

@@ -60,6 +60,11 @@ def wait(context: FaultContext, folder: Path, master: str) -> None:
 @coded("outputs-not-at-rest")
 def _wait(context: FaultContext, folder: Path, master: str, deadline_s: Seconds) -> None:
     done, abort = context.plan.scenario.done, context.workers.failures.check
+    pipeline = context.names.pipeline
+    if done.by != "group" and (pipeline.share_stages or any(each.claim.records_progress for each in pipeline.divided)):
+        groups = _Lag(context, folder, master)  # an earlier input may be delivered again after the last one
+        with coded("lag", groups.partitions):
+            until_none("lag 0", groups.remaining, deadline_s=deadline_s, abort=abort)
     if done.by == "sentinel":
         what = "an output of the last input of each partition on every topic"
         with coded("last-outputs-missing"):
@@ -118,10 +123,10 @@ class _Lag:
         tracker, pipeline, group = context.workers.tracker, context.names.pipeline, context.names.group
         if tracker is None or not self._lags or tracker.open_transactions() or tracker.last_requests.rebalancing:
             return
-        rested_s = time.monotonic() - self._since
+        rested_s = time.monotonic() - self._since - tracker.locks.lock_s
         if rested_s < max(_RESTS_S, 3 * tracker.profile.usual_interval_s):
             return
-        every = pipeline.partitions(*(name for stage in pipeline.stages for name in stage.reads))
+        every = pipeline.partitions(*(name for stage in pipeline.stages if not stage.share for name in stage.reads))
         if len(every) > 1 and self._lags == dict.fromkeys(every, 1):
             raise NotCommitted(
                 f"every committed offset is one too low: group {group} stays 1 record behind on each of "

@@ -11,12 +11,14 @@ answering.
 import threading
 import time
 
+from onceproof.harness.base.errors import HarnessError, UndecodableRecord
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import PartitionState
+from onceproof.harness.context import groups
 from onceproof.harness.context.context import FaultContext
-from onceproof.harness.context.settled import own_internal_topics
+from onceproof.harness.context.settled import committed, own_internal_topics
 from onceproof.harness.record.events import (
     ClusterSample,
     Died,
@@ -62,11 +64,15 @@ class Monitor:
         before, since = 0, time.monotonic()
         while not self._stopped.wait(_EVERY_S):
             self._context.visible.look()
+            groups.learn(self._context, names=False)
             try:
                 sample = self._sample()
                 self._tell_of_replicas()
             except AdminError:
                 continue
+            except UndecodableRecord as error:
+                self._context.workers.failures.end(HarnessError(str(error)))
+                return
             now = time.monotonic()
             rate = max(0, sample.committed - before) / (now - since)
             before, since = sample.committed, now
@@ -88,7 +94,7 @@ class Monitor:
         behind = {at: max(0, end - stable.get(at, end)) for at, end in ends.items()}
         return ClusterSample(
             input_end=sum(admin.offsets(inputs, "latest", "read_uncommitted").values()),
-            committed=sum(offset for at, (offset, _) in admin.group_offsets(names.group).items() if at in inputs),
+            committed=sum(committed(self._context, {topic for topic, _ in inputs}, to_end=False).values()),
             output_hw=sum(ends.values()),
             output_lso=sum(stable.values()),
             behind={f"{roles[topic]}/{partition}": lag for (topic, partition), lag in behind.items() if lag},

@@ -1,6 +1,7 @@
 """Bring a run to rest; only then may a missing record be called lost.
 
-    1. Every input is processed: below the group's committed offset (lag 0), or as the scenario says (`done`).
+    1. Every input is processed: below the group's committed offset (lag 0), or as the scenario says (`done`). Then
+       event time is advanced, if windows may wait for that (`event_time`).
     2. The workers are stopped and their proxied connections are closed, so that no late request can arrive.
     3. No transaction of this run is open at its coordinator, and LSO = HW on every judged partition and on the group's
        partition of __consumer_offsets. The deadline is max(transaction.timeout.ms) plus the clean-up interval, counted
@@ -16,6 +17,7 @@ stall: it is recorded as such, for `hung-transaction`.
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import coded, until, until_none
@@ -23,10 +25,11 @@ from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Partition
+from onceproof.harness.context import groups
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import await_in_sync, lags, lso_behind, transactions
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
-from onceproof.run import done, rest
+from onceproof.run import done, event_time, rest
 
 _ABORTED_S = 20.0
 _ISR_DEADLINE_S = 60.0
@@ -38,7 +41,8 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     Raises the failure of the workers if there is one, and an error of the harness itself; a step that misses its
     deadline does not raise. An application that has `crashed` is not waited for.
     """
-    _finish(context, (lambda: None) if crashed else lambda: done.wait(context, folder, master))
+    _finish(context, (lambda: None) if crashed else partial(_await_done, context, folder, master))
+    groups.describe_share_groups(context)
     alive_until = time.monotonic()
     workers, brokers = context.plan.scenario.workload.workers, context.cluster.brokers
     context.cluster.proxies.close_connections(topology.all_worker_links(workers, brokers))
@@ -62,6 +66,12 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     context.workers.processes.stop_observers(_empty_topics(context))
     stays = [Behind(topic=t, partition=p, lso=lso, hw=hw) for (t, p), (lso, hw) in behind.items()]
     context.note(Quiesced(lso_behind=stays))
+
+
+def _await_done(context: FaultContext, folder: Path, master: str) -> None:
+    done.wait(context, folder, master)
+    if event_time.advance(context):
+        done.wait(context, folder, master)
 
 
 def _finish(context: FaultContext, wait: Callable[[], None]) -> None:

@@ -2,8 +2,8 @@
 
 import json
 import re
+import time
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -13,7 +13,7 @@ from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.listening import refusal
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin import Admin, AdminError
-from onceproof.harness.context import aged_topics
+from onceproof.harness.context import aged_topics, groups
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
@@ -34,6 +34,7 @@ _COMPACTION_HELD_OFF = {"min.compaction.lag.ms": str(2**62)}
 _AS_SENT = {"compression.type": "producer"}  # whatever the default of an existing cluster is
 DEADLINE_S = 60.0
 _REPLICAS = 3
+_SHARE_START_S = 2.0
 _REFUSALS = ("InvalidConfiguration", "InvalidTopic", "TopicAuthorization", "TopicExists", "PolicyViolation")
 
 
@@ -104,8 +105,8 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
 def _protect_others(context: FaultContext, shared: protocols.Shared) -> None:
     """Keep the run from changing what exists on the cluster. Raises WorkloadError when one of its groups does."""
     names = context.names
-    groups = [*names.groups, *map(names.observer_group, names.pipeline.topics)]
-    context.created.begin(context.cluster.patient_admin, groups, shared.creations)
+    used = [*names.groups, *map(names.observer_group, names.pipeline.topics)]
+    context.created.begin(context.cluster.patient_admin, used, shared.creations)
     shared.guard(lambda says: context.workers.failures.end(WorkloadError(says)))
     if group := next(filter(context.created.group_existed, names.groups), None):
         raise WorkloadError(f"the group {group} exists, and a run uses only groups that it has created")
@@ -164,11 +165,24 @@ def _unassigned(context: FaultContext, stage: Stage) -> str:
     wanted, workers = set(pipeline.partitions(*stage.reads)), context.workers.incarnations.of_stage(stage)
     if context.plan.scenario.app is not None and all(_ended_after_assignment(context, each) for each in workers):
         return ""
-    if missing := wanted.difference(*held.values()):
+    rivals = [each for each in pipeline.stages if each.name != stage.name and _same_group(context, each, stage)]
+    taken = (each for it in rivals for each in context.workers.assignments(it).values())
+    if missing := wanted.difference(*held.values(), *taken):
         return f"{len(missing)} of the {len(wanted)} partitions of {', '.join(stage.reads)} are assigned to no worker"
+    if rivals:
+        return "" if held else f"no worker of {stage.name} has joined its group"
     working = sum(map(bool, held.values()))
     enough = min(len(workers), max((pipeline.endpoints[name].partitions for name in stage.reads), default=0))
     return "" if working >= enough else f"{working} of {len(workers)} workers have partitions"
+
+
+def _same_group(context: FaultContext, *stages: Stage) -> bool:
+    """Return whether the instances of stages have joined one group, whose partitions they then divide."""
+    tracker, of_stage = context.workers.tracker, context.workers.incarnations.of_stage
+    used = tracker.profile.groups if tracker else {}
+    return bool(
+        set.intersection(*({it for worker in of_stage(each) for it in used.get(worker, ())} for each in stages))
+    )
 
 
 def _ended_after_assignment(context: FaultContext, worker: int) -> bool:
@@ -178,21 +192,32 @@ def _ended_after_assignment(context: FaultContext, worker: int) -> bool:
 
 
 def learn_groups(context: FaultContext, folder: Path) -> None:
-    """Take the group of each stage from its instances' requests, if they all use one other than the described."""
-    tracker, names = context.workers.tracker, context.names
-    if tracker is None or not names.pipeline.claim.records_progress:
+    """Take the groups of the stages from the requests (`groups.learn`), and write the pipeline with them."""
+    groups.learn(context)
+    pipeline_file.write(context.names.pipeline, folder)
+
+
+def await_share_groups(context: FaultContext) -> None:
+    """Wait until each share group that begins at the end of a partition has found that. Raises WorkloadError.
+
+    A leader looks for it at the first ShareFetch, and no response says when it has.
+    """
+    tracker, pipeline = context.workers.tracker, context.names.pipeline
+    late = {each.group for each in groups.describe_share_groups(context) if each.offset_reset != "earliest"}
+    wanted = {(it.group, each) for it in pipeline.stages if it.group in late for each in pipeline.partitions(*it.reads)}
+    if tracker is None or not wanted:
         return
-    stages = []
-    for stage in names.pipeline.stages:
-        used = {
-            group
-            for worker in context.workers.incarnations.of_stage(stage)
-            for group in tracker.profile.groups.get(worker, ())
-        }
-        stages.append(replace(stage, group=used.pop()) if len(used) == 1 else stage)
-    if tuple(stages) != names.pipeline.stages and len({each.group for each in stages}) == len(stages):
-        names.pipeline = replace(names.pipeline, stages=tuple(stages))
-        pipeline_file.write(names.pipeline, folder)
+
+    def remaining() -> str:
+        since, now = tracker.locks.fetched_since, time.monotonic()
+        left = sum(now - since.get(each, now) < _SHARE_START_S for each in wanted)
+        return f"{left} of {len(wanted)} partitions are not fetched yet" if left else ""
+
+    try:
+        what, deadline_s = "the share group to fetch every partition", partial(_start_deadline_s, context)
+        until_none(what, remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
+    except DeadlineError as error:
+        raise _not_ready(context, error) from None
 
 
 def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:

@@ -27,7 +27,7 @@ from onceproof.harness.cluster import pool, protocols, topology
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
-from onceproof.harness.context import databases, prepared_transactions, stores, subjects
+from onceproof.harness.context import databases, groups, prepared_transactions, stores, subjects
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.load_settings import Replay
@@ -45,7 +45,7 @@ from onceproof.harness.model.databases import address
 from onceproof.harness.model.names import names_of_run
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.record import manifest
-from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, PartitionsAdded, Sent
+from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Sent
 from onceproof.harness.record.history import History
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import failed, quiesce, ready, reference, wire
@@ -289,6 +289,7 @@ class Run:
         wire.start(self.context)
         self._ageing.prepare()
         ready.make_topics(self.context)
+        groups.configure(self.context)
         self.workers.processes.schema_registry = self._schema_registry()
         subjects.register(self.names.pipeline.endpoints.values(), self.workers.processes.schema_registry)
         self.workers.processes.preload(self.context.created)
@@ -297,6 +298,7 @@ class Run:
         self._monitor.start()
         ready.await_workers(self.context)
         ready.learn_groups(self.context, self.folder)
+        ready.await_share_groups(self.context)
         self.before_load()
         self.context.visible.begin()
         if self._faults:
@@ -368,7 +370,7 @@ class Run:
             self.history.append("harness", witnessed)
         self._ageing.stop()
         self._ageing.link()
-        if self.history.events().first(PartitionsAdded):
+        if self.names.pipeline != pipeline_file.read(self.folder):  # it has further partitions, or other groups
             pipeline_file.write(self.names.pipeline, self.folder)
         self.history.forget()  # it may take as much memory as all else of the harness
         self.cluster.collect_logs(self.folder / "cluster", since_s=self._started_wall)
@@ -465,6 +467,7 @@ class Run:
         has_database = "database" in self.cluster.system.capabilities
         steps: tuple[Callable[[], None], ...] = (
             self._servers.close,
+            self.context.share_log.close,
             self.context.created.drop_tables,
             self.cluster.take_wire_out,
             *([protocols.database(self.cluster).take_database_out] if has_database else []),

@@ -43,8 +43,9 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
         positions_table=context.names.table("positions"),
         schema_registry=context.workers.processes.schema_registry,
         tracker=tracker,
-        write_requests=write_requests if scenario.collect.requests or tracker else None,
+        write_requests=write_requests if scenario.records_requests else None,
         record_bytes=scenario.workload.record_bytes,
         named_inputs=bool(scenario.inputs),
         stores=context.stores,
+        share_log=context.share_log,
     )

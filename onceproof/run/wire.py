@@ -46,7 +46,7 @@ def start(context: FaultContext) -> None:
 def _reported_links(context: FaultContext) -> set[str]:
     """Return the links of the workers' lanes if the scenario wants their requests recorded, otherwise none."""
     scenario = context.plan.scenario
-    workers = scenario.workload.workers if scenario.collect.requests or scenario.app else 0
+    workers = scenario.workload.workers if scenario.records_requests else 0
     return set(topology.all_worker_links(workers))
 
 

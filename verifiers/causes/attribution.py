@@ -21,6 +21,7 @@ from onceproof.verifiers.causes import ahead, symptoms
 from onceproof.verifiers.causes.clients import Batch, Commit
 from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.mistakes import (
+    acknowledgement,
     batch_expired,
     batch_replayed,
     commit_ahead,
@@ -30,7 +31,9 @@ from onceproof.verifiers.causes.mistakes import (
     failed_send,
     failed_write,
     kept_buffer,
+    late_records,
     late_rows,
+    left_behind,
     name_reused,
     never_committed,
     no_rewind,
@@ -44,6 +47,7 @@ from onceproof.verifiers.causes.mistakes import (
     read_uncommitted,
     repeated_write,
     reset_to_latest,
+    shared_group,
     shared_transactional_id,
     spans_revocation,
     transaction_expired,
@@ -56,6 +60,11 @@ from onceproof.verifiers.evidence.facts import Facts
 
 # Where two fit, the one with the more specific evidence comes first.
 MISTAKES = (
+    shared_group.MISTAKE,
+    left_behind.POSITION,
+    left_behind.STATE,
+    late_records.MISTAKE,
+    *acknowledgement.MISTAKES,
     zombie_commit.OVERWRITE,
     name_reused.MISTAKE,
     batch_expired.MISTAKE,
@@ -121,7 +130,8 @@ class Attribution:
         if finding.cause is None and finding.cls == "aborted-read":
             cause = self._guarded(finding.cls, lambda run: _first(lambda m: m.aborted_read(run, finding)))
             return replace(finding, cause=cause)
-        if finding.cause is not None or finding.cls not in ("duplicate", "lost", *symptoms.BY_SAMPLE):
+        explainable = ("duplicate", "lost", "wrong-aggregate", *symptoms.BY_SAMPLE)
+        if finding.cause is not None or finding.cls not in explainable:
             return finding
         return replace(finding, cause=self._guarded(finding.cls, lambda run: _of_finding(run, finding)))
 
@@ -175,6 +185,12 @@ def _cause(mistake: Mistake, episode: Episode, extent: str = "") -> Cause:
 
 
 def _of_finding(run: Run, finding: Finding) -> Cause | None:
+    by_design = _first(lambda each: each.design(run, finding))
+    found = by_design or (None if finding.cls == "wrong-aggregate" else _of_symptoms(run, finding))
+    return found or _first(lambda each: each.otherwise(run, finding))
+
+
+def _of_symptoms(run: Run, finding: Finding) -> Cause | None:
     weighted, whole = _symptoms(run, finding)
     explained: dict[Mistake, list[_Explained]] = {}
     for symptom, weight in weighted:
@@ -229,7 +245,9 @@ def _episodes(run: Run, symptom: Symptom) -> Iterator[tuple[Mistake, Episode]]:
     if any(each and each.transaction and each.transaction.overruled for each in _requests(symptom)):
         return
     repeat = run.repeat_behind(symptom) if isinstance(symptom, Surplus) else None
-    for mistake in MISTAKES:
+    of_share_group = run.pipeline.claim.acknowledges and not repeat and not isinstance(symptom, Repeat)
+    # The other mistakes are about offset commits.
+    for mistake in (each for each in MISTAKES if not of_share_group or each in acknowledgement.MISTAKES):
         if isinstance(symptom, Repeat):
             episode = mistake.repeat(run, symptom)
         elif isinstance(symptom, Surplus) and repeat:

@@ -51,17 +51,23 @@ class Batch:
     error: int | None
     appended: bool = False
     answered: float | None = None
+    timestamp_ms: int = 0  # the highest of its records; 0 if it was not recorded
 
 
 @dataclass(eq=False, kw_only=True, slots=True)
 class Commit:
-    """An offset of an input partition that a process sent, in a transaction or by OffsetCommit."""
+    """An offset of an input partition that a process sent, in a transaction or by OffsetCommit.
+
+    In a share group it is an accept, of the inputs from `first` on that are below `offset`.
+    """
 
     process: Process
     transaction: ClientTransaction | None
     sent_at: float
     partition: int
     offset: int
+    group: str = ""
+    first: int = 0
 
     @property
     def at(self) -> float:
@@ -91,6 +97,7 @@ class Clients:
         self.other_without_offset: dict[tuple[str, str], list[float]] = {}
         self.first_fetch: dict[tuple[Process, int], tuple[float, int]] = {}
         self.uncommitted: list[Call] = []
+        self.fetched_topics: set[str] = set()
         self._transactions = transactions.Transactions(ClientTransaction)
         found = map(self._take, requests.stream(facts.folder, facts.events))
         self.transactions = list(dict.fromkeys(filter(None, found)))
@@ -102,6 +109,8 @@ class Clients:
         transaction = self._transactions.on_request(call, request.api, request.body)
         if transaction and not FENCED.isdisjoint(request.errors):
             self.fenced.setdefault(name, []).append(call)
+        if request.api == apis.FETCH:
+            self.fetched_topics.update(topic for (topic, _), _ in partition_entries(request.body))
         if request.api == apis.PRODUCE:
             self._produce(request, transaction)
         elif request.api in (apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT):
@@ -139,6 +148,7 @@ class Clients:
                 offset=result["baseOffset"] if result.get("errorCode") == 0 else None,
                 error=None if request.dropped else result.get("errorCode"),
                 answered=request.answered,
+                timestamp_ms=each.get("maxTimestamp", 0),
             )
             self.batches.append(batch)
             if transaction:
@@ -158,6 +168,7 @@ class Clients:
                         sent_at=request.at,
                         partition=partition,
                         offset=offset,
+                        group=request.group,
                     )
                 )
 

@@ -7,13 +7,18 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.dataset as ds
+from numpy.typing import NDArray
 
 from onceproof.harness.record import provenance, row_notes
+from onceproof.harness.record.share_requests import ACCEPT
 from onceproof.verifiers.causes.clients import Batch, Clients, ClientTransaction, Commit
+from onceproof.verifiers.evidence import share_ledger
 from onceproof.verifiers.evidence.facts import Facts
+from onceproof.verifiers.evidence.share_ledger import ShareLedger
 
 UNKNOWN = -1  # in the place of a batch's number
 
@@ -28,14 +33,20 @@ class Span(NamedTuple):
 class RequestEffects:
     """The logs of a run, beside its requests. It sets `appended` of their batches and `committed` of transactions.
 
-    `commits` has the offsets that took effect in each input partition, in the order in which they were sent.
+    `commits` has the offsets that took effect in each input partition, in the order in which they were sent. They
+    are those of the pipeline's groups: an instance may have further ones. `accepts` has those of a share group.
     """
 
     def __init__(self, facts: Facts, clients: Clients) -> None:
         self._facts, self._batches = facts, clients.batches
         self._ranges: dict[tuple[str, int], list[tuple[int, int, int]]] = {}  # first, last, number of the batch
         self._find_batches()
-        self.commits = self._effective(clients.commits)
+        groups = {each.group for each in facts.pipeline.stages}
+        self.commits = self._effective([each for each in clients.commits if each.group in groups] or clients.commits)
+        self.accepts, self._accepted_by = dict[int, list[Commit]](), dict[int, NDArray[np.int64]]()
+        for place, ledger in share_ledger.ledgers(facts).items():
+            if (index := facts.input_index(*place)) is not None:
+                self._take_accepts(index, ledger)
         self._advancing = {partition: list(_advancing(each)) for partition, each in self.commits.items()}
 
     def batch_at(self, topic: str, partition: int, offset: int) -> Batch | None:
@@ -48,6 +59,9 @@ class RequestEffects:
 
     def covering(self, partition: int, offset: int) -> tuple[Commit | None, Commit | None]:
         """Return the last commit below which an input was not, and the first one that went beyond the input."""
+        if partition in self.accepts:
+            nth = next(iter(self._accepted_by[partition][offset : offset + 1]), UNKNOWN)
+            return None, None if nth == UNKNOWN else self.accepts[partition][nth]
         commits = self._advancing.get(partition, [])
         index = bisect_right(commits, offset, key=lambda each: each.offset)
         return commits[index - 1] if index else None, commits[index] if index < len(commits) else None
@@ -90,6 +104,18 @@ class RequestEffects:
                 known = spans.get(key := (batch.transaction, row["partition"]), Span(first, last))
                 spans[key] = Span(min(known.first, first), max(known.last, last))
         return spans
+
+    def _take_accepts(self, index: int, ledger: ShareLedger) -> None:
+        """An accepted input belongs to its first accept that was confirmed, or else to its last one."""
+        sent = [each for each in ledger.answers if each.type == ACCEPT]
+        self.accepts[index] = [
+            Commit(process=it.process, transaction=None, sent_at=it.at, partition=index, offset=last + 1, first=first)
+            for it, first, last, _, _ in sent
+        ]
+        numbers = np.full(len(ledger.ends), UNKNOWN)
+        for nth in (*range(len(sent)), *(nth for nth in reversed(range(len(sent))) if sent[nth].confirmed)):
+            numbers[sent[nth].first : sent[nth].last + 1] = nth
+        self._accepted_by[index] = np.where(ledger.ends == share_ledger.ACCEPTED, numbers, UNKNOWN)
 
     def _number_at(self, topic: str, partition: int, offset: int) -> int:
         ranges = self._ranges.get((topic, partition), [])

@@ -27,7 +27,9 @@ def _nothing(*_: object) -> None:
 class Mistake:
     """A mistake of an application. Each function returns the episode that explains its symptom; None without evidence.
 
-    `rows` explains a surplus whose writes are not known, as in a table, and `aborted_read` a whole finding. `repeat`
+    `rows` explains a surplus whose writes are not known, as in a table, and `aborted_read` a whole finding of
+    that class. `design` explains a whole finding by how the pipeline is put together, before any symptom is looked
+    at, and `otherwise` one that no symptom explains. `repeat`
     explains two commits of a store with the same rows. `stall` explains why the application did not finish its inputs,
     and `crash` why it ended again and again.
     """
@@ -37,6 +39,8 @@ class Mistake:
     rows: Callable[[Run, Surplus], Episode | None] = _nothing
     repeat: Callable[[Run, Repeat], Episode | None] = _nothing
     aborted_read: Callable[[Run, Finding], Episode | None] = _nothing
+    design: Callable[[Run, Finding], Episode | None] = _nothing
+    otherwise: Callable[[Run, Finding], Episode | None] = _nothing
     gap: Callable[[Run, Gap], Episode | None] = _nothing
     misplaced: Callable[[Run, Misplaced], Episode | None] = _nothing
     stall: Callable[[Run], Episode | None] = _nothing

@@ -24,6 +24,7 @@ from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.record import provenance
 from onceproof.verifiers.causes.clients import Batch, Commit
 from onceproof.verifiers.causes.log import RequestEffects, rows
+from onceproof.verifiers.evidence import share_ledger
 from onceproof.verifiers.evidence.facts import Facts
 
 BY_SAMPLE = ("offset-divergence", "unprotected", "zombie-write")
@@ -158,8 +159,20 @@ def gaps(facts: Facts, log: RequestEffects) -> list[Gap]:
         for sink in map(pipeline.sink, pipeline.compared)
         if not sink.instead_of
         for gap in _gaps_of(facts, log, sink, inputs.combine_chunks(), seen)
-        if (gap.commit if pipeline.source_at(gap.partition)[0].tracked else gap.above < math.inf)
+        if _is_passed(facts, gap)
     ]
+
+
+def _is_passed(facts: Facts, gap: Gap) -> bool:
+    source, partition = facts.pipeline.source_at(gap.partition)
+    if (shared := share_ledger.ledgers(facts).get((source.location, partition))) is None:
+        return bool(gap.commit) if source.tracked else gap.above < math.inf
+    archived = (share_ledger.REJECTED, share_ledger.EXHAUSTED) if facts.pipeline.archived_lost else ()
+    return gap.first < len(shared.ends) and shared.ends[gap.first] in (
+        share_ledger.ACCEPTED,
+        share_ledger.SKIPPED,
+        *archived,
+    )
 
 
 def _gaps_of(facts: Facts, log: RequestEffects, sink: Sink, inputs: pa.Array, seen: set[int]) -> Iterator[Gap]:

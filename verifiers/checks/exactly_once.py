@@ -83,6 +83,7 @@ _SAYS = {
     "contradicts their payload",
 }
 _RECORDED = {"processed": "below the committed offset", "pending": "at or above the committed offset"}
+_ACKNOWLEDGED = {"processed": "that their share group has ended", "pending": "that its group may still deliver"}
 _INFERRED = {
     "processed": "before others of their partition that have an output",
     "pending": "behind all of their partition that have an output",
@@ -253,7 +254,8 @@ def _limits(tables: Tables) -> Iterator[Limit]:
     answered = {name for each in pipeline.sinks if each.compared for name in each.sources}
     for each in pipeline.sources:
         used = pipeline.expectation.reference or each.view.lower() in pipeline.expectation.model.lower()
-        if not (each.name in answered or each.preloaded or used):
+        of_others = bool(pipeline.service_name) and each.name not in pipeline.read_topics
+        if not (each.name in answered or each.preloaded or used or of_others):
             yield Limit(classes=every, says=f"no output has {each.name} in from_inputs, and no model reads it")
     if tables.plan.scenario.app is None:
         return
@@ -267,7 +269,8 @@ def _limits(tables: Tables) -> Iterator[Limit]:
 
 def _worded(tables: Tables, says: str) -> str:
     """Fill in the words for the inputs that are processed, and for those that are pending."""
-    return says.format(**_RECORDED if tables.pipeline.claim.records_progress else _INFERRED)
+    claim = tables.pipeline.claim
+    return says.format(**_ACKNOWLEDGED if claim.acknowledges else _RECORDED if claim.records_progress else _INFERRED)
 
 
 def _examined(tables: Tables, suspected: DataFrame) -> DataFrame:

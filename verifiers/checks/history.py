@@ -62,7 +62,7 @@ def _silent(tables: Tables) -> Iterator[str]:
     """Yield a line for each worker of the plan that never started, and for each that started and reported nothing."""
     started = {each.source for each in tables.events.of(Started)}
     told = {source for source, _ in tables.numbered}
-    for worker in range(tables.plan.scenario.workload.workers):
+    for worker in tables.pipeline.workers or range(tables.plan.scenario.workload.workers):
         source = f"worker-{worker}"
         if source not in started:
             yield f"{source} never started"

@@ -18,7 +18,8 @@ finding explains is left out, and so are all outputs of its key. By key, nothing
 where the input topic has records that the load did not send; the verdict is not valid then.
 
 By key, the model is compared for the inputs below the committed offset. If there are others when the run ends, or
-inputs whose offset is not known, it is not known what the outputs should be, and that is a reason (`unknown`).
+inputs whose offset is not known, it is not known what the outputs should be, and that is a reason (`unknown`). So
+are inputs that a share group has archived. A key without an output is no finding if its window may be open (`windows`).
 """
 
 from collections.abc import Iterator
@@ -42,21 +43,24 @@ from onceproof.verifiers.evidence import (
     reference_runs,
     steps,
     suspects,
+    windows,
 )
 from onceproof.verifiers.evidence.check import LOG, MODEL, Check, Judged
 from onceproof.verifiers.evidence.findings import Sample, finding, place, source, told
 from onceproof.verifiers.evidence.tables import PLACE, Tables
 from onceproof.verifiers.spark import values
-from onceproof.verifiers.spark.frames import rows
+from onceproof.verifiers.spark.frames import is_empty, rows
 
 CLAIM = "the outputs can be decoded, and are what the model gives for the inputs"
 _UNDECODABLE = "outputs are not in the format of their topic"
 _EACH = "outputs are none of those that the model gives for their input"
 _REPEATED = "inputs lack one of the outputs that the model gives for them, and have another one more than once"
 _BY_KEY = "outputs of a key are not what the model gives for it, or are missing"
+_DECLARE = "if the application emits windows when they close, say window = { size_s = …, grace_s = … } in [model]"
 _LEFT: tuple[tuple[ReasonKind, str, str], ...] = (
     ("stalled", "unprocessed-inputs", "is|are at or above the committed offset"),
     ("indeterminate", "inputs-without-offset", "has|have no known offset"),
+    ("indeterminate", "archived-inputs", "was|were rejected or exhausted"),
 )
 
 
@@ -71,6 +75,13 @@ def _judge(tables: Tables) -> Judged:
         return Judged(compared={}, findings=findings)
     holes = {topic for topic, _ in incomplete_partitions.incomplete(tables)} | set(tables.unreadable)
     groups = {each.name: tables.gathered(_groups(tables, each)) for each in _sinks(tables) if each.name not in holes}
+    for name, each in groups.items():
+        if (left_out := windows.missing(tables, tables.pipeline.sink(name), each)) is not None:
+            groups[name] = steps.join(each, left_out.open.unionAll(left_out.doubtful), "left_anti", on=["key"])
+            limits += _of_open_windows(tables, name, left_out.open.count())
+            reasons += _of_doubtful_windows(
+                tables, name, left_out.doubtful.count(), compared=not is_empty(groups[name])
+            )
     counted = {"keys": sum(each.select("key").distinct().count() for each in groups.values()), **counted}
     if groups:
         wrong = reduce(
@@ -79,6 +90,24 @@ def _judge(tables: Tables) -> Judged:
         order = ("topic", "key", "partition", "offset")
         findings += finding(tables, "wrong-aggregate", _BY_KEY, wrong, partial(_of_key, tables), order=order)
     return Judged(compared=counted, findings=findings, reasons=reasons + _left(tables), limits=limits)
+
+
+def _of_open_windows(tables: Tables, name: str, count: int) -> list[Limit]:
+    """Without `window`, only the inputs that have advanced event time are in open windows, and nobody misses these."""
+    says = counted(count, f"key|keys of {name} is|are of a window that was still open, and has|have no output")
+    return [Limit(says=says)] if count and tables.pipeline.expectation.window_ms else []
+
+
+def _of_doubtful_windows(tables: Tables, name: str, count: int, *, compared: bool) -> list[Reason]:
+    declared = tables.pipeline.expectation.window_ms
+    remedy = "a longer load, or timestamps of its own, let more windows close" if declared else _DECLARE
+    if count:
+        says = counted(
+            count, f"key|keys of {name} has|have no output, but its|their window may still be open; {remedy}"
+        )
+        return [Reason(kind="indeterminate", code="windows-may-be-open", says=says)]
+    says = f"no window of {name} has closed; {remedy}"
+    return [] if compared else [Reason(kind="vacuous", code="no-window-closed", says=says)]
 
 
 def _sinks(tables: Tables) -> list[Sink]:
@@ -132,7 +161,7 @@ def _groups(tables: Tables, sink: Sink) -> DataFrame:
         whose = suspects.fitting(tables) if tables.pipeline.guarantee == "exactly-once" else causes.standing(tables)
         if whose is not tables.outputs:  # speed
             outputs = outputs.join(whose.select(*PLACE), PLACE, "left_semi")
-    actual = steps.stepped(tables, sink, outputs)
+    actual = steps.stepped(tables, sink, windows.without_expiries(tables, sink, outputs))
     if reference is None:
         expected, actual = _of_model(tables, sink, actual)
     else:
@@ -251,7 +280,11 @@ def _left(tables: Tables) -> list[Reason]:
     placed = tables.with_progress(tables.expected_inputs)
     # In ledger mode, an input that was not acknowledged may be in the log.
     nowhere = "offset IS NULL" + (" AND least = 1" if tables.full else "")
-    counts = F.expr("count_if(progress = 'pending')"), F.expr(f"count_if({nowhere})")
+    counts = (
+        F.expr("count_if(progress = 'pending')"),
+        F.expr(f"count_if({nowhere})"),
+        F.expr("count_if(progress = 'rejected')"),
+    )
     [row] = rows(placed.agg(*counts))
     return [
         Reason(

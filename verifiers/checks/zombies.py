@@ -46,8 +46,9 @@ def _judge(tables: Tables) -> Judged:
 
 def _unassigned(tables: Tables) -> list[Reason]:
     """Return a reason if workers committed offsets of a partition that no worker was assigned, by the history."""
-    if tables.pipeline.wiring.assignment != "group":
-        return []
+    groups = {each.group for each in tables.pipeline.stages}
+    if tables.pipeline.wiring.assignment != "group" or any(each.group in groups for each in tables.pipeline.neighbours):
+        return []  # or another service has them
     owners = set(map(tuple, rows(tables.commits.select("partition", *zombie_writes.OWNER).distinct())))
     committed = {partition for partition, *_ in owners}
     told = {(partition, *owner) for partition, each in zombie_writes.assignments(tables).items() for _, owner in each}

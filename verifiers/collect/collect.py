@@ -14,6 +14,7 @@
     tables/states.parquet      the states of the run's transactional ids, in the order of the coordinators' logs
     tables/requests.parquet    the requests of the workers' clients (`harness/context/journal.py`); only if the scenario
                                asks for them
+    tables/share_states.parquet  the states of the run's share groups; only if it has any
     tables/calls.parquet       the calls of the outputs that are services; only if there are such outputs
     tables/store_history.parquet  the commits of the stores that keep a history; only if there are such outputs
     tables/uncommitted.parquet  the inputs that have rows in files which no commit of such a store names
@@ -98,12 +99,15 @@ def write_tables(
         if source.logs:
             executors.check_reads(spark, source.logs.folder)
     (folder / "tables").mkdir()
-    positions, ranges = snapshot.split(final_offsets.progress(pipeline, source))
+    progress = {each.service_name: final_offsets.progress(each, source) for each in pipeline.parts}
+    positions, ranges = snapshot.split(next(iter(progress.values())))
+    final_offsets.write_share_states(pipeline, source, folder)
     found = Snapshot(
         mode=mode,
         partitions=partitions,
         positions=positions,
         ranges=ranges,
+        services=progress if pipeline.divided else None,
         open_transactions=final_offsets.open_transactions(pipeline, source, places),
         moved=(),
         rows=RowCounts(outputs=0),

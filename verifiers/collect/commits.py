@@ -35,7 +35,7 @@ def read(
             for row in undecided.pop(record["producerId"], ()):
                 row |= {"marker": record["offset"], "fate": fate}
         elif _wanted(record, groups):
-            row = {**({} if groups is not None else {"group": record["key"]["group"]}), **_row(record, log)}
+            row = {"group" if groups is None else "group_id": record["key"]["group"], **_row(record, log)}
             waiting.append(row)
             if record["transactional"]:  # speed: no marker decides the others
                 undecided[record["producerId"]].append(row)

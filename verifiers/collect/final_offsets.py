@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 from functools import partial
+from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster import input_progress
@@ -9,6 +10,7 @@ from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import OPEN_STATES, Partition
 from onceproof.harness.cluster.input_progress.protocol import Reader
 from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.record import share_states
 from onceproof.harness.record.progress_ranges import ProgressRange
 from onceproof.harness.record.snapshot import OpenTransaction
 from onceproof.verifiers.collect.source import RunSource
@@ -17,7 +19,7 @@ _TOLD_DEADLINE_S = 20.0
 
 
 def progress(pipeline: Pipeline, source: RunSource) -> list[ProgressRange]:
-    """Return the progress that the stages have recorded on the topics that they read."""
+    """Return the progress that the stages have recorded as offsets on the topics that they read."""
     readers = (
         Reader(
             admin=source.admin,
@@ -28,8 +30,17 @@ def progress(pipeline: Pipeline, source: RunSource) -> list[ProgressRange]:
             table=source.positions_table,
         )
         for stage in pipeline.stages
+        if not stage.share
     )
     return [each for reader in readers for each in input_progress.of(pipeline.claim, reader).ranges()]
+
+
+def write_share_states(pipeline: Pipeline, source: RunSource, folder: Path) -> None:
+    """Write the states of the share groups, if there are any. Raises as `ShareLog.follow` does."""
+    read = {(it.group, each) for it in pipeline.share_stages for each in pipeline.partitions(*it.reads)}
+    if read:
+        source.share_log.follow(source.admin, source.connection, pipeline.on_cluster)
+        share_states.write((each for it in sorted(read) for each in source.share_log.of(*it)), folder)
 
 
 def open_transactions(

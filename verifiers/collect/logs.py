@@ -76,7 +76,9 @@ def prepare(
 
     @_once
     def commits_of() -> int:
-        groups = {stage.group: pipeline.reads(stage) for stage in pipeline.stages}
+        groups: dict[str, set[str]] = {}
+        for stage in pipeline.stages:
+            groups.setdefault(stage.group, set()).update(pipeline.reads(stage))
         rows = (
             row
             for each in offsets

@@ -8,6 +8,7 @@ from pathlib import Path
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin import Admin
+from onceproof.harness.cluster.input_progress.share_log import ShareLog
 from onceproof.harness.context.store import Opened
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.collect.segments import Replica
@@ -49,6 +50,7 @@ class RunSource:
     `named_inputs`     whether the scenario has `[inputs.NAME]` and not `[load]`, for messages
     `stored`           replicas whose segments are read in the place of their topics, which have lost records
     `stores`           each sink in its store, by name
+    `share_log`        what has been read of the states of share groups
     """
 
     admin: Admin
@@ -67,3 +69,4 @@ class RunSource:
     named_inputs: bool = False
     stored: Sequence[Replica] = ()
     stores: Mapping[str, Opened] = field(default_factory=dict)
+    share_log: ShareLog = field(default_factory=ShareLog)

@@ -61,6 +61,6 @@ def _bears(tables: Tables, cls: str, sample: Mapping[str, Any]) -> str:
     if cls == "hung-transaction":
         return f"{here} AND offset >= {sample['offset']}"
     header = sample.get("header", {})
-    if cls == "aborted-read" and header["worker"] is not None:
+    if cls == "aborted-read" and header.get("worker") is not None:
         return " AND ".join(f"{name} = {header[name]}" for name in ("worker", "incarnation", "transaction"))
     return ""

@@ -38,16 +38,26 @@ def query(pipeline: Pipeline, inputs: DataFrame, known: Schemas) -> DataFrame:
     )
 
 
-@cached
-def rows(tables: Tables) -> DataFrame:
-    """Return the rows of the model, with `topic`.
+def inputs(tables: Tables) -> DataFrame:
+    """Return the rows of the load that the model is given, with their partition index and offset.
 
-    If outputs are compared by key, the inputs are those that were processed: others are still to be processed.
+    If outputs are compared by key, these are the ones that were processed: others are still to be processed.
     """
     placed = tables.expected_inputs.select("number", "partition", "offset")
     if tables.pipeline.expectation.compare != "each":
         placed = tables.with_progress(placed).where("progress = 'processed'").drop("progress")
-    found = query(tables.pipeline, contents.load(tables).join(placed, "number"), contents.schemas(tables))
-    return tables.gathered(
-        found if "topic" in found.columns else found.withColumn("topic", F.lit(tables.pipeline.compared[0]))
-    )
+    return contents.load(tables).join(placed, "number")
+
+
+def of(tables: Tables, some: DataFrame) -> DataFrame:
+    """Return the rows of the model for some of `inputs`, with `topic`; for a service, those of its own outputs."""
+    pipeline = tables.pipeline
+    found = query(pipeline, some, contents.schemas(tables))
+    found = found if "topic" in found.columns else found.withColumn("topic", F.lit(pipeline.compared[0]))
+    return found.where(F.col("topic").isin(*pipeline.compared)) if pipeline.service_name else found
+
+
+@cached
+def rows(tables: Tables) -> DataFrame:
+    """Return the rows of the model for all of `inputs`."""
+    return tables.gathered(of(tables, inputs(tables)))

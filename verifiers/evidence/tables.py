@@ -39,7 +39,7 @@ from onceproof.harness.record.tables import (
     TRANSACTIONS,
 )
 from onceproof.verifiers.collect.summaries import Shape, observed
-from onceproof.verifiers.evidence import comparison
+from onceproof.verifiers.evidence import comparison, share_ledger
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.facts import Facts
 from onceproof.verifiers.spark.frames import among, checkpoint, may_read, rows, small, unless_empty
@@ -302,13 +302,15 @@ class Tables(Facts):
 
         Where the application records none, it is inferred: up to the last input that has an output. Whether it has read
         the inputs behind that cannot be known. A source whose inputs have no outputs of their own is taken as read.
+        So is one whose outputs are windows, of which `windows` asks whether the last ones are there.
         """
         pipeline = self.pipeline
         tracked = {each.location for each in pipeline.sources if each.tracked}
-        found = [each for each in self.snapshot.progress if each.topic in tracked]
+        found = [each for each in (*self.snapshot.progress, *share_ledger.progress(self)) if each.topic in tracked]
         if all(each.tracked for each in pipeline.sources):
             return found
         answered = {name for each in pipeline.sinks if each.compared for name in each.sources}
+        answered = set() if pipeline.expectation.window_ms else answered
         known = self.expected_inputs.where(~self.of_source("partition", lambda each: each.tracked)).where(
             "offset IS NOT NULL"
         )

@@ -7,7 +7,7 @@ wrong moment breaks exactly-once. Whether it does depends on the design that all
     unstable-offsets         OffsetFetch that does not wait for offsets of open transactions (KIP-447)
     read-uncommitted         Fetch with isolation level 0 from a topic that is written in transactions (KIP-98)
     offsets-apart            OffsetCommit of offsets that belong in the transaction of their outputs (KIP-98)
-    commit-ahead             OffsetCommit of inputs whose outputs were not acknowledged yet
+    commit-ahead             OffsetCommit or accept of inputs whose outputs were not acknowledged yet
     acks                     Produce with acks other than all (KIP-98)
     not-idempotent           Produce of batches without a producer id (KIP-98)
     outside-transaction      Produce of batches outside of a transaction, in a pipeline that claims to use them (KIP-98)
@@ -63,8 +63,8 @@ _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]
     "commit-ahead": (
         offsets.commit_ahead,
         "KIP-98",
-        "offsets were committed before the outputs of their inputs were acknowledged, so an instance that ends in "
-        "between loses them",
+        "inputs were committed or accepted before their outputs were acknowledged, so an instance that ends in between "
+        "loses them",
     ),
     "acks": (
         records.acks,

@@ -38,8 +38,9 @@ def _exposed(design: Design) -> set[str]:
 
 
 def commit_ahead(design: Design) -> Iterator[Request]:
-    """Yield the OffsetCommit that passed an input whose output was acknowledged only later."""
-    return (each for each in design.of(api.OFFSET_COMMIT) if (each.process, each.at) in design.ahead)
+    """Yield the OffsetCommit or the accept that passed an input whose output was acknowledged only later."""
+    asked = design.of(api.OFFSET_COMMIT, api.SHARE_FETCH, api.SHARE_ACKNOWLEDGE)
+    return (each for each in asked if (each.process, each.at) in design.ahead)
 
 
 def offsets_apart(design: Design) -> Iterator[Request]:

@@ -42,3 +42,12 @@ def driver(client: str) -> Driver:
     from onceproof.workloads.clients import librdkafka
 
     return librdkafka
+
+
+def reader(config: Mapping[str, Any]) -> Reader:
+    """Return the consumer of a worker. Only Java's client has one for a share group."""
+    if not config.get("share"):
+        return driver(config["client"]).Reader(config)
+    from onceproof.workloads.clients.java.share_reader import ShareReader
+
+    return ShareReader(config)

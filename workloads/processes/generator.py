@@ -8,7 +8,8 @@ that is killed leaves no partial file and no end mark (`finished`), and the run 
 Between `records` and `stop`, the command `pace` slows it down to a tenth of its rate, and lets it go on again.
 
 These figures are of the first source; the others keep pace with it. With `preload`, the process writes the sources
-that are preloaded, and ends.
+that are preloaded, and ends. With `closing`, it writes the last inputs of the first source again, as further inputs
+with a later timestamp, and ends. Having the same keys and values, they reach every task that has an open window.
 
 The command `change` changes the load of a source for a fault: `odd-records` (`odd_records`), and `hold-rows` until
 `release-rows` (`late_rows`).
@@ -44,6 +45,7 @@ from onceproof.workloads.processes.renewed_producer import RenewedProducer
 
 _PART_BYTES = 8 << 20
 _PRELOADED_AT_ONCE = 1_000
+_CLOSING_MAX = 20_000
 _PRELOADED_MS = 1  # the timestamp of a preloaded input without one: a join by event time sees it before any other
 _PART_RECORDS = 50_000
 _TICK_S, _SLOWED = 0.02, 0.1
@@ -132,6 +134,18 @@ class _Stream:
             self.sent = number + 1
         self._destination.flush()
 
+    def send_again(self, sent: int, timestamp_ms: int) -> None:
+        """Send the last of `sent` inputs again, with the next numbers; nothing if one has a timestamp of its own."""
+        records = [self._load.record(number) for number in range(max(0, sent - _CLOSING_MAX), sent)]
+        if any(hasattr(each, "timestamp_ms") for each in records):
+            return
+        for number, each in enumerate(records, sent):
+            record = load.renumbered(each, self._source["first_number"] + number)
+            self._destination.write(number, record, timestamp_ms, self._entered(number, record, timestamp_ms))
+            self.sent += 1
+            if not self.sent % _PRELOADED_AT_ONCE:
+                self._destination.flush()
+
     def _send_odd(self, number: int, record: load.Record, timestamp_ms: int) -> bool:
         """Send an odd record before an input or in its place, if one is due, and return whether it took its place."""
         topic = self._destination
@@ -174,8 +188,9 @@ class Generator:
         config = child.config
         self._child, self._config = child, config
         folder, suffix = Path(config["ledger"]), "-preloaded" if config["preload"] else ""
+        suffix = "-closing" if "closing" in config else suffix
         self._ledger = Ledger(folder, f"sent{suffix}")
-        sources = [{**config, **each} for each in config["sources"]]
+        sources = [{**config, **each, **({"aborted": 0} if "closing" in config else {})} for each in config["sources"]]
         self._contents = Parts(folder, f"load{suffix}", LOAD.arrow, most=_PART_RECORDS) if sources[0]["load"] else None
         kind = RenewedProducer if sources[0].get("renews") else Producer
         self._producer = kind(producer_config(sources[0]))
@@ -191,6 +206,8 @@ class Generator:
         """Wait for `begin`, send all inputs, and finish the ledger. Exits with an error after 300 s without `begin`."""
         if self._config["preload"]:
             self._preload()
+        elif "closing" in self._config:
+            self._streams[0].send_again(**self._config["closing"])
         elif self._child.begun.wait(_BEGIN_DEADLINE_S):
             self._send()
         else:

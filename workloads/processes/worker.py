@@ -32,7 +32,7 @@ from onceproof.harness.record import own_errors
 from onceproof.harness.record.provenance import passed_on, provenance
 from onceproof.workloads.clients import Batch, ClientError, MayHang, Writer
 from onceproof.workloads.clients.database import Database, DatabaseWriter
-from onceproof.workloads.clients.drivers import driver
+from onceproof.workloads.clients.drivers import driver, reader
 from onceproof.workloads.clients.sqlite import Sqlite
 from onceproof.workloads.processes.child import Child
 from onceproof.workloads.processes.mix import IN_FLIGHT, Mix
@@ -53,7 +53,7 @@ class Worker:
     def __init__(self, child: Child, workload: Workload) -> None:
         self._child, self._workload, self._wiring = child, workload, workload.wiring
         self._driver = driver(child.config["client"])
-        self._reader = self._driver.Reader(child.config)
+        self._reader = reader(child.config)
         self._writers: dict[int | None, Writer] = {}
         self._database = _database(child, workload) if workload.tables else None
         self._reader.places = self._database.positions if self._database and workload.in_database else None

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 
 from onceproof.harness.cluster.input_progress.group_offsets import GroupOffsets
 from onceproof.harness.cluster.input_progress.protocol import InputProgress, Reader
+from onceproof.harness.cluster.input_progress.share_group import ShareGroup
 from onceproof.harness.cluster.input_progress.stored_offsets import StoredOffsets
 from onceproof.harness.model.workload import Claim
 
@@ -12,4 +13,4 @@ _KINDS: Mapping[str, Callable[[Reader], InputProgress]] = {"database": StoredOff
 
 def of(claim: Claim, reader: Reader) -> InputProgress:
     """Return the progress of a stage of a pipeline with this claim. Unless it names another kind, a group has it."""
-    return _KINDS.get(claim.position, GroupOffsets)(reader)
+    return ShareGroup(reader) if reader.share else _KINDS.get(claim.position, GroupOffsets)(reader)

@@ -1,12 +1,13 @@
 """What a run asks about the progress of a pipeline."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin import Admin
 from onceproof.harness.cluster.described import Partition
+from onceproof.harness.cluster.input_progress.share_log import ShareLog
 from onceproof.harness.record.progress_ranges import ProgressRange
 
 
@@ -14,7 +15,8 @@ from onceproof.harness.record.progress_ranges import ProgressRange
 class Reader:
     """A stage of a pipeline that reads these partitions, and the places in which it may keep its progress.
 
-    `database` is a JDBC URL, and `table` the name of a table there.
+    `database` is a JDBC URL, and `table` the name of a table there. `share` is whether the group is a share group,
+    whose states `share_log` has for `all_topics`; without `to_end`, those suffice that have arrived.
     """
 
     admin: Admin
@@ -23,6 +25,10 @@ class Reader:
     partitions: Sequence[Partition]
     database: str = ""
     table: str = ""
+    share: bool = False
+    share_log: ShareLog = field(default_factory=ShareLog)
+    all_topics: Sequence[str] = ()
+    to_end: bool = True
 
 
 class InputProgress(Protocol):

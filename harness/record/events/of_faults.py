@@ -1,6 +1,6 @@
 """The events of faults: those that every fault has, and those of single faults."""
 
-from typing import ClassVar
+from typing import ClassVar, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
@@ -301,6 +301,15 @@ class WorkerSentAway(FaultEvent):
     kind: ClassVar = "worker-sent-away"
     role: str
     incarnation: int
+
+
+class Deployed(FaultEvent):
+    """The incarnations of a worker after `incarnation` run the `next` version of the application, or the `first`."""
+
+    kind: ClassVar = "deployed"
+    role: str
+    incarnation: int
+    version: Literal["first", "next"]
 
 
 class Expired(FaultEvent):

@@ -123,3 +123,25 @@ class ReplicasChanged(Event):
     partition: int
     leader: int | None
     isr: list[int]
+
+
+class ShareGroupDescribed(Event):
+    """The settings of a share group, when the load began or ended. `delivery_limit` is 0 if none was told."""
+
+    kind: ClassVar = "share-group-described"
+    group: str
+    isolation: str
+    offset_reset: str
+    delivery_limit: int
+
+
+class EventTimeAdvanced(Event):
+    """The last inputs were sent again with a later timestamp, as the numbers from `first_number` on.
+
+    `ends` has the end of each partition of the outputs before that, by `topic/partition`.
+    """
+
+    kind: ClassVar = "event-time-advanced"
+    first_number: int
+    timestamp_ms: int
+    ends: dict[str, int]

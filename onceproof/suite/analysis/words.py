@@ -28,6 +28,9 @@ CLASSES: Mapping[str, tuple[str, str]] = {
     "inconsistent-read": ("inconsistent reads", "the consistency of the log"),
     "replica-divergence": ("diverging replicas", "the consistency of the log"),
     "returned-key": ("deleted keys that return", "deletion by tombstones"),
+    "accepted-redelivery": ("deliveries of accepted records", "the finality of acknowledgements"),
+    "lock-overlap": ("overlapping locks", "the exclusive acquisition of records"),
+    "state-regression": ("share states that go back", "the finality of acknowledgements"),
 }
 
 

@@ -20,6 +20,9 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
     commit = run.log.covering(surplus.partition, surplus.offsets[0])[1]
     if tracked and commit and commit.at < end.at:
         return None
+    own = (each for each in run.clients.commits if (each.process, each.partition) == (first.process, surplus.partition))
+    if commit and any(each.group != commit.group and each.offset > surplus.offsets[0] for each in own):
+        return None  # it had committed them, in a group that the second process does not use
     who = "its next process" if again.process.worker == first.process.worker else again.process
     says = (
         f"{first.process} wrote the outputs of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} without "

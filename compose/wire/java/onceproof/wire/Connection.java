@@ -208,7 +208,7 @@ final class Connection {
         event.put("producers", Decoder.producers(request));
         control.tell(event);
         switch (rule.action) {
-            case "hold" -> rule.released.await();
+            case "hold", "hold-watch" -> rule.released.await();
             case "withhold" -> {
                 rule.released.await();
                 return !gone(in);
@@ -268,7 +268,7 @@ final class Connection {
         byte[] whole = ByteBuffer.allocate(HEAD + body.length).putInt(Integer.BYTES + body.length)
             .putInt(request.correlation).put(body).array();
         toClient(whole, whole.length);
-        if (action.equals("answer") ? injected == null : action.equals("watch") && !Injection.hasRecords(request, body)) {
+        if (action.equals("answer") ? injected == null : action.endsWith("watch") && !Injection.hasRecords(request, body)) {
             rule.giveBack();
         } else if (rule != null) {
             tell("answered", rule, request.correlation, switch (action) {

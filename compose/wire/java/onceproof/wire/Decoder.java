@@ -37,7 +37,7 @@ final class Decoder {
     static final int PRODUCE = ApiKeys.PRODUCE.id;
     static final int FETCH = ApiKeys.FETCH.id;
     static final int HEARTBEAT = ApiKeys.HEARTBEAT.id;
-    private static final Set<Integer> REPORTED = Set.of(0, 8, 9, 10, 11, 13, 14, 19, 22, 24, 25, 26, 28, 68, 88);
+    private static final Set<Integer> REPORTED = Set.of(0, 8, 9, 10, 11, 13, 14, 19, 22, 24, 25, 26, 28, 68, 76, 78, 79, 88);
 
     private Decoder() {
     }
@@ -87,6 +87,12 @@ final class Decoder {
             .map(JsonNode::asLong).filter(id -> id >= 0).distinct().toList();
     }
 
+    /** Return whether a request of a share group's member has acknowledgements. */
+    static boolean acknowledges(Frame frame) {
+        boolean ofShares = frame.api == ApiKeys.SHARE_FETCH.id || frame.api == ApiKeys.SHARE_ACKNOWLEDGE.id;
+        return ofShares && frame.body().findValues("acknowledgementBatches").stream().anyMatch(each -> !each.isEmpty());
+    }
+
     /** Read the header of a request. Kafka's classes would read the body of a version that they lack as another one. */
     private static RequestHeader header(ByteBuffer payload) {
         RequestHeader header = RequestHeader.parse(payload);
@@ -110,7 +116,7 @@ final class Decoder {
                     one.put("producerEpoch", batch.producerEpoch()).put("baseSequence", batch.baseSequence());
                     one.put("records", batch.lastOffset() - batch.baseOffset() + 1);
                     one.put("transactional", batch.isTransactional()).put("crc", batch.checksum());
-                    one.put("content", content(batch));
+                    one.put("content", content(batch)).put("maxTimestamp", batch.maxTimestamp());
                 }
             }
         }));

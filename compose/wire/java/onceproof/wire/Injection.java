@@ -61,8 +61,11 @@ final class Injection {
             new ByteBufferAccessor(payload)).request.data()).size();
     }
 
-    /** Return whether the answer to a Fetch has records; {@code body} is what follows its correlation id. */
+    /** Return whether the answer to a Fetch or ShareFetch has records; {@code body} is what follows its correlation id. */
     static boolean hasRecords(Frame fetch, byte[] body) {
+        if (fetch.api == ApiKeys.SHARE_FETCH.id) {
+            return Decoder.response(fetch, body).findValues("acquiredRecords").stream().anyMatch(each -> !each.isEmpty());
+        }
         return !withRecords(parse(RequestHeader.parse(fetch.payload()), body).data()).isEmpty();
     }
 

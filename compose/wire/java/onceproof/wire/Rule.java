@@ -24,11 +24,13 @@ import org.apache.kafka.common.protocol.Errors;
  * close           do not deliver it; close the connection
  * late            close the client's connection at once; deliver the request at the release
  * answer          answer it with an error ({@link Injection}); with applied, after the broker has carried it out
- * watch           deliver a Fetch; it counts, and is told as answered, only if its answer has records
+ * watch           deliver a Fetch or ShareFetch; it counts, and is told as answered, only if its answer has records
+ * hold-watch      keep it as hold does, and then watch it
  * </pre>
  *
  * With {@code versions} and {@code only}, a rule takes only those requests to which a broker can give its error.
  * With {@code topics}, names and ids, it takes only a Produce that has a batch for one of them.
+ * A rule for ShareAcknowledge takes the requests that have acknowledgements, so also a ShareFetch with some.
  */
 final class Rule {
     final String name;
@@ -74,7 +76,8 @@ final class Rule {
         if (request.api == ApiKeys.END_TXN.id && only.equals("first-write") && links.contains(link)) {
             ended.add(request.body().path("transactionalId").asText(""));
         }
-        boolean meant = released.getCount() > 0 && request.api == api && links.contains(link)
+        boolean ofApi = api == ApiKeys.SHARE_ACKNOWLEDGE.id ? Decoder.acknowledges(request) : request.api == api;
+        boolean meant = released.getCount() > 0 && ofApi && links.contains(link)
             && request.client.startsWith(client);
         if (!meant || requests > 0 && matched == requests || !writesToTopics(request) || !fits(request)) {
             return false;

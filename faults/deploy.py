@@ -1,0 +1,132 @@
+"""Replace the instances of an application by its next version (`[app.next]`), under load.
+
+    [[faults]]
+    name = "deploy"
+    at_s = 4
+    how = "rolling"                  # default: one after the other; or "at-once": all end before any starts
+    back = false                     # default; true: after `lasts_s`, the first version is deployed again
+
+An instance gets SIGTERM, and SIGKILL after `stop_s`. Its successor has its number, its `{state}` and its transactional
+id. A rolling deploy goes on when the successor has committed, or has had the time to. The fault ends when all instances
+have recovered. It is not undone.
+"""
+
+import time
+from collections.abc import Sequence
+from functools import partial
+from typing import ClassVar, Literal
+
+from onceproof.faults import _recovery
+from onceproof.faults._recovery import Recovery, RecoverySpec
+from onceproof.harness.context import groups
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.instances import Instances
+from onceproof.harness.model.pipeline import Pipeline
+from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.record.events import Deployed, Outcome
+from onceproof.harness.record.history import Events
+
+_EXIT_MARGIN_S, _EVERY_S = 10.0, 0.05
+_IDLE_S = 5.0  # for so long an instance must have no partitions, before no commit of it is waited for
+
+
+class DeploySpec(RecoverySpec):
+    """The keys of `deploy`, in addition to those of `RecoverySpec`.
+
+    - `how`: `rolling` (default) or `at-once`.
+    - `back`: whether the first version is deployed again, in the same way, after the next one has run for `lasts_s`.
+    """
+
+    how: Literal["rolling", "at-once"] = "rolling"
+    back: bool = False
+
+    @property
+    def hits_all(self) -> bool:
+        """It replaces every instance that has a next version."""
+        return True
+
+    @property
+    def says(self) -> str:
+        """The fault in words."""
+        return f"deploy, {self.how}" + ", and back" * self.back
+
+    def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
+        """Return the key that this pipeline cannot have; empty if there is none."""
+        return "" if pipeline.deployable else "name: deploy: allowed only with a table [app.next], or `next` in a stage"
+
+
+class Deploy:
+    """The instances are replaced by another version."""
+
+    name: ClassVar = "deploy"
+    about: ClassVar = "Replaces an application's instances by its next version: one by one or at once, and back."
+    params: ClassVar = DeploySpec
+
+    def inject(self, context: FaultContext, fault: PlannedFault[DeploySpec]) -> Recovery:
+        """Begin to follow the history."""
+        return Recovery(context, fault)
+
+    def hold(self, context: FaultContext, fault: PlannedFault[DeploySpec], recovery: Recovery) -> None:
+        """Replace the instances, and wait for the recovery."""
+        if recovery.left_out:
+            return
+        pipeline, spec = context.names.pipeline, fault.spec
+        workers = [
+            it for it in context.workers.incarnations.workers if pipeline.stage_of(it).name in pipeline.deployable
+        ]
+        if not _have_committed(recovery, workers):
+            recovery.finish("the first version had not committed anything")
+            return
+        recovery.fired()
+        versions: list[Literal["first", "next"]] = ["next", "first"] if spec.back else ["next"]
+        for version in versions:
+            recovery.idle(spec.lasts_s if version == "first" else 0)
+            for some in [workers] if spec.how == "at-once" else [[each] for each in workers]:
+                _replace(recovery, some, version)
+                _have_committed(recovery, some)
+            groups.learn(context)
+        recovery.finish(None)
+
+    def missing(self, fault: PlannedFault[DeploySpec], events: Events) -> str | None:
+        """Return a message unless the instances were replaced."""
+        return _recovery.missing(fault, events)
+
+
+def _replace(recovery: Recovery, workers: Sequence[int], version: Literal["first", "next"]) -> None:
+    context, instances, app = recovery.context, recovery.context.workers, recovery.context.plan.scenario.app
+    assert isinstance(instances, Instances)
+    assert app is not None
+    incarnations, deadline = instances.incarnations, time.monotonic() + app.stop_s + _EXIT_MARGIN_S
+    for worker in workers:
+        incarnations.keep_down(worker)
+        recovery.undos.append(partial(incarnations.release, worker))
+        incarnations.leave(worker)
+    for worker in workers:
+        while incarnations.process(worker).running and time.monotonic() < deadline:
+            recovery.idle(_EVERY_S)
+        if incarnations.process(worker).running:
+            instances.kill(worker)
+        incarnations.process(worker).wait(_EXIT_MARGIN_S)
+        (instances.on_next.add if version == "next" else instances.on_next.discard)(worker)
+        role, last = f"worker-{worker}", incarnations.number(worker)
+        context.note(Deployed(fault=recovery.id, role=role, incarnation=last, version=version))
+    recovery.follow()
+    recovery()
+
+
+def _have_committed(recovery: Recovery, workers: Sequence[int]) -> bool:
+    """Wait until each of these instances has committed or has no work. Return whether any has committed."""
+    context, deadline, busy_at = recovery.context, time.monotonic() + recovery.patience_s, time.monotonic()
+    since = {f"worker-{each}": context.workers.incarnations.number(each) for each in workers}
+    while True:
+        commits = context.history.events().of(Outcome, type="ok")
+        silent = set(workers) - {each.worker for each in commits if each.incarnation >= since.get(each.source, 0)}
+        stage_of = context.names.pipeline.stage_of
+        if any(context.workers.assignments(stage_of(each)).get(each) != set() for each in silent):
+            busy_at = time.monotonic()
+        if not silent or time.monotonic() > min(deadline, busy_at + _IDLE_S):
+            return len(silent) < len(workers)
+        recovery.idle(4 * _EVERY_S)
+
+
+FAULT = Deploy()

@@ -1,0 +1,178 @@
+"""The mistakes of a share group's members, and the defaults of such a group that few expect (KIP-932).
+
+accepted-after-failed-write   a write of the member failed between the delivery of a record and its accept
+accepted-ahead-of-outputs     it accepted a record, and ended while its writes had no answer
+accepted-without-output       it accepted a record, and nothing shows why that has no output
+archived-without-output       it rejected a record, or nobody accepted it in all its deliveries
+share-reset-to-latest         the group began at the end of a partition
+share-read-uncommitted        the group delivers aborted records
+redelivered                   a record came again, since its first delivery had ended without a confirmed accept
+"""
+
+from onceproof.harness.model.numbering import BAIT
+from onceproof.harness.record.refusals import error_name
+from onceproof.harness.record.results import Finding
+from onceproof.harness.record.share_requests import ACCEPT, REJECT, RELEASE
+from onceproof.verifiers.causes.mistake import Episode, Mistake
+from onceproof.verifiers.causes.run import Run, inputs
+from onceproof.verifiers.causes.symptoms import Gap, Surplus
+from onceproof.verifiers.evidence import share_ledger
+from onceproof.verifiers.evidence.share_ledger import EXHAUSTED, REJECTED, SKIPPED, Delivery, ShareLedger
+
+_ENDS_S = 2.0
+
+
+def _ledger(run: Run, index: int) -> ShareLedger | None:
+    source, partition = run.pipeline.source_at(index)
+    return share_ledger.ledgers(run.facts).get((source.location, partition))
+
+
+def _accepted(run: Run, gap: Gap) -> Delivery | None:
+    """Return the delivery of a gap that its member has accepted."""
+    ledger, accept = _ledger(run, gap.partition), gap.commit
+    if ledger is None or accept is None or not run.direct:
+        return None
+    own = (each for each in ledger.deliveries_of(gap.first) if each.request.process == accept.process)
+    return max((each for each in own if each.at <= accept.at), key=lambda each: each.at, default=None)
+
+
+def _what(run: Run, gap: Gap) -> str:
+    return f"{inputs(gap.inputs)} of {run.partition(gap.partition)} from offset {gap.first}"
+
+
+def _after_failure(run: Run, gap: Gap) -> Episode | None:
+    if (got := _accepted(run, gap)) is None or (accept := gap.commit) is None:
+        return None
+    refused = [
+        e for e in run.refused if e.process == accept.process and got.at <= e.at <= accept.at and run.records(gap, [e])
+    ]
+    failed = (each for each in run.failures_of(gap.sink) if each.mode != "held" and got.at < each.until)
+    failure = None if gap.sink.traits.log else next((each for each in failed if each.met_before(accept.at)), None)
+    if refused:
+        error = error_name(refused[0].error or 0)
+        how = f"A broker refused records of {accept.process} at {run.time(refused[0].at)} with {error}"
+    elif failure:
+        how = f"From {run.time(failure.since)}, {failure.says}"
+    else:
+        return None
+    says = f"{how}; {accept.process} still accepted {_what(run, gap)} at {run.time(accept.at)}, without an output."
+    return Episode(says, [accept.process], [got.at, accept.at])
+
+
+def _ahead(run: Run, gap: Gap) -> Episode | None:
+    if (got := _accepted(run, gap)) is None or (accept := gap.commit) is None:
+        return None
+    end = run.exits.get(accept.process)
+    if end is None or end.at >= run.stopped_at:
+        return None
+    held = any(
+        e.mode == "held" and e.since < end.at < e.until and accept.at > e.since - _ENDS_S
+        for e in run.failures_of(gap.sink)
+    )
+    unanswered = any(each.at > got.at for each in run.unanswered.get((accept.process, gap.sink.location), ()))
+    if not (held or unanswered or end.at - accept.at < _ENDS_S):
+        return None
+    says = (
+        f"{accept.process} accepted {_what(run, gap)} at {run.time(accept.at)}, before their outputs were stored in "
+        f"{gap.sink.name}, and {run.ending(accept.process)} at {run.time(end.at)} without them."
+    )
+    return Episode(says, [accept.process], [accept.at, end.at])
+
+
+def _unexplained(run: Run, gap: Gap) -> Episode | None:
+    if (got := _accepted(run, gap)) is None or (accept := gap.commit) is None:
+        return None
+    if _after_failure(run, gap) or _ahead(run, gap):
+        return None
+    odd = next(
+        (it for it in run.odd_inputs if it.partition == gap.partition and got.first <= it.offset <= got.last), None
+    )
+    says = (
+        f"{accept.process} got {_what(run, gap)} at {run.time(got.at)}, and accepted them at {run.time(accept.at)} "
+        "without an output." + (f" The same delivery had the odd record at offset {odd.offset}." if odd else "")
+    )
+    return Episode(says, [accept.process], [got.at, accept.at])
+
+
+def _archived(run: Run, gap: Gap) -> Episode | None:
+    ledger = _ledger(run, gap.partition)
+    if (
+        ledger is None
+        or ledger.ends[gap.first] not in (REJECTED, EXHAUSTED)
+        or not (got := ledger.deliveries_of(gap.first))
+    ):
+        return None
+    if reject := next((each.request for each in ledger.answers_of(gap.first) if each.type == REJECT), None):
+        says = f"{reject.process} rejected {_what(run, gap)} at {run.time(reject.at)}, so the group has archived them."
+        return Episode(says, [reject.process], [got[0].at, reject.at])
+    says = (
+        f"{_what(run, gap)} were delivered {got[-1].deliveries} times from {run.time(got[0].at)} to "
+        f"{run.time(got[-1].at)} and never accepted, so the group has archived them."
+    )
+    return Episode(says, [each.request.process for each in got], [got[0].at, got[-1].at])
+
+
+def _reset(run: Run, gap: Gap) -> Episode | None:
+    ledger = _ledger(run, gap.partition)
+    if ledger is None or ledger.ends[gap.first] != SKIPPED or not ledger.deliveries:
+        return None
+    first = min(ledger.deliveries, key=lambda each: each.first)
+    if first.first <= gap.last or any(each.offset_reset != "latest" for each in ledger.settings):
+        return None
+    says = (
+        f"The share group gave {first.request.process} {run.partition(gap.partition)} from offset {first.first}, as "
+        f"share.auto.offset.reset=latest does: past {inputs(gap.inputs)} that it already had."
+    )
+    return Episode(says, [first.request.process], [first.request.at, first.at])
+
+
+def _uncommitted(run: Run, finding: Finding) -> Episode | None:
+    ledgers = share_ledger.ledgers(run.facts).values()
+    lax = (each for each in ledgers if any(it.isolation == "read_uncommitted" for it in each.settings))
+    got = next((it for each in lax for it in each.deliveries if each.aborted[it.first : it.last + 1].any()), None)
+    if got is None or any((each.get("number") or 0) < BAIT for each in finding.samples):
+        return None
+    says = (
+        f"The share group has share.isolation.level=read_uncommitted, and gave {got.request.process} records of "
+        f"aborted transactions from {run.time(got.at)} on."
+    )
+    return Episode(says, [got.request.process], [got.request.at, got.at])
+
+
+def _redelivered(run: Run, surplus: Surplus) -> Episode | None:
+    ledger, offset = _ledger(run, surplus.partition), surplus.offsets[0]
+    if ledger is None or len(got := ledger.deliveries_of(offset)) < 2:
+        return None
+    first, again = got[:2]
+    process, end = first.request.process, run.exits.get(first.request.process)
+    sent = [
+        each for each in ledger.answers_of(offset) if each.request.process == process and each.request.at < again.at
+    ]
+    if any(each.type == ACCEPT and each.confirmed for each in sent):  # a broker's anomaly, or its limit
+        return None
+    if sent:
+        why = "released them" if sent[0].type == RELEASE else "sent an acknowledgement that was not confirmed"
+    elif end and end.at < again.at + _ENDS_S:
+        why = f"{run.ending(process)} before it had accepted them"
+    else:
+        why = (
+            "held them until their locks expired"
+            if again.at >= first.locked_until
+            else "lost their locks with its session or their leader"
+        )
+    says = (
+        f"{process} got {inputs(surplus.inputs)} of {run.partition(surplus.partition)} at {run.time(first.at)}, "
+        f"and {why}. {again.request.process} got them again at {run.time(again.at)}, and both deliveries have outputs."
+    )
+    return Episode(says, [process, again.request.process], [first.at, again.at])
+
+
+MISTAKES = (
+    Mistake(name="archived-without-output", gap=_archived),
+    Mistake(name="accepted-after-failed-write", gap=_after_failure),
+    Mistake(name="accepted-ahead-of-outputs", gap=_ahead),
+    Mistake(name="accepted-without-output", gap=_unexplained),
+    Mistake(name="share-reset-to-latest", gap=_reset),
+    Mistake(name="share-read-uncommitted", aborted_read=_uncommitted),
+    Mistake(name="redelivered", surplus=_redelivered, rows=_redelivered),
+)
