@@ -102,7 +102,8 @@ class Plans:
         say: Callable[[str], None],
     ) -> None:
         self.runner, self.battery, self.seed, self.say = runner, battery, seed, say
-        self._jobs = {plan: (each, seed + number) for number, (plan, each) in enumerate(scenarios.items())}
+        self._jobs: dict[str, Job] = {}
+        self.extend(scenarios)
         self._began, self._stopped = time.monotonic(), False
         told_to_stop(runner.folder)  # removes a file that was meant for an earlier battery
 
@@ -119,6 +120,11 @@ class Plans:
     def command(self, plan: str) -> str:
         """Return the command that runs a plan alone."""
         return self.runner.repeat_command(*self._jobs[plan])
+
+    def extend(self, scenarios: Mapping[str, Scenario]) -> None:
+        """Take further plans."""
+        first = self.seed + len(self._jobs)
+        self._jobs |= {plan: (each, seed) for seed, (plan, each) in enumerate(scenarios.items(), first)}
 
     def is_stopped(self) -> bool:
         """Return whether there has been a file `stop` in the folder."""

@@ -10,9 +10,10 @@ from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.scenario import Scenario
 from onceproof.harness.model.spec import FAULTS_MAX
 from onceproof.harness.record.exploration import Cell
-from onceproof.suite.battery_plans import ABORTED, AGED, OF_BROKERS, OF_LINKS, OF_STORE_COMMITS
+from onceproof.suite.battery_plans import ABORTED, AGED, OF_BROKERS, OF_DEPLOYS, OF_LINKS, OF_STORE_COMMITS
 from onceproof.suite.shared_runs import trials
 
+QUICK_DEPLOY = "deploy-rolling"  # the one plan of a quick battery that has a run of its own
 _RECOVERY_S, _RUN_S = 2.5, 25.0  # estimates: after a fault, and all else of a run
 _GIVES_UP_S, _GIVES_UP_MAX_S = 9.0, 70.0  # after the time-out of its transaction, and in all
 _RECONNECTS_S = 30.0  # a client may wait for a time-out of its own, as librdkafka does (its issue 5456)
@@ -30,11 +31,12 @@ class Timeouts:
 
     session_s: float
     transaction_s: float
+    lock_s: float = 0.0
 
 
 def needs_fresh_start(name: str) -> bool:
-    """Return whether a plan changes the cluster or the load of a whole run."""
-    return name.partition(":")[0] in (AGED, ABORTED)
+    """Return whether a plan changes the cluster, the load or the application of a whole run."""
+    return name.partition(":")[0] in (AGED, ABORTED, *OF_DEPLOYS)
 
 
 def load(scenario: Scenario) -> dict[str, int]:
@@ -66,9 +68,10 @@ def is_quick(each: Cell, timeouts: Timeouts, pipeline: Pipeline) -> bool:
     keys = each.faults[0]
     expires = "transaction" in keys.get("past", ())
     return not (
-        each.id in (*OF_BROKERS, *OF_LINKS)
+        _plan(each) in (*OF_BROKERS, *OF_LINKS)
+        or (keys["name"] == "expire-locks" and timeouts.lock_s > _QUICK_WAIT_MAX_S)
         or trials.needs_fresh_start(each)
-        or (_hits_store_commit(each) and each.id.partition(":")[0] not in _QUICK_AT_STORE_COMMITS)
+        or (_hits_store_commit(each) and _plan(each) not in _QUICK_AT_STORE_COMMITS)
         or (expires and (timeouts.transaction_s > _QUICK_WAIT_MAX_S or not _awaits_session(keys)))
         or (keys.get("mode") == "outage" and keys["output"] in pipeline.topics)
     )
@@ -97,8 +100,8 @@ def groups(waiting: Sequence[Cell], timeouts: Timeouts, jobs: int) -> list[list[
     commits come first and by themselves: they are the likeliest to find something.
     """
     waiting = [each for each in waiting if _hits_store_commit(each)] or waiting
-    chosen = sorted(waiting, key=lambda each: (sends_odd_records(each), each.id in OF_BROKERS))
-    if jobs > 1 and (of_lanes := [each for each in chosen if each.id not in OF_BROKERS]):
+    chosen = sorted(waiting, key=lambda each: (sends_odd_records(each), _plan(each) in OF_BROKERS))
+    if jobs > 1 and (of_lanes := [each for each in chosen if _plan(each) not in OF_BROKERS]):
         chosen = of_lanes
         jobs = max(1, min(jobs, int(sum(_seconds(each, timeouts) for each in chosen) / _RUN_S)))
     else:
@@ -116,8 +119,12 @@ def groups(waiting: Sequence[Cell], timeouts: Timeouts, jobs: int) -> list[list[
     return [sorted(run, key=chosen.index) for run in runs if run]
 
 
+def _plan(each: Cell) -> str:
+    return each.id.partition(":")[0]
+
+
 def _hits_store_commit(each: Cell) -> bool:
-    return each.id.partition(":")[0] in OF_STORE_COMMITS
+    return _plan(each) in OF_STORE_COMMITS
 
 
 def _awaits_session(keys: dict[str, Any]) -> bool:
@@ -135,6 +142,6 @@ def _seconds(each: Cell, timeouts: Timeouts) -> float:
             lasts_s = min(_GIVES_UP_MAX_S, timeouts.transaction_s + _GIVES_UP_S)
         if keys["name"] == "partition" and keys["mode"] == "cut":
             lasts_s += _RECONNECTS_S
-        return lasts_s + max(session_s, expires_s)
+        return lasts_s + max(session_s, expires_s, timeouts.lock_s if keys["name"] == "expire-locks" else 0.0)
 
     return _RECOVERY_S + max(map(of_fault, each.faults))

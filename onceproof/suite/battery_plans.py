@@ -1,5 +1,6 @@
 """The plans of a battery, and which of them fit a pipeline: by its description, and by what its clients have sent."""
 
+import re
 import tomllib
 from collections.abc import Container, Iterator, Mapping
 from pathlib import Path
@@ -67,6 +68,10 @@ def _odd(kind: str) -> str:
     return _fault("odd-records", 'topic = "{input}"', f'kind = "{kind}"', "at_s = 3")
 
 
+def _deploy(how: str, *keys: str) -> str:
+    return _fault("deploy", f'how = "{how}"', "at_s = 3", *keys)
+
+
 _DRAWN = "[random]\nperiods = 1\nperiod_s = 20\nidle = false"
 _KILLED = _fault("kill-worker", 'target = "worker-0"', "at_s = 5", "lasts_s = 2")
 NO_FAULTS = "no-faults"
@@ -85,14 +90,30 @@ OF_STORE_COMMITS: Mapping[str, str] = MappingProxyType(
         },
     }
 )
+OF_DEPLOYS: Mapping[str, str] = MappingProxyType(
+    {
+        "deploy-rolling": _deploy("rolling"),
+        "deploy-at-once": _deploy("at-once"),
+        "deploy-rollback": _deploy("rolling", "back = true", "lasts_s = 3"),
+    }
+)
+OF_SHARE_GROUPS: Mapping[str, str] = MappingProxyType(
+    {
+        "lose-acknowledgement": _fault("drop-response", 'target = "worker-0"', 'api = "ShareAcknowledge"', "at_s = 3"),
+        "expire-locks": _fault("expire-locks", 'target = "worker-0"', "at_s = 3"),
+        "kill-share-coordinator": _fault("kill", 'target = "share-coordinator:{shared}/0"', "at_s = 3", "lasts_s = 4"),
+    }
+)
 # The name of a plan → its tables. What a plan with @ does begins at that phase of a transaction of the first worker.
-# {input} and {output} are the first input and output that suit the plan; `PLAN:NAME` is the plan for another one.
+# {input} and {output} are the first input and output that suit the plan; `PLAN:NAME` is the plan for another one,
+# or for the first worker of another service. {shared} is the first topic that a share group reads.
 # {fenced} is what our own workers must meet as zombies; an application may deal with that in any way.
 PLANS: Mapping[str, str] = MappingProxyType(
     {
         NO_FAULTS: "",
         **{f"{action}@first-commit": _first(action) for action in ("kill-after", "kill-before", "lose-answer")},
         **OF_STORE_COMMITS,
+        **OF_DEPLOYS,
         "commit-ahead": _fault("hold-outputs", 'output = "{output}"', "at_s = 2"),
         "commit-at-shutdown": _fault("hold-outputs", 'action = "SIGTERM"', "at_s = 2"),
         "refuse-writes": _fault("refuse-writes", 'topic = "{output}"', "at_s = 3", "lasts_s = 3"),
@@ -114,6 +135,7 @@ PLANS: Mapping[str, str] = MappingProxyType(
         "pause-worker": _fault(
             "pause-worker", 'target = "worker-0"', "at_s = 5", "lasts_s = 10", "past_session = true"
         ),
+        **OF_SHARE_GROUPS,
         "zombie@produced": _zombie("produced", '"session"'),
         "zombie@before-commit": _zombie("before-commit", '"transaction"'),
         "zombie@offsets-sent": _zombie("offsets-sent", '"session"', '"transaction"'),
@@ -148,6 +170,7 @@ OF_LINKS = ("cut@begun", "stall@produced")
 OF_BROKERS = (
     "kill-coordinator@before-commit",
     "stop-group-coordinator",
+    "kill-share-coordinator",
     "kill-leader",
     "roll-brokers",
     "drawn-1",
@@ -174,10 +197,14 @@ _OF_OUTPUTS: Mapping[str, Mode | None] = {
     **dict.fromkeys(OF_STORE_COMMITS),
     "refuse-items": "items-refused",
 }
+_FIRST_WORKER = re.compile(r"(?<=worker-)0|(?<=worker = )0")
+_OF_WORKERS = {plan for plan, text in PLANS.items() if _FIRST_WORKER.search(text)} - {AGED}
 
 
 def subjects(plan: str, pipeline: Pipeline) -> list[str]:
-    """Return the names of the inputs or outputs for each of which there is a plan; none if it is a single plan."""
+    """Return the inputs, outputs or services for each of which there is a plan; none if it is a single plan."""
+    if plan in _OF_WORKERS:
+        return [each.name for each in pipeline.divided]
     if plan in OF_STORE_COMMITS:
         wanted = tomllib.loads(OF_STORE_COMMITS[plan])["faults"][0]
         return [each.name for each in pipeline.sinks if store_commit_faults.suits(wanted, each.traits)]
@@ -206,41 +233,54 @@ def tables(name: str, loaded: Scenario) -> str:
     pipeline = loaded.pipeline
     plan, subject = split(name, pipeline)
     text = _failing("refused") if plan == "refuse-writes" and subject not in pipeline.topics else PLANS[plan]
+    if plan in _OF_WORKERS and subject:
+        text = _FIRST_WORKER.sub(str(_part(plan, subject, pipeline).workers[0]), text)
     text = text.replace("{output}", subject).replace("{input}", subject or next(iter(pipeline.input_topics), ""))
+    shared = (name for stage in (*pipeline.share_stages, *pipeline.stages) for name in stage.reads)
+    text = text.replace("{shared}", next(shared, next(iter(pipeline.input_topics), "")))
     return text.replace("{fenced}", 'fenced = "any"' if loaded.app is None else "")
 
 
-def suited(loaded: Scenario) -> list[str]:
-    """Return the plans that fit a scenario's description."""
-    left_out = excluded(loaded)
-    return [name for name in _candidates(loaded) if name not in left_out]
+def _part(plan: str, subject: str, pipeline: Pipeline) -> Pipeline:
+    """Return the pipeline of the service that a plan hits; the whole if it hits all."""
+    if plan in _OF_WORKERS:
+        return next((each for each in pipeline.parts if each.service_name == subject), pipeline)
+    writing = (each for each in pipeline.parts if any(it.name == subject for it in each.sinks))
+    return next(writing, pipeline)
+
+
+def suited(loaded: Scenario, learnt: Pipeline | None = None) -> list[str]:
+    """Return the plans that fit a scenario's description, or its pipeline as a run has `learnt` it."""
+    return [name for name in _candidates(loaded, learnt or loaded.pipeline) if not _exclusion(name, loaded)]
 
 
 def excluded(loaded: Scenario) -> dict[str, str]:
     """Return the plans that a scenario of this kind has, and that its description excludes, each with the reason."""
-    return {name: why for name in _candidates(loaded) if (why := _exclusion(name, loaded))}
+    return {name: why for name in _candidates(loaded, loaded.pipeline) if (why := _exclusion(name, loaded))}
 
 
-def _candidates(loaded: Scenario) -> Iterator[str]:
-    pipeline, without = loaded.pipeline, _of_other_kinds(loaded)
-    for plan in (each for each in PLANS if each not in without):
-        if plan not in _OF_OUTPUTS and plan not in _OF_LOADS:
-            yield plan
+def _candidates(loaded: Scenario, pipeline: Pipeline) -> Iterator[str]:
+    without = {each.service_name: _of_other_kinds(loaded, each) for each in (pipeline, *pipeline.parts)}
+    for plan in PLANS:
         names = subjects(plan, pipeline)[: 1 if loaded.app is None else None]
-        yield from (f"{plan}:{name}" if index else plan for index, name in enumerate(names))
+        for index, name in enumerate(names or [""] * (plan not in _OF_OUTPUTS and plan not in _OF_LOADS)):
+            if plan not in without[_part(plan, name, pipeline).service_name]:
+                yield f"{plan}:{name}" if index else plan
 
 
-def _of_other_kinds(loaded: Scenario) -> set[str]:
+def _of_other_kinds(loaded: Scenario, work: Pipeline) -> set[str]:
     """Return the plans that are for other kinds of pipeline.
 
     Phases need transactions. What has none is killed and paused at a time, and so is an application without a consumer
     group paused. An application that may lose its inputs may commit them first.
     """
-    work, app, postgresql = loaded.pipeline, loaded.app, loaded.workload.database == POSTGRESQL
+    app, postgresql = loaded.app, loaded.workload.database == POSTGRESQL
     transactional, ahead = work.claim.transactional, ("commit-ahead", "commit-at-shutdown")
     grouped = work.wiring.assignment == "group" and work.sources[0].tracked
     return {
         *(["kill-worker"] if transactional else []),
+        *(OF_DEPLOYS if not work.deployable else []),
+        *(OF_SHARE_GROUPS if not work.share_stages else []),
         *(["pause-worker"] if transactional and (app is None or app.assignment == "group") else []),
         *(plan for plan in PLANS if "@" in plan and not transactional),
         *(plan for plan in PLANS if plan.endswith("@produced") and not work.topics),
@@ -269,10 +309,10 @@ def _exclusion(name: str, loaded: Scenario) -> str:
     return next(filter(None, (agreement.wrong_fault(loaded, each) for each in faults)), "").removeprefix("name: ")
 
 
-def impossible(loaded: Scenario) -> dict[str, str]:
+def impossible(loaded: Scenario, learnt: Pipeline | None = None) -> dict[str, str]:
     """Return the plans that the cluster of a scenario does not allow, each with the reason."""
     system, reasons = capabilities.system_of(loaded.cluster), {}
-    for plan in suited(loaded):
+    for plan in suited(loaded, learnt):
         absent = [each for fault in _faults(tables(plan, loaded)) for each in capabilities.missing(system, fault)]
         if plan == AGED and (loaded.cluster.bootstrap or loaded.cluster.system != "kafka"):
             reasons[plan] = "only a cluster of Kafka that onceproof starts can age"
@@ -308,6 +348,7 @@ def unwritten(name: str, pipeline: Pipeline, outputs: Container[str]) -> str:
 def unfit(plan: str, tracker: TransactionTracker, pipeline: Pipeline | None = None) -> str:
     """Return why a plan does not fit an application, by its requests in a run without faults; empty if it fits."""
     profile, protocols = tracker.profile, set(tracker.memberships.protocols.values())
+    plan = plan.partition(":")[0]
     zombies = _faults(PLANS[plan].replace("{fenced}", "")) if plan.startswith("zombie@") else ()
     past = {each for fault in zombies for each in getattr(fault, "past", ())}
     if plan.endswith("@offsets-sent") and not profile.sends_offsets:
@@ -316,7 +357,7 @@ def unfit(plan: str, tracker: TransactionTracker, pipeline: Pipeline | None = No
         return "its transactions have neither offsets nor outputs"
     if "session" in past and not profile.has_session:
         return "it is a member of no group"
-    if plan == "rebalances" and protocols.isdisjoint({memberships.CONSUMER, memberships.STREAMS}):
+    if plan == "rebalances" and protocols.isdisjoint({memberships.CONSUMER, memberships.STREAMS, memberships.SHARE}):
         return "no group assigns partitions to it"
     if "transaction" in past and profile.transaction_timeout_s > _TRANSACTION_TIMEOUT_MAX_S:
         return f"its transactions time out only after {profile.transaction_timeout_s:g} s"

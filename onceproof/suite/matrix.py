@@ -23,7 +23,7 @@ from onceproof.suite.matrix_page import write_junit, write_page
 from onceproof.suite.runner import Runner
 
 # Feature → the first release whose brokers have it, and its highest level.
-_FEATURES = {"transaction.version": ("4.0.0", 2), "group.version": ("4.0.0", 1)}
+_FEATURES = {"transaction.version": ("4.0.0", 2), "group.version": ("4.0.0", 1), "share.version": ("4.1.0", 1)}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -73,7 +73,8 @@ def cells(scenarios: Sequence[Scenario], axes: Axes) -> Iterator[tuple[Cell, Sce
             features=made.cluster.features,
             group_protocol=made.workload.group_protocol,
         )
-        yield replace(cell, result=why_impossible(cell) or _why_bug_out_of_reach(cell, made)), made
+        why = why_impossible(cell) or preflight.why_no_share_group(made) or _why_bug_out_of_reach(cell, made)
+        yield replace(cell, result=why), made
 
 
 def skipped(cell: Cell, refusal: str) -> Cell:

@@ -136,10 +136,27 @@ def _reached(master: str, scenario: Scenario) -> str:
 
 def _combination(scenario: Scenario) -> str:
     """Return why the versions, features and protocols do not fit together."""
+    if problem := why_no_share_group(scenario):
+        return problem
     if scenario.cluster.system != _KAFKA or scenario.workload.group_protocol != "consumer":
         return ""
     problem = why_no_consumer_protocol(scenario.cluster.version, scenario.workload.client)
     return f"workload.group_protocol: {problem}; allowed: classic" if problem else ""
+
+
+def why_no_share_group(scenario: Scenario) -> str:
+    """Return why the client or the brokers cannot have the share group of a scenario; empty if they can."""
+    work, cluster = scenario.workload, scenario.cluster
+    if not scenario.pipeline.share_stages:
+        return ""
+    java = clients.family(work.client) == "java" and versions.numbers(clients.in_use(work.client)) >= (4, 1, 0)
+    if scenario.app is None and not java:
+        return f"workload.client: {work.client}; allowed with a share group: java, of 4.1 or later"
+    since = (4, 1, 0) if cluster.features.get("share.version") else (4, 2, 0)
+    if cluster.system == _KAFKA and not cluster.bootstrap and versions.numbers(cluster.release) < since:
+        allowed = '4.2 or later, or 4.1 with features = { "share.version" = 1 }'
+        return f"cluster.version: {cluster.version}; allowed with a share group: {allowed}"
+    return ""
 
 
 def why_no_consumer_protocol(kafka: str, client: str) -> str:

@@ -16,14 +16,16 @@ from pathlib import Path
 
 from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.lane_share import WORKER_LANES
+from onceproof.harness.model import scenario
 from onceproof.harness.record.exploration import Cell
 from onceproof.harness.record.results import Finding, Reason, decide
-from onceproof.suite import battery_cells, sharing
+from onceproof.suite import battery, battery_cells, battery_plans, sharing
 from onceproof.suite.battery import Plans, result_of, summaries
 from onceproof.suite.battery_cells import Timeouts
 from onceproof.suite.battery_page import PlanResult
 from onceproof.suite.battery_plans import ABORTED, NO_FAULTS
 from onceproof.suite.finished_run import FinishedRun
+from onceproof.suite.lookup import on_release
 from onceproof.suite.shared_runs import search
 from onceproof.suite.shared_runs.trials import CellOutcome, CellRunner, Trial
 
@@ -45,13 +47,16 @@ class SharedBattery:
         """Give each plan its row, as far as that is wanted. Raises HarnessError when a cluster does not come up."""
         plans = self._plans
         finished = self._run_without_faults()
+        if finished.run.workers.tracker:
+            self._add_plans(finished)
         plans.adapt(finished)
         if finished.results.verdict == "valid":  # or else every plan would have that finding
             self._share(finished)
         for trial in self._proofs if self._first else ():
             self._search.keep(trial)
-        if not self._quick and self.may_go_on():
-            plans.try_each(plans.untried, first=self._first)
+        alone = [each for each in plans.untried if not self._quick or each == battery_cells.QUICK_DEPLOY]
+        if alone and self.may_go_on() and not (self._quick and finished.results.verdict != "valid"):
+            plans.try_each(alone, first=self._first)
         if self._quick:
             plans.battery.left = plans.untried
         plans.save()
@@ -71,10 +76,21 @@ class SharedBattery:
         plans.add(result_of(NO_FAULTS, finished, plans.runner))
         return finished
 
+    def _add_plans(self, finished: FinishedRun) -> None:
+        """Take the plans of share groups, if only the requests have shown that there is one."""
+        loaded, learnt = self._runner.loaded, finished.run.names.pipeline
+        known = battery_plans.suited(loaded)
+        new = [each for each in battery_plans.suited(loaded, learnt) if each not in known]
+        refused = {each: why for each, why in battery_plans.impossible(loaded, learnt).items() if each in new}
+        self._plans.battery.impossible |= refused
+        paths = battery.write(self._runner.file, self._runner.folder, [each for each in new if each not in refused])
+        self._plans.extend({plan: on_release(scenario.load(path), loaded.cluster.version) for plan, path in paths})
+
     def _share(self, without_faults: FinishedRun) -> None:
         plans, workers, loaded = self._plans, without_faults.run.workers, self._runner.loaded
         session_s = workers.session_timeout_s if loaded.app else loaded.workload.session_timeout_ms / 1000
-        timeouts = Timeouts(session_s=session_s, transaction_s=workers.transaction_timeout_s)
+        lock_s = workers.tracker.locks.lock_s if workers.tracker else 0.0
+        timeouts = Timeouts(session_s=session_s, transaction_s=workers.transaction_timeout_s, lock_s=lock_s)
         names = (each for each in plans.untried if not battery_cells.needs_fresh_start(each))
         cells = [battery_cells.cell(each, *plans.job(each)) for each in names]
         if self._quick:

@@ -6,6 +6,7 @@ instances each such cell would also be a rebalance, and be blamed for all that g
 
 import itertools
 import random
+import tomllib
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -19,7 +20,7 @@ from onceproof.harness.model.spec import SEEN_PHASES
 from onceproof.harness.record import apis
 from onceproof.harness.record.exploration import Cell
 from onceproof.harness.record.requests import Request
-from onceproof.suite import store_commit_faults
+from onceproof.suite import battery_plans, store_commit_faults
 from onceproof.suite.battery_plans import FAILS_FOR_S
 from onceproof.suite.shared_runs.trials import needs_fresh_start
 
@@ -27,6 +28,7 @@ ACTIONS = ("SIGKILL", "SIGTERM", "pause", "rebalance")
 _OF_TRANSACTIONS = ("AddPartitionsToTxn", "Produce", "AddOffsetsToTxn", "TxnOffsetCommit", "EndTxn")
 _AT_START = ("InitProducerId", "FindCoordinator", "OffsetFetch", "LeaveGroup")
 _AT_REBALANCE = ("JoinGroup", "SyncGroup")
+_OF_SHARE_PARTITIONS = ("kill-share-coordinator", "kill-leader", "poison")  # plans of a battery
 # Each takes as long as the client's time-out, so it is tried for one answer of each request that changes something.
 _UNTIL_GIVEN_UP = (
     ("Produce", "NOT_ENOUGH_REPLICAS", "refused"),
@@ -90,7 +92,7 @@ def _partitions(request: Request) -> int:
 def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[Cell]:
     """Return the cells of one fault for a worker that has sent these requests."""
     pipeline = scenario.pipeline  # compiled at each access
-    transactional = pipeline.claim.transactional
+    transactional = pipeline.of_worker(worker).claim.transactional
     in_group = not sent.keys().isdisjoint({"JoinGroup", "ConsumerGroupHeartbeat", "StreamsGroupHeartbeat"})
     stages = [pipeline.stage_of(each) for each in range(scenario.workload.workers)]
     rebalanced = in_group and stages.count(stages[worker]) > 1
@@ -110,6 +112,26 @@ def singles(scenario: Scenario, sent: Mapping[str, Sent], worker: int) -> list[C
     if not worker and transactional and "EndTxn" in sent and ("TxnOffsetCommit" in sent or pipeline.judged):
         for action in ("kill-before", "kill-after", "lose-answer"):
             cells.append(_cell("first-commit", action, {"name": "first-commit", "action": action, "at_s": 0}, worker))
+    return cells
+
+
+def of_share_group(scenario: Scenario, requests: Sequence[Request], worker: int) -> list[Cell]:
+    """Return the cells of a worker that has fetched in a share group. The first also has those of the partitions."""
+    members = {each.worker for each in requests if each.api == apis.SHARE_FETCH}
+    if worker not in members:
+        return []
+    close = {"name": "answer-with", "api": "ShareAcknowledge", "answer": "close"}
+    cells = [
+        *(_cell("ShareAcknowledge", f"close:{how}", close | {"effect": how}, worker) for how in ("refused", "applied")),
+        *(_cell("acquired", it, {"name": "interrupt", "action": it, "phase": "fetched"}, worker) for it in ACTIONS[:2]),
+        _cell("acquired", "locks-expire", {"name": "expire-locks"}, worker),
+    ]
+    left_out = battery_plans.excluded(scenario)
+    for plan in _OF_SHARE_PARTITIONS if worker == min(members) else ():
+        if plan not in left_out and (plan == "poison" or not scenario.cluster.bootstrap):
+            keys = tomllib.loads(battery_plans.tables(plan, scenario))["faults"][0] | {"recover": True}
+            del keys["at_s"]
+            cells.append(Cell(id=f"share-partition:{plan}", request="share-partition", answer=plan, faults=[keys]))
     return cells
 
 
@@ -238,6 +260,8 @@ def pairs(cells: Sequence[Cell], seed: int) -> Iterator[Cell]:
 
 def _follows(first: Cell, second: Cell) -> bool:
     one, other = first.faults[0], second.faults[0]
+    if "share-partition" in (first.request, second.request):
+        return False
     if one["target"] != other["target"] or other.get("api") in ("Fetch", "Heartbeat", "LeaveGroup"):
         return False
     restarts = first.status == "crashed" or one.get("action") in ("SIGKILL", "SIGTERM")

@@ -94,7 +94,8 @@ class Explorer:
         ]
         for worker in _first_of_each_stage(loaded):
             sent = cells.learn(recorded, worker)
-            state.cells += [each for each in cells.singles(loaded, sent, worker) if each.id not in known]
+            found = (*cells.singles(loaded, sent, worker), *cells.of_share_group(loaded, recorded, worker))
+            state.cells += [each for each in found if each.id not in known]
             state.requests |= {
                 api: sorted({*each.versions, *state.requests.get(api, ())}) for api, each in sent.items()
             }

@@ -1,15 +1,15 @@
 """Tell which cells of a shared run can have caused what was found in it.
 
 Each anomaly is placed in time: an output when it was appended or committed to its store, an input when a committed
-offset passed it. A cell's stretch lasts from its fault to that of the next cell. This tells when something went wrong,
-and not why.
+offset passed it or a member of a share group ended it. A cell's stretch lasts from its fault to that of the next cell.
+This tells when something went wrong, and not why.
 """
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from onceproof.harness.record import apis
+from onceproof.harness.record import apis, share_requests
 from onceproof.harness.record.events import Began, Outcome, OutputMaintained, Stalled, WorkloadFailed
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.requests import Partition, Request
@@ -28,6 +28,7 @@ class Clock:
         self._rewritten_at = next((each.at for each in events.of(OutputMaintained)), None)
         self._appended: dict[Partition, list[tuple[int, float]]] = {}
         self._passed: dict[Partition, list[tuple[int, float]]] = {}
+        self._ended_by_members: dict[Partition, list[tuple[int, int, float]]] = {}
         for each in requests:
             if each.api == apis.PRODUCE:
                 self._on_produce(each)
@@ -36,6 +37,10 @@ class Clock:
                     known = self._passed.setdefault(partition, [])
                     if not known or offset > known[-1][0]:
                         known.append((offset, each.at))
+            elif each.api in share_requests.APIS and each.decoded:
+                for partition, first, last, kind in share_requests.acknowledgements(each.body):
+                    if kind in (share_requests.ACCEPT, share_requests.REJECT):
+                        self._ended_by_members.setdefault(partition, []).append((first, last, each.at))
         for batches in self._appended.values():
             batches.sort()
 
@@ -56,6 +61,8 @@ class Clock:
         if "commit_offset" not in sample and offset is not None:
             if batches := self._appended.get(place):
                 return batches[max(0, bisect_right(batches, (offset, float("inf"))) - 1)][1]
+            if ends := [at for first, last, at in self._ended_by_members.get(place, ()) if first <= offset <= last]:
+                return ends[-1]
             if commits := self._passed.get(place):
                 return commits[min(len(commits) - 1, bisect_left(commits, (offset + 1, 0.0)))][1]
         if at := self._ended.get((sample.get("worker", -1), sample.get("transaction", -1))):
