@@ -29,6 +29,7 @@ PREFIX = "op-pack-"
 PARTITIONS, WORKERS, NUMBERS = 8, 8, 1_000_000
 _OFFSETS = "__consumer_offsets"
 _LOGS = 100  # partitions of __transaction_state, at most
+_CONNECTIONS = 1000
 _LEADER = "broker1"  # of the internal topics of a pack
 _SAMPLES_MAX = 100_000  # of a finding, in a whole folder; Spark takes memory for as many when it sorts them
 TABLES = (
@@ -47,6 +48,8 @@ TABLES = (
     "at_rest",
     "compacted",
     "store_history",
+    "requests",
+    "share_states",
 )
 Place = tuple[str, int, int]
 
@@ -182,6 +185,10 @@ class _Move:
 
     def row(self, row: Row) -> Row:
         moved = self._of_store(row) if "entry" in row else dict(row)
+        if "api" in row:
+            moved = {**self._of_share_group(row), "connection": row["connection"] + self._case * _CONNECTIONS}
+        elif "state_epoch" in row:
+            moved = {**self._of_share_group(row), "log": row["log"] + self._case * _LOGS}
         for name in ("partition", "source_partition", "intermediate_partition"):
             if moved.get(name) is not None and moved.get("topic") != _OFFSETS:
                 moved[name] = self.partition(moved[name])
@@ -203,6 +210,16 @@ class _Move:
             moved["log"] += self._case * _LOGS  # a coordinator's epochs are compared among all of its markers
         return moved
 
+    def _of_share_group(self, part: Any, key: str = "") -> Any:
+        """All cases have one group."""
+        if isinstance(part, dict):
+            return {name: self._of_share_group(each, name) for name, each in part.items()}
+        if isinstance(part, list):
+            return [self._of_share_group(each) for each in part]
+        if key in ("name", "groupId", "group_id", "group"):
+            return part.replace(self._prefix, PREFIX)
+        return self.partition(part) if key == "partitionIndex" else part
+
     def _of_store(self, row: Row) -> Row:
         """The histories of all cases become one."""
         moved = {**row, **{name: f"{row[name]}{self._case}" for name in ("path", "writer") if name in row}}
@@ -212,6 +229,8 @@ class _Move:
 
     def event(self, event: Row) -> Row:
         moved = self._of_store(event) if event["event"].startswith("store-commit-") else deepcopy(event)
+        if moved["event"] == "share-group-described":
+            moved = self._of_share_group(moved)
         if moved["source"].startswith("worker-"):
             moved["source"] = f"worker-{int(moved['source'][7:]) + self._case * WORKERS}"
         if isinstance(moved.get("outputs"), dict):

@@ -14,7 +14,7 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 
 from onceproof.harness.model import declaration, scenario
-from onceproof.harness.record import manifest
+from onceproof.harness.record import manifest, share_requests
 from onceproof.harness.record.events import kinds
 from onceproof.harness.record.tables import (
     AT_REST,
@@ -26,7 +26,9 @@ from onceproof.harness.record.tables import (
     LOAD,
     OBSERVED,
     OUTPUTS,
+    REQUESTS,
     SCHEMA_VERSION,
+    SHARE_STATES,
     STATES,
     STORE_HISTORY,
 )
@@ -34,6 +36,7 @@ from onceproof.verifiers.evidence.tables import TRANSACTION
 
 TOLD = ("source_partition", "source_offset", *TRANSACTION, "intermediate_partition", "intermediate_offset")
 STRANGER = 999_999  # the id of a producer that is no worker's
+_BODIES = ("request", "response")
 Row = dict[str, Any]
 
 
@@ -46,7 +49,7 @@ class RunData:
     ledger with an offset is acknowledged; one without is `info`, unless it says `acknowledged`.
 
     Of an application, `load` has number, key and value of each input and of the bait; if it has a model, each output
-    has its key, value and header."""
+    has its key, value and header. `requests` are those of a share group's members, with their bodies decoded."""
 
     def __init__(self) -> None:
         self.ledger: list[Row] = []
@@ -71,6 +74,8 @@ class RunData:
         self.at_rest: list[Row] = []
         self.compacted: list[Row] = []
         self.store_history: list[Row] = []
+        self.requests: list[Row] = []
+        self.share_states: list[Row] = []
         self.plan_json = ""
 
     @classmethod
@@ -95,6 +100,13 @@ class RunData:
         run.other_positions = [each for each in facts["positions"] if each["topic"] != run._input]
         for commit in _rows(tables / "commits.parquet"):
             (run.commits if commit["topic"] == run._input else run.other_commits).append(commit)
+        if (tables / "share_states.parquet").exists():
+            run.share_states = _rows(tables / "share_states.parquet")
+            run.requests = [
+                {**row, **{name: row[name] and json.loads(row[name]) for name in _BODIES}}
+                for row in _rows(tables / "requests.parquet")
+                if row["api"] in share_requests.APIS
+            ]
         run.plan_json = (folder / "plan.json").read_text()
         return run
 
@@ -126,6 +138,12 @@ class RunData:
         if self.store_history:
             rows = pa.Table.from_pylist(self.store_history, STORE_HISTORY.arrow)
             pq.write_table(rows, folder / "tables" / "store_history.parquet")
+        if self.requests:
+            sent = sorted(self.requests, key=lambda row: row["at"])
+            sent = [{**row, **{name: row[name] and json.dumps(row[name]) for name in _BODIES}} for row in sent]
+            pq.write_table(pa.Table.from_pylist(sent, REQUESTS.arrow), folder / "tables" / "requests.parquet")
+            rows = pa.Table.from_pylist(self.share_states, SHARE_STATES.arrow)
+            pq.write_table(rows, folder / "tables" / "share_states.parquet")
         if self.hidden is not None:
             self.write_hidden(folder)
         facts = {
@@ -381,7 +399,6 @@ def _together(row: Row) -> Row:
     told: list[Any] = [row.get(name) for name in TOLD]
     for part in (told[:2], told[2:5], told[5:]):
         assert len({each is None for each in part}) == 1, f"part of a header: {row}"
-    assert told[2] is not None or told[0] is None, f"a header without a transaction: {row}"
     return {
         **row,
         "told_0": None if told[0] is None else told[0] * 10**13 + told[1],

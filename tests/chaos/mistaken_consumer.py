@@ -129,7 +129,7 @@ def main():
         {
             "bootstrap.servers": BOOTSTRAP,
             "group.id": os.environ["GROUP"],
-            "group.instance.id": "only",
+            "group.instance.id": os.environ.get("MEMBER", "only"),
             "enable.auto.commit": MISTAKE == "commit-ahead-of-outputs",
             "auto.commit.interval.ms": 1000,
             "auto.offset.reset": "latest" if MISTAKE == "reset-to-latest" else "earliest",

@@ -4,6 +4,7 @@ import sys
 from pathlib import Path
 
 from onceproof.harness.model import scenario
+from tests.chaos import deployed
 from tests.chaos.consumers import consumer, failing, held
 
 APP = Path(__file__).with_name("mistaken_copier.py")
@@ -67,7 +68,7 @@ OF_COMMITTERS = {
     "batch-record-expired": (1, "snapshots", "kill-after", {"duplicate"}),
 }
 LATE_ROWS = "cursor-skips-late-rows"
-MISTAKES |= OF_CONSUMERS | OF_COMMITTERS | {LATE_ROWS: ({"lost"},)}
+MISTAKES |= OF_CONSUMERS | OF_COMMITTERS | deployed.CAUSES | {LATE_ROWS: ({"lost"},)}
 
 
 def late_rows():
@@ -110,6 +111,8 @@ def committer(name):
 
 
 def with_mistake(name):
+    if name in deployed.CAUSES:
+        return deployed.CAUSES[name][0](name)
     if name in OF_COMMITTERS:
         return committer(name)
     if name == LATE_ROWS:
@@ -150,7 +153,7 @@ def check(results, mistake):
     lost, duplicate = by_class.get("lost"), by_class.get("duplicate")
     assert lost is None or (lost.inputs, lost.surplus) == (lost.count, None)
     assert duplicate is None or duplicate.inputs + duplicate.surplus == duplicate.count
-    if lost or duplicate:
+    if (lost or duplicate) and mistake not in deployed.CAUSES:  # their guarantees allow duplicates
         difference = (duplicate.surplus if duplicate else 0) - (lost.inputs if lost else 0)
         odd = 4 if mistake == "batch-dropped-at-record" else 0  # two in each partition, which need no output
         assert results.counts["outputs"] - (results.counts["inputs"] - odd) == difference

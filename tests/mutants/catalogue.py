@@ -21,6 +21,7 @@ ZOMBIE, ABORTS, TOTALS, DELETES = "zombie", "aborts", "totals", "deletes"
 TWICE, BANK, CHAIN = "twice", "bank", "chain"
 # Runs of `application.py`. The last two have a model; the outputs of the first and the last one name no input.
 APP_LEVEL_0, APP_LEVEL_1, APP_EACH, APP_BY_KEY = "app-level-0", "app-level-1", "app-each", "app-by-key"
+SHARE = "share"  # of `share_member.py`
 # What of an output says where it comes from.
 ORIGIN = ("number", "digest", "source_partition", "source_offset")
 OFFSETS = "__consumer_offsets"
@@ -61,7 +62,9 @@ class Mutant:
         """Equal for mutants whose runs have the same description."""
         scenario = json.loads(_recorded(self.run).plan_json)["scenario"]
         if scenario.get("outputs"):
-            return json.dumps([scenario["outputs"], self.model or scenario["model"]], sort_keys=True)
+            return json.dumps(
+                [scenario["app"]["position"], scenario["outputs"], self.model or scenario["model"]], sort_keys=True
+            )
         name: str = scenario["workload"]["name"]
         return self.pipeline or name
 

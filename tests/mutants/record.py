@@ -3,7 +3,7 @@
     python -m tests.mutants.record [NAME …]
 
 Needs a container engine, and the repository's root as the working folder. Only what verify reads is kept, without the
-requests of an application: its history has the transactions that they show.
+requests of an application but those to a share group: its history has the transactions that they show.
 """
 
 import shutil
@@ -16,7 +16,7 @@ from onceproof.harness.cluster import pool
 from onceproof.harness.model import scenario
 from onceproof.run.run import Run
 from tests.mutants import models
-from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, APP_LEVEL_0, APP_LEVEL_1, RUNS
+from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, APP_LEVEL_0, APP_LEVEL_1, RUNS, SHARE
 from tests.rundata import RunData
 
 _SMALL = {
@@ -143,6 +143,21 @@ SCENARIOS: list[dict[str, Any]] = [
     {**_APPLICATION, "name": APP_LEVEL_1, "outputs": {"output": _NUMBER}},
     {**_APPLICATION, "name": APP_EACH, "outputs": {"output": {**_NUMBER, "partition": "input"}}, "model": models.EACH},
     {**_APPLICATION, "name": APP_BY_KEY, "outputs": {"output": {}}, "model": models.FINAL},
+    {
+        "name": SHARE,
+        "about": "two members of a share group, with bait in their load; the answer to an acknowledgement is lost",
+        "app": {
+            "command": ["{python}", "tests/mutants/share_member.py"],
+            "env": {key: each for key, each in _APPLICATION["app"]["env"].items() if key != "TRANSACTIONAL_ID"},
+            "transactional": False,
+            "position": "share-group",
+            "group_config": {"share.isolation.level": "read_committed"},
+        },
+        "workload": {**_APPLICATION["workload"], "records": 400},
+        "load": _APPLICATION["load"],
+        "outputs": {"output": _NUMBER},
+        "faults": [{"name": "drop-response", "target": "worker-0", "api": "ShareAcknowledge", "at_s": 2}],
+    },
 ]
 
 

@@ -34,6 +34,7 @@ from tests.mutants import (
     of_resets,
     of_second_services,
     of_sequences,
+    of_shares,
     of_stores,
     of_totals,
     of_transactions,
@@ -71,6 +72,7 @@ MODULES = (
     of_models,
     of_loads,
     of_stores,
+    of_shares,
 )
 _NUMBER = re.compile(r"\d+")
 _HEAD = """# Mutants

@@ -29,6 +29,7 @@ COVERING = (
     *("wrong-number-field", "level-2-output-lost", "level-2-bait-read", "level-2-zombie-commits"),
     *("last-value-wrong", "last-value-missing", "step-wrong", "steps-swapped", "tombstone-missed"),
     *("poison-passed-on-twice", "file-committed-twice", "batch-committed-twice", "acknowledged-commit-gone"),
+    *("accepted-and-delivered-again", "locks-overlap", "start-offset-goes-back", "archived-too-early"),
 )
 
 

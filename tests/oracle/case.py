@@ -64,10 +64,16 @@ class Case:
         self.outputs: list[Row] = run.outputs
         self.positions = run.positions if self.pipeline.commits else _after_outputs(run)
         self.reported: set[Place] = set()
+        self.awaited: set[tuple[int, int]] = set()  # inputs that a share group is still to deliver
         if not self.pipeline.identified:
             self.explained |= {place_of(row) for row in run.outputs}
             self.excused |= {(row["topic"], row["number"]) for row in run.outputs}
         self.at_rest: dict[Place, Row] = {place_of(row): row for row in run.outputs}
+
+    def is_consumed(self, partition: int, offset: int) -> bool:
+        if self.pipeline.shared:
+            return (partition, offset) not in self.awaited
+        return offset < self.positions.get(partition, 0)
 
     def add(self, cls: str, topic: str, partition: int, offset: int) -> None:
         self.verdict.findings.setdefault(cls, set()).add((topic, partition, offset))

@@ -156,7 +156,7 @@ class Counting:
             if offset is None:
                 case.wonder("indeterminate", "missing", topic)
                 continue
-            if offset >= case.positions.get(partition, 0):
+            if not case.is_consumed(partition, offset):
                 case.wonder("stalled", "not-consumed", partition)
                 continue
             got = Counter(row["partition"] for row in self._rows.get(key, ()) if row["digest"] == digest)

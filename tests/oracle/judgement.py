@@ -8,6 +8,7 @@ from tests.oracle import (
     order,
     protection,
     served,
+    shares,
     stores,
     totals,
     wholeness,
@@ -31,6 +32,7 @@ def judge(run: RunData) -> Verdict:
     coordinators.judge(case)
     witnesses.readers(case)
     odd.judge(case)
+    shares.judge(case)
     counting = Counting(case, Inputs(case), worked)
     effects.acknowledged(case, worked, services, counting.lost)
     bare = protection.judge(case, services, counting)

@@ -5,6 +5,8 @@ from tests.oracle.counting import Counting
 
 
 def judge(case: Case, counting: Counting) -> None:
+    if case.pipeline.shared:
+        return
     before: dict[tuple[str, int, int], int] = {}
     late = {(0, at) for each in case.run.events if each["event"] == "rows-committed-late" for at in each["offsets"]}
     for row in sorted(counting.fitting, key=lambda row: int(row["offset"])):

@@ -47,6 +47,7 @@ class Pipeline:
     in_database: bool
     expected: Callable[[Row], Expected]
     model: models.Model | None = None
+    shared: bool = False
 
     def stage_of(self, worker: int) -> int:
         """Which of two services a worker belongs to."""
@@ -105,10 +106,11 @@ def _application(run: RunData, scenario: Row) -> Pipeline:
         observer=scenario["workload"]["observer"],
         placed=output["partition"] == "input",
         identified=bool(output["input"]),
-        commits=app["position"] != "none",
+        commits=app["position"] not in ("none", "share-group"),
         in_database=False,
         expected=expected,
         model=model,
+        shared=app["position"] == "share-group",
     )
 
 

@@ -9,13 +9,16 @@ import io
 import json
 import sys
 import tarfile
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
 import pyarrow.parquet as pq
 
+from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model import plan
 from onceproof.harness.record import history, results
+from onceproof.verifiers import service_view
 from onceproof.verifiers.causes.attribution import Attribution
 from onceproof.verifiers.evidence.facts import Facts
 from tests.chaos.mistakes import APP, MISTAKES
@@ -23,14 +26,16 @@ from tests.chaos.mistakes import APP, MISTAKES
 ARCHIVE = Path(__file__).with_suffix(".tar.xz")
 DOCUMENTS = ("plan.json", "pipeline.json", "history.jsonl", "results.json", "tables/collect.json")
 TABLES = ("tables/**/*.parquet", "ledger/sent-*.parquet")
+OF_EVENT_TIME = ("ledger/load-*.parquet",)
 
 
 def with_causes(folder):
-    """The stored results of a run, with the causes that are found now."""
-    causes = Attribution(Facts(folder, plan.read(folder / "plan.json"), history.read(folder / "history.jsonl")))
-    stored = results.read(folder / "results.json")
-    findings = [causes.of_finding(replace(each, cause=None)) for each in stored.findings]
-    reasons = [causes.of_reason(replace(each, cause=None)) for each in stored.reasons]
+    """The stored results of a run, with the causes that are found now; of several services, by the first."""
+    stored, part = results.read(folder / "results.json"), pipeline_file.read(folder).parts[0]
+    with service_view.view(folder, part, parent=None) if part.service_name else nullcontext(folder) as first:
+        causes = Attribution(Facts(first, plan.read(folder / "plan.json"), history.read(first / "history.jsonl")))
+        findings = [causes.of_finding(replace(each, cause=None)) for each in stored.findings]
+        reasons = [causes.of_reason(replace(each, cause=None)) for each in stored.reasons]
     return replace(stored, findings=findings, reasons=reasons)
 
 
@@ -54,7 +59,8 @@ def freeze(runs):
                     archive.addfile(entry, old.extractfile(entry))
                 continue
             folder = max(recorded).parent
-            for path in sorted(each for name in DOCUMENTS + TABLES for each in folder.glob(name) if each.is_file()):
+            names = DOCUMENTS + TABLES + OF_EVENT_TIME * (mistake == "dropped-as-late")
+            for path in sorted(each for name in names for each in folder.glob(name) if each.is_file()):
                 data, entry = content(path, runs), tarfile.TarInfo(f"{mistake}/{path.relative_to(folder)}")
                 entry.size = len(data)
                 archive.addfile(entry, io.BytesIO(data))

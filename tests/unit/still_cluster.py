@@ -150,6 +150,7 @@ class StillContext:
                 note=self._note,
                 created=OwnedResources(),
                 visible=VisibleRows(),
+                share_log=None,
                 stores={each.name: stores.opened(each, site) for each in self.names.pipeline.sinks},
                 history=SimpleNamespace(events=lambda: Events(self.noted)),
                 patient=lambda seconds: seconds,

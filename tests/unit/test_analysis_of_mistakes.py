@@ -10,6 +10,7 @@ import pytest
 from onceproof.harness.model import plan, scenario
 from onceproof.harness.model.app import PACKAGES
 from onceproof.report.explained import FIXES
+from tests.chaos.deployed import OF_THE_WHOLE_RUN
 from tests.unit.analysed import analysis, in_order, rewrite, rewrite_scenario, section, steps, unpacked
 
 
@@ -31,7 +32,8 @@ def test_each_mistake_has_its_cause_its_fix_and_its_steps_in_order(mistakes):
         results, told = json.loads((run / "results.json").read_text()), finding(text, run.name)
         says = next(each["cause"]["says"] for each in results["findings"] + results["reasons"] if each["cause"])
         assert says in told.replace("\\", "") and FIXES[run.name] in section(text, "## Conclusion")
-        assert steps(told) and steps(told) == sorted(steps(told), key=lambda each: each[0])
+        assert steps(told) or run.name in OF_THE_WHOLE_RUN
+        assert steps(told) == sorted(steps(told), key=lambda each: each[0])
 
 
 def test_the_diagram_is_that_of_the_report(mistakes):

@@ -17,7 +17,7 @@ from onceproof.harness.record.results import Lint
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.suite import battery
 from onceproof.suite.battery import Battery, PlanResult
-from onceproof.suite.battery_plans import PLANS, suited, unfit
+from onceproof.suite.battery_plans import OF_DEPLOYS, OF_SHARE_GROUPS, PLANS, suited, unfit
 from onceproof.suite.runner import Runner
 
 APP = paths.applications_dir() / "confluent-kafka" / "app.toml"
@@ -172,7 +172,7 @@ def test_the_plans_that_fit_an_application() -> None:
     }
     others = {"throttle", "slow-answer", "late-commits", "cut-database", "kill-database", "aborted-inputs"}
     others |= {plan for plan in PLANS if "store-commit" in plan}
-    others.add("refuse-items")
+    others |= {"refuse-items", *OF_DEPLOYS, *OF_SHARE_GROUPS}
     timed = {"kill-worker", "pause-worker"}
     assert left_out == {
         "confluent-kafka/app.toml": others | timed,

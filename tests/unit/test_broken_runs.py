@@ -298,7 +298,8 @@ def test_a_history_without_one_kind_of_event_can_be_judged_and_shown(run: str) -
     for kind in {each.kind for each in events} - {"history"}:
         left = Events(each for each in events if each.kind != kind)
         reasons = vacuity.vacuous(planned, left)
-        assert reasons or kind not in ("fault-target", "fault-injected", "fault-healed") or not planned.faults
+        by_proxy = kind == "fault-target" and any(each.kind == "request-dropped" for each in left)  # which names it too
+        assert reasons or by_proxy or kind not in ("fault-target", "fault-injected", "fault-healed")
         spans = timeline.faults(left)
         assert len(report._faults(left, spans)) == len(spans)
 

@@ -10,6 +10,7 @@ from onceproof.cli import commands
 from onceproof.harness.record import history
 from onceproof.report import explained
 from onceproof.verifiers.causes import attribution
+from tests.chaos.deployed import OF_THE_WHOLE_RUN
 from tests.chaos.mistakes import MISTAKES, check, named
 from tests.unit.mistaken_runs import ARCHIVE, with_causes
 
@@ -28,6 +29,8 @@ def test_the_cause_is_the_mistake(runs, mistake):
     check(results, mistake)
     events = history.read(runs / mistake / "history.jsonl")
     for cause in (each.cause for each in (*results.findings, *results.reasons) if each.cause):
+        if mistake in OF_THE_WHOLE_RUN:
+            continue
         assert events[0].at < cause.first_at < cause.last_at < events[-1].at
         assert {int(each) for each in re.findall(r"worker-(\d)", cause.says)} == set(cause.workers)
 

@@ -120,6 +120,7 @@ def test_committed_offsets(tmp_path: Path, codec: str, version: int) -> None:
     (tmp_path / "00000000000000000000.log").write_bytes(batch(10, both, codec) + marker(12, True))
     [row] = commits.read(tmp_path, 1, groups={"group": "in"})
     assert row == {
+        "group_id": "group",
         "topic": "in",
         "log": 1,
         "offset": 10,

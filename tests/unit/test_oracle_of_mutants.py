@@ -39,6 +39,7 @@ _SAYS = {
     "open": "is still open in op-pack-{about}",
     "nobody-watched": "vacuous: the live observer saw nothing of op-pack-{about}",
     "not-consumed": "inputs {:} have no output",
+    "unacknowledged": "not been accepted, rejected or exhausted",
     "not-committed": "at or above the committed offset, so",
     "strangers": "records of op-pack-{about} are not in the ledger",
     "foreign": "{about} outputs name offsets of the input topic that the ledger does not have",

@@ -140,7 +140,8 @@ def test_a_quick_battery_has_two_shared_runs_and_says_what_it_left(paper):
     done = paper.battery(quick=True)
     assert done.held
     assert len(paper.runs) == 3
-    assert set(done.left) == {*OF_BROKERS, *battery_plans.OF_LINKS, *FIRST, "aged", "outage", "zombie@before-commit"}
+    of_brokers = {*OF_BROKERS} - {*battery_plans.OF_SHARE_GROUPS}
+    assert set(done.left) == {*of_brokers, *battery_plans.OF_LINKS, *FIRST, "aged", "outage", "zombie@before-commit"}
     assert done.left_line.startswith(f"left to the whole battery: {', '.join(FIRST)}, outage, ")
     assert "commit-ahead" in {each[0] for each in paper.runs}
     assert set(paper.runs[-1][-3:]) == ODD

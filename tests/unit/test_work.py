@@ -53,13 +53,16 @@ class Standing(Run):
         workers = {"start": everything.start, "send_load": everything.send_load}
         self.workers = cast(Any, SimpleNamespace(**workers, failures=everything, processes=processes))
         self._faults, self.before_load = True, lambda: None
-        self.context = SimpleNamespace(plan=self.plan, created=None, visible=VisibleRows())
+        self.context = SimpleNamespace(plan=self.plan, names=self.names, created=None, visible=VisibleRows())
         self.folder, self._command = Path("/nowhere"), ""
 
 
 @pytest.fixture(autouse=True)
 def _nothing_else(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module, names in ((ready, ("describe", "make_topics", "await_workers", "learn_groups")), (wire, ("start",))):
+    for module, names in (
+        (ready, ("describe", "make_topics", "await_workers", "learn_groups", "await_share_groups")),
+        (wire, ("start",)),
+    ):
         for name in names:
             monkeypatch.setattr(module, name, lambda *_, **_options: None)
     monkeypatch.setattr(Run, "_versions", lambda _: {})
