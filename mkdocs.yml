@@ -80,6 +80,7 @@ nav:
       - Your own application: applications.md
       - Inputs: inputs.md
       - Outputs and models: outputs.md
+      - Share groups, deploys, services and windows: shapes.md
       - Formats: formats.md
       - Frameworks and examples: frameworks.md
       - Sinks into Iceberg, Delta and S3: lakes.md
