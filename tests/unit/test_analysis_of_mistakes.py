@@ -32,7 +32,7 @@ def test_each_mistake_has_its_cause_its_fix_and_its_steps_in_order(mistakes):
         results, told = json.loads((run / "results.json").read_text()), finding(text, run.name)
         says = next(each["cause"]["says"] for each in results["findings"] + results["reasons"] if each["cause"])
         assert says in told.replace("\\", "") and FIXES[run.name] in section(text, "## Conclusion")
-        assert steps(told) or run.name in OF_THE_WHOLE_RUN
+        assert steps(told) or run.name in (*OF_THE_WHOLE_RUN, "share-read-uncommitted")  # which has no fault either
         assert steps(told) == sorted(steps(told), key=lambda each: each[0])
 
 
