@@ -12,7 +12,7 @@ import pytest
 from onceproof.cli.main import main
 from onceproof.harness.judge import recorded_failures
 from onceproof.harness.record import history
-from onceproof.harness.record.events import NodeExited, Stalled
+from onceproof.harness.record.events import Died, NodeExited, Stalled
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.suite.hunt import excerpt, known, search, state, triage, write_up
@@ -55,6 +55,10 @@ def runs(tmp_path):
         for member in archive:
             (tmp_path / member.name).parent.mkdir(parents=True, exist_ok=True)
             (tmp_path / member.name).write_bytes(archive.extractfile(member).read())
+    for path in tmp_path.glob("*/results.json"):  # a hunt lists every record, and these runs have listed ten
+        told = json.loads(path.read_text())
+        findings = [each | {"count": len(each["samples"])} for each in told["findings"]]
+        path.write_text(json.dumps(told | {"findings": findings}))
     return tmp_path
 
 
@@ -90,6 +94,84 @@ def test_a_finding_is_new_if_the_late_request_cannot_have_caused_it(runs, change
     run.late = [replace(each, **change) for each in run.late]
     assert kinds(run)["aborted-read"] == "new"
     assert "KAFKA-17754" not in kinds(run)
+
+
+def quiet_transaction(run):
+    """The committed transaction with outputs that is furthest from all late requests and power failures."""
+    times = [at for each in run.late if each.overtaken for at in (each.sent, each.arrived)] or [0.0]
+    committed = (each for each in run.transactions() if each.outcome == "committed" and each.outputs and each.sources)
+    return max(committed, key=lambda each: min(abs(at - end) for at in times for end in (each.begin, each.end)))
+
+
+def planted(run, cls, *samples):
+    """Return the kinds of results with these samples after those of the run's own finding of that class."""
+    own = next((each for each in run.results.findings if each.cls == cls), Finding(cls=cls, count=0, says="planted"))
+    more = replace(own, count=own.count + len(samples), samples=[*own.samples, *samples])
+    run.results = replace(run.results, findings=[*(each for each in run.results.findings if each is not own), more])
+    return kinds(run)
+
+
+WITH_BUGS = [name for name, shown in SHOWN.items() if shown]
+
+
+@pytest.mark.parametrize("name", WITH_BUGS)
+@pytest.mark.parametrize("cls", ["lost", "duplicate"])
+def test_records_of_another_topic_are_new(runs, name, cls):
+    samples = [{"topic": "other", "partition": 0, "offset": each} for each in range(5000)]
+    assert planted(RunEvidence(runs / name), cls, *samples) == SHOWN[name] | {cls: "new"}
+
+
+@pytest.mark.parametrize("name", WITH_BUGS)
+@pytest.mark.parametrize("cls", ["lost", "duplicate"])
+def test_a_record_of_a_transaction_that_no_bug_has_reached_is_new(runs, name, cls):
+    run = RunEvidence(runs / name)
+    run.events = Events(
+        each.model_copy(update={"at": run.start - 99}) if each.kind == "power-lost" else each for each in run.events
+    )
+    quiet = quiet_transaction(run)
+    topic, partition, offset = (
+        ("input", *quiet.sources[0][:2]) if cls == "lost" else quiet.outputs[0][:2] + quiet.outputs[0][3:4]
+    )
+    sample = {"topic": run.pipeline.location(topic), "partition": partition, "offset": offset}
+    assert planted(run, cls, sample)[cls] == "new"
+
+
+@pytest.mark.parametrize("name", WITH_BUGS)
+def test_a_fence_without_a_successor_or_a_time_out_is_new(runs, name):
+    run = RunEvidence(runs / name)
+    quiet = quiet_transaction(run)
+    process = {"source": quiet.source, "incarnation": quiet.incarnation}
+    died = Died(call="commit", code="FENCED", text="", abortable=False, fatal=True, at=run.start + quiet.end, **process)
+    run.last_transactions[died.process] = quiet
+    run.events = Events([*(each for each in run.events if each.kind != "died"), died])
+    run.events = Events(each for each in run.events if each.kind != "power-lost" or each.at > died.at)
+    assert kinds(run)["client-error: commit FENCED"] == "new"
+
+
+def test_a_record_without_its_surroundings_is_placed_by_its_offset(runs):
+    run = RunEvidence(runs / "cut-off")
+    [lost] = (each for each in run.results.findings if each.cls == "lost")
+    bare = {key: lost.samples[0][key] for key in ("topic", "partition", "offset")}
+    assert planted(run, "lost", bare | {"offset": bare["offset"] + 50}) == SHOWN["cut-off"]
+
+
+def test_records_that_were_not_listed_are_undecided(runs):
+    run = RunEvidence(runs / "late-end")
+    run.results = replace(run.results, findings=[replace(run.results.findings[0], count=163)])
+    assert kinds(run) == SHOWN["late-end"] | {"unexamined: aborted-read": "undecided"}
+
+
+def test_a_power_failure_explains_what_relied_on_its_partitions_and_no_failure_of_ours(runs):
+    run = RunEvidence(runs / "fence-race")
+    earlier = next(each for each in run.transactions() if each.outcome == "committed" and each.sources)
+    sample = {
+        "topic": run.pipeline.location("input"),
+        "partition": earlier.sources[0][0],
+        "offset": earlier.sources[0][1],
+    }
+    run.results = replace(run.results, reasons=[Reason(kind="harness-error", code="check-failed", says="no Spark")])
+    found = planted(run, "duplicate", sample)
+    assert "duplicate" not in found and found["harness-error: check-failed"] == "undecided"
 
 
 def test_a_known_bug_is_new_where_it_is_fixed(runs):

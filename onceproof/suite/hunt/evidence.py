@@ -15,8 +15,9 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from onceproof.faults.late_requests import ACTIONS, LateRequestsSpec
-from onceproof.harness.migration import old_sentences
+from onceproof.harness.migration import old_sentences, pipeline_file
 from onceproof.harness.model import plan
+from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import long_history
 from onceproof.harness.record.events import (
     HistoryBegins,
@@ -91,6 +92,11 @@ class RunEvidence:
         self._began = datetime.fromisoformat(self.events.the(HistoryBegins).wall).timestamp()
         self.errors = node_errors.read(folder, self._began)
 
+    @cached_property
+    def pipeline(self) -> Pipeline:
+        """The pipeline, with its names on the cluster."""
+        return pipeline_file.read(self.folder)
+
     def transactions(self) -> Iterator[timeline.Transaction]:
         """Yield the workers' transactions, in no order. Those of a long history are read from its file each time."""
         return timeline.each_transaction(self.events)
@@ -123,15 +129,16 @@ class RunEvidence:
             if row["state"] != "Tombstone" and row["timestamp_ms"] is not None
         ]
 
-    def repeats_batch_in_new_epoch(self, suffix: str) -> bool:
-        """Return whether a topic whose name ends so has a batch of the same size and time in two epochs."""
+    @cached_property
+    def repeated_in_new_epoch(self) -> set[tuple[str, int]]:
+        """The partitions that have a batch of the same size and time in two epochs, outside of transactions."""
         if not (path := self.folder / "tables" / "batches.parquet").exists():
-            return False
+            return set()
         same = ["topic", "partition", "producer_id", "records", "timestamp_ms"]
-        plain = pc.ends_with(pc.field("topic"), suffix) & ~pc.field("transactional")
-        batches = pq.read_table(path, columns=[*same, "producer_epoch"], filters=plain)
+        batches = pq.read_table(path, columns=[*same, "producer_epoch"], filters=~pc.field("transactional"))
         epochs = batches.group_by(same).aggregate([("producer_epoch", "count_distinct")])
-        return bool(epochs.filter(pc.field("producer_epoch_count_distinct") > 1))
+        repeated = epochs.filter(pc.field("producer_epoch_count_distinct") > 1)
+        return {(each["topic"], each["partition"]) for each in repeated.to_pylist()}
 
     @cached_property
     def late(self) -> list[LateRequest]:
@@ -171,8 +178,12 @@ class RunEvidence:
     def producers_of(self, worker: str, transaction: timeline.Transaction | None = None) -> set[int]:
         """Return the producer ids that a worker may have had. One that is bound to a partition needs `transaction`."""
         names = (worker, *(f"-partition-{each[0]}" for each in (transaction.sources if transaction else ())))
-        own = {each.producer for each in self.states if each.transactional_id.endswith(names)}
-        return own or {each.producer for each in self.states}
+        own = {producer for name, producer in self._producers if name.endswith(names)}
+        return own or {producer for _, producer in self._producers}
+
+    @cached_property
+    def _producers(self) -> set[tuple[str, int]]:
+        return {(each.transactional_id, each.producer) for each in self.states}
 
     def coordinated_by(self, node: str) -> set[int]:
         """Return the producer ids whose transactional ids a node's log names as their coordinator."""

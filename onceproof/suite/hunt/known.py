@@ -1,7 +1,8 @@
 """Recognise known bugs and documented limits in the evidence of a run. Nothing here decides what is drawn first.
 
 A symptom is put down to a bug only if the run shows the bug's mechanism, for the same producer and at that time where
-the symptom names these, and only in versions in which the bug is not fixed. In others it is new.
+the symptom names these, and only in versions in which the bug is not fixed. In others it is new. Each record of a
+finding must be within the bug's reach, by its transactions, its producer or its partition.
 """
 
 from collections.abc import Callable, Sequence
@@ -73,6 +74,8 @@ def sightings(run: RunEvidence) -> dict[str, Sighting]:
         known, shown = next(fitting, (None, False))
         sighting = Sighting(symptom, known, shown if isinstance(shown, list) else ())
         found.setdefault(sighting.signature, sighting)
+    for rest in filter(None, (symptoms.unexamined(each) for each in run.results.findings if each.cls not in found)):
+        found.setdefault(rest.signature, Sighting(rest))
     return found
 
 

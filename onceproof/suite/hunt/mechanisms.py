@@ -5,9 +5,11 @@ from collections.abc import Sequence
 from math import inf
 
 from onceproof.harness.artifacts import clients
+from onceproof.harness.cluster.described import INTERNAL_TOPICS
 from onceproof.harness.record.events import FaultTarget, PowerLost
 from onceproof.report import timeline
 from onceproof.suite.hunt.evidence import FENCING_EPOCH, LateRequest, RunEvidence
+from onceproof.suite.hunt.records import partitions_of
 from onceproof.suite.hunt.symptoms import Symptom
 
 Shown = bool | list[LateRequest]  # whether the mechanism is there, or the requests that show it
@@ -21,6 +23,8 @@ _OF_TRANSACTIONS = (
     "unprotected",
 )
 _NEAR_S = 1.0
+_BETWEEN_S = 0.25  # a transaction stays open in a partition until its marker comes, after its worker has ended it
+_RESTART_S = 30.0  # after a power failure, until all that was open then has ended
 
 
 def near(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
@@ -38,7 +42,21 @@ def near(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
 
 
 def _accepted_late(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
-    return [each for each in near(run, symptom, *apis) if each.overtaken and each.answer == "ok"]
+    """Return those of `near` that took effect after their transaction; for a finding, in one of its own."""
+    found = [each for each in near(run, symptom, *apis) if each.overtaken and each.answer == "ok"]
+    if symptom.kind != "finding":
+        return found
+    if not symptom.transactions:
+        return [each for each in found if set(each.producers) & set(symptom.producers)]
+    return [each for each in found if any(_is_hit(run, one, each) for one in symptom.transactions)]
+
+
+def _is_hit(run: RunEvidence, transaction: timeline.Transaction, request: LateRequest) -> bool:
+    """Return whether a request was sent or has arrived during a transaction of its producer."""
+    own = run.producers_of(transaction.source, transaction)
+    begin, end = transaction.begin - _BETWEEN_S, transaction.end + _BETWEEN_S
+    during = begin < request.arrived < end or (request.fault.path == "clients" and begin < request.sent < end)
+    return during and not (request.producers and own.isdisjoint(request.producers))
 
 
 def _wrong_state(symptom: Symptom) -> bool:
@@ -94,19 +112,42 @@ def verification_cut(run: RunEvidence, symptom: Symptom) -> Shown:
 
 def cleaned(run: RunEvidence, symptom: Symptom, *, cause: str) -> Shown:
     """Return whether a finding has this cause, or follows from one that has: the replica may have become the leader."""
-    classes = {each.cls for each in run.results.findings if each.cause and each.cause.name == cause}
-    follows = symptom.cls in classes or (symptom.kind == "stall" and "hung-transaction" in classes)
+    caused = [each for each in run.results.findings if each.cause and each.cause.name == cause]
+    places = {(it["topic"], it["partition"]) for each in caused if each.cls == symptom.cls for it in each.samples}
+    hung = symptom.kind == "stall" and any(each.cls == "hung-transaction" for each in caused)
+    follows = hung or not places.isdisjoint(symptom.partitions)
     return symptom.cause == cause or (follows and not symptom.cause)
 
 
 def power_lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Shown:
-    """Return whether acknowledged records were lost. That excuses no node's failure, and no client's before it."""
-    if symptom.kind == "node" or symptom.thrown:
+    """Return whether acknowledged records were lost. That excuses no failure of a node or of onceproof."""
+    if symptom.kind == "node" or symptom.thrown or symptom.of_harness:
         return False
     before = run.start + symptom.last_at if symptom.kind == "client" else inf
     lost = [each for each in run.events.of(PowerLost) if each.unprotected and each.at < before]
+    lost = [each for each in lost if symptom.kind != "finding" or _reaches(run, each, symptom)]
     alone = any(len(each.brokers) == 1 and not each.eligible_leaders for each in lost)
     return alone and bool(run.results.findings) if last_replica else bool(lost)
+
+
+def _reaches(run: RunEvidence, failure: PowerLost, symptom: Symptom) -> bool:
+    """Return whether records are in a partition that lost some, or belong to a transaction that relied on one.
+
+    Any transaction relies on the coordinators' partitions. Only the offsets of an input are used again afterwards.
+    """
+    lost = {(topic, int(number)) for topic, _, number in (each.rpartition("/") for each in failure.unprotected)}
+    of_coordinator = any(topic in INTERNAL_TOPICS for topic, _ in lost)
+    inputs = lost.intersection(run.pipeline.partitions(*run.pipeline.input_topics))
+
+    def relies(transaction: timeline.Transaction) -> bool:
+        used, earlier = (
+            partitions_of(run.pipeline, transaction),
+            transaction.begin < failure.at - run.start + _RESTART_S,
+        )
+        return bool(used & inputs) or (earlier and (of_coordinator or bool(used & lost)))
+
+    in_log = of_coordinator and bool(symptom.producers) and not symptom.transactions
+    return in_log or not lost.isdisjoint(symptom.partitions) or any(map(relies, symptom.transactions))
 
 
 def open_at_last_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
@@ -174,7 +215,9 @@ def sent_again_in_new_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     topic = (
         "input" if symptom.code == "not-in-ledger" else "output" if symptom.cls == "duplicate" and of_workers else ""
     )
-    return bool(topic) and _logged(run, f"{gap}-{topic}-") and run.repeats_batch_in_new_epoch(f"-{topic}")
+    repeated = {each for each in run.repeated_in_new_epoch if each[0] == run.pipeline.location(topic)}
+    there = repeated.intersection(symptom.partitions) if symptom.kind == "finding" else repeated
+    return bool(there) and _logged(run, f"{gap}-{topic}-")
 
 
 def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:

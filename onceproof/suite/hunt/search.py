@@ -21,6 +21,8 @@ from onceproof.suite.hunt.state import Hunt, HuntResult, HuntRun
 from onceproof.suite.hunt.swarm import PROTOCOL
 from onceproof.suite.runner import Job, Runner
 
+_RECORDS_MAX = 200_000  # of a finding, that are listed and examined
+
 
 def new_hunt(kafka: str, previous: str | None, *, seed: int) -> Hunt:
     """Return a hunt without runs. Raises BadInput when a release does not exist, or `previous` is not older."""
@@ -45,7 +47,7 @@ def search(
 
     Returns False if a file `stop` has ended it before. Raises as `Runner.each` does.
     """
-    began = time.monotonic() - hunt.seconds
+    began, runner.samples_max = time.monotonic() - hunt.seconds, _RECORDS_MAX
     drawn: dict[int, list[str]] = {}
 
     def jobs() -> Iterator[Job]:

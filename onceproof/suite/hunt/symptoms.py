@@ -1,6 +1,6 @@
 """All that went wrong in a run, each with a signature that other runs share.
 
-finding     a sample of a finding of the verdict
+finding     the records of a finding that belong to the same transactions
 stall       something has not recovered within its bound after the faults were healed (`run/quiesce.py`)
 client      a producer cannot go on, and neither a time-out nor a successor has fenced it
 node        a node has exited by itself, or cannot read a request of another one
@@ -21,6 +21,7 @@ from onceproof.harness.record.results import Finding, Reason
 from onceproof.report import timeline
 from onceproof.suite.hunt.evidence import FENCING_EPOCH, RunEvidence
 from onceproof.suite.hunt.node_errors import NodeError
+from onceproof.suite.hunt.records import Owners
 
 _OF_PRODUCER = ("init-transactions", "begin", "produce", "flush", "send-offsets", "commit", "abort")
 _FENCED = re.compile("FENCED|PRODUCER_EPOCH")
@@ -41,6 +42,7 @@ class Symptom:
     - `partitions`, `transactions`, `producers`, `node`: those that it concerns; empty if they are not known.
     - `first_at`, `last_at`: when it began and was last seen, in seconds since the run's start; infinite if not known.
     - `cause`: the name of the cause that the verdict gives it.
+    - `of_harness`: whether onceproof itself has failed.
     - `errors`: what a client has met, up to the error with which it gave up.
     - `thrown`: the broker's exception behind these.
     - `expect`: the keys of `[expect]` for its scenario.
@@ -57,6 +59,7 @@ class Symptom:
     first_at: float = -inf
     last_at: float = inf
     cause: str = ""
+    of_harness: bool = False
     errors: Sequence[ClientFailed | Died] = ()
     thrown: NodeError | None = None
     expect: Mapping[str, Any] = field(default_factory=dict)
@@ -82,15 +85,25 @@ def of(run: RunEvidence) -> list[Symptom]:
     return [*found, *_undecided(run, found), *_unreadable(run), *_client_errors(run)]
 
 
-def _findings(run: RunEvidence) -> list[Symptom]:
-    samples = [(each, sample) for each in run.results.findings for sample in each.samples or [{}]]
-    names = {name for _, sample in samples for name in timeline.named_by(sample)}
-    every = run.transactions() if names else ()
-    known = timeline.by_name(each for each in every if (each.source, each.incarnation, each.number) in names)
-    return [
-        _of_sample(run, each, sample, [known[n] for n in dict.fromkeys(timeline.named_by(sample)) if n in known])
-        for each, sample in samples
-    ]
+def _findings(run: RunEvidence) -> Iterator[Symptom]:
+    """Yield a symptom for the records of a finding that have one partition, one producer and the same transactions."""
+    owners = Owners(run.pipeline, run.transactions()) if run.results.findings else None
+    for finding in run.results.findings:
+        seen = set()
+        for sample in finding.samples or [{}]:
+            named = owners.of(sample) if owners else []
+            alike = (*map(sample.get, ("topic", "partition", "producer_id", "replica")), *map(id, named))
+            if alike not in seen:
+                seen.add(alike)
+                yield _of_sample(run, finding, sample, named)
+
+
+def unexamined(finding: Finding) -> Symptom | None:
+    """Return the symptom of those records of a finding that its run has not listed; None if it has listed all."""
+    if (left := finding.count - len(finding.samples)) <= 0:
+        return None
+    says = f"{left:,} of {finding.count:,} were not listed, and may have another cause: {finding.line}"
+    return Symptom(kind="undecided", code="unexamined", signature=f"unexamined: {finding.cls}", says=says)
 
 
 def _of_sample(
@@ -120,6 +133,7 @@ def _of_reason(run: RunEvidence, reason: Reason) -> Symptom:
         signature=": ".join(filter(None, (reason.kind, reason.code))),
         says=reason.line,
         partitions=reason.partitions,
+        of_harness=reason.kind == "harness-error",
         first_at=-inf if reason.first_at is None else reason.first_at - run.start,
         last_at=inf if reason.last_at is None else reason.last_at - run.start,
     )
@@ -232,5 +246,20 @@ def _has_a_reason(run: RunEvidence, died: Died, last: timeline.Transaction | Non
         return any(each.begin < at and began < each.end + 1 for each in timeline.faults(run.events))
     expired = last is not None and at - began > work.transaction_timeout_ms / 1000 - _CLOCKS_S
     late = (each for each in run.late if each.fault.api == "InitProducerId" and each.sender == died.source)
-    succeeded = work.name == "copy-per-partition" or any(each.arrived < at for each in late)
-    return fenced and (expired or succeeded)
+    succeeded = any(each.arrived < at for each in late)
+    return fenced and (expired or succeeded or (work.name == "copy-per-partition" and _taken_over(run, last, at)))
+
+
+def _taken_over(run: RunEvidence, last: timeline.Transaction | None, at: float) -> bool:
+    """Return whether the transactional id of a partition was initialised since its process last committed with it.
+
+    A coordinator records that as `Empty`, after it has aborted an open transaction.
+    """
+    if last is None or not last.sources or not run.states:  # then nothing says which id it was, or what became of it
+        return True
+    partition, process = last.sources[0][0], (last.source, last.incarnation)
+    own = (each for each in run.transactions() if (each.source, each.incarnation) == process)
+    commits = (each for each in own if each.outcome == "committed" and each.number != last.number)
+    since = max((each.begin for each in commits if any(it[0] == partition for it in each.sources)), default=0.0)
+    states = (each for each in run.states if each.transactional_id.endswith(f"-partition-{partition}"))
+    return any(each.name in ("Empty", "PrepareAbort") and since < each.at < at + _CLOCKS_S for each in states)
