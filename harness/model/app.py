@@ -266,7 +266,7 @@ class AppSpec(Strict):
     - `stages`: the programs of an application that has several.
     - `next`: its next version, which the fault `deploy` brings.
     - `archived`: whether an input that a share group has archived, as rejected or after its last delivery, is `allowed`
-      to have no output, or is `lost` then.
+      to have no output, or is `lost` then. By default a rejected one is allowed to, and the other gives `unknown`.
     - `guarantee`: what it promises. `at-least-once` allows duplicates, and `at-most-once` lost inputs.
     - `java`: the Java program and libraries in `{classpath}`.
     - `python`: the packages that `{python}` has.

@@ -140,6 +140,7 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
             "each" in each.model_fields_set and each.least == each.most for each in described.compared.values()
         )
         chosen["counted"] = model.compare == "each" and not (model.reference and stated)
+        chosen["once"] = model.once
         if window := model.window:
             chosen |= {"window_ms": round(window.size_s * 1000), "grace_ms": round(window.grace_s * 1000)}
         expectation = replace(expectation, model=sql, reference=bool(model.reference), **chosen)
@@ -160,7 +161,7 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
         guarantee=described.guarantee,
         claim=described.claim,
         wiring=Wiring(assignment=app.assignment),
-        archived_lost=app.archived == "lost",
+        archived=app.archived,
         deployable=_deployable(app),
         divided=tuple(services),
     )
@@ -205,7 +206,7 @@ def _stage(name: str, app: AppSpec | None, reads: tuple[str, ...]) -> Stage:
         group=group,
         reads=reads,
         transactional_id=(app and app.transactional_id) or _TRANSACTIONAL_ID,
-        share=app is not None and app.claim.acknowledges,
+        share=app is not None and (app.claim.acknowledges or any(each.startswith("share.") for each in settings)),
         group_config={
             key: str(each).lower() if isinstance(each, bool) else str(each) for key, each in settings.items()
         },

@@ -223,6 +223,7 @@ class ModelSpec(Strict):
       outputs of each key, in the order of its rows by `number`.
     - `tolerance`: by how much a number that is no integer may differ from the model's.
     - `window`: the size and the grace of its windows. One that is still open when the load ends needs no output.
+    - `once`: with `final-per-key`, whether each key is written once, as a window is when it closes.
     """
 
     sql: Text | None = None
@@ -233,10 +234,11 @@ class ModelSpec(Strict):
     compare: Compare = "each"
     tolerance: Annotated[float, Field(ge=0)] = 0.0
     window: WindowSpec | None = None
+    once: bool = False
 
     @model_serializer(mode="wrap")
     def _without_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
-        return {key: each for key, each in serialize(self).items() if each or key != "window"}
+        return {key: each for key, each in serialize(self).items() if each or key not in ("window", "once")}
 
     @model_validator(mode="after")
     def _one_kind(self) -> "ModelSpec":
@@ -246,6 +248,8 @@ class ModelSpec(Strict):
             raise ValueError("ignore: allowed with reference; a query compares only the columns that it returns")
         if self.window and (self.sql is None or self.compare == "each"):
             raise ValueError("window: allowed with sql, and compare = final-per-key or steps")
+        if self.once and self.compare != "final-per-key":
+            raise ValueError("once: allowed with compare = final-per-key")
         return self
 
 

@@ -162,6 +162,7 @@ class Expectation:
     `counted`    whether the model also says how many outputs an input has, in the place of the sinks
     `tolerance`  by how much numbers that are no integers may differ
     `window_ms`  the size of the model's windows of event time, and `grace_ms` how long they stay open; 0 if not told
+    `once`       whether a key has a single output
     """
 
     __pydantic_config__ = NO_OTHER_FIELDS
@@ -178,6 +179,7 @@ class Expectation:
     tolerance: float = 0.0
     window_ms: int = 0
     grace_ms: int = 0
+    once: bool = False
 
     @property
     def by_event_time(self) -> bool:
@@ -195,8 +197,8 @@ class Pipeline:
     """The pipeline of a run.
 
     `workload` is the key `workload.name` of its scenario. The first of `sources` sets the pace of the load. `schedule`
-    has the number of each worker's stage, and repeats itself for further workers. `archived_lost` is whether an input
-    that a share group has archived needs its outputs, and `deployable` has the stages with a next version.
+    has the number of each worker's stage, and repeats itself for further workers. `archived` is whether an input
+    that a share group has archived needs its outputs, if that is said. `deployable` has the stages with a next version.
 
     If it is `divided` into services, `guarantee` and `claim` are what holds for all of them. The pipeline of one
     (`of_service`) has its `service_name`, its `workers`, and the stages of the others as `neighbours`.
@@ -215,7 +217,7 @@ class Pipeline:
     guarantee: Guarantee = "exactly-once"
     claim: Claim = field(default_factory=Claim)
     wiring: Wiring = field(default_factory=Wiring)
-    archived_lost: bool = False
+    archived: Literal["allowed", "lost"] | None = "allowed"
     deployable: tuple[str, ...] = ()
     divided: tuple[Service, ...] = ()
     service_name: str = ""

@@ -1,6 +1,7 @@
 """Counts its inputs by key in transactions, as one instance, with the counts also in the topic CHANGELOG.
 
-With GRACE_S it counts in windows of five seconds, and drops what is late. With FINAL it writes only closed windows.
+With GRACE_S it counts in windows of five seconds, and drops what is late. With FINAL it writes only closed windows,
+and with FINAL=twice each of them twice.
 """
 
 import os
@@ -62,7 +63,7 @@ def main():
         if records := [each for each in consumer.consume(500, 0.2) if each.error() is None]:
             producer.begin_transaction()
             for key in changed(records, counts, times, still_open):
-                for topic in (os.environ["TARGET"], CHANGELOG):
+                for topic in [os.environ["TARGET"]] * (1 + (os.environ.get("FINAL") == "twice")) + [CHANGELOG]:
                     producer.produce(topic, str(counts[key]), key)
             ends = {(each.topic(), each.partition()): each.offset() + 1 for each in records}
             offsets = [TopicPartition(*place, end) for place, end in ends.items()]

@@ -16,7 +16,7 @@ WINDOW = {"size_s": 5, "grace_s": 1}
 _BY_WINDOW = "concat(key, '@', unix_millis(timestamp) div 5000 * 5000)"
 
 
-def _parsed(name, app, faults, *, workers=1, **tables):
+def _parsed(name, app, faults, /, *, workers=1, **tables):
     """The faults follow each other."""
     raw = {
         "name": name,
@@ -59,18 +59,18 @@ def services(name, *faults, group=""):
     return _parsed(name, {"transactional": False, "stages": stages}, faults, workers=2, outputs=outputs)
 
 
-def counter(name, *faults, env=None, changelog="{prefix}-changelog", window=None, **tables):
+def counter(name, *faults, env=None, changelog="{prefix}-changelog", **tables):
     own = CLIENT | {"TRANSACTIONAL_ID": "{transactional_id}", "CHANGELOG": "{prefix}-changelog"} | (env or {})
     app = {"command": [sys.executable, str(COUNTER)], "env": own, "next": {"env": {"CHANGELOG": changelog}}}
     sql = f"SELECT {_BY_WINDOW if 'GRACE_S' in own else 'key'} AS key, count(*) AS value FROM inputs GROUP BY 1"
-    model = {"sql": sql, "compare": "final-per-key"} | ({"window": window} if window else {})
+    model = {"sql": sql, "compare": "final-per-key"} | tables.pop("model", {})
     outputs = {"output": {"key_format": "text", "value_format": "text"}}
     return _parsed(name, app, faults, outputs=outputs, model=model, **tables)
 
 
 def late(name, grace_s):
     load = {"value": f"{COUNTER}:late_now_and_then"}
-    return counter(name, env={"GRACE_S": str(grace_s)}, window=WINDOW | {"grace_s": grace_s}, load=load)
+    return counter(name, env={"GRACE_S": str(grace_s)}, model={"window": WINDOW | {"grace_s": grace_s}}, load=load)
 
 
 # A cause: what makes its scenario of its name, and the classes that must have it.

@@ -4,14 +4,16 @@ import pytest
 
 from onceproof.harness.record.events import Deployed, EventTimeAdvanced
 from tests.chaos.consumers import held
-from tests.chaos.deployed import DEPLOY, KILLED, REFUSED, SAFE, WINDOW, copier, counter, late, member, services
+from tests.chaos.deployed import CLIENT, DEPLOY, KILLED, REFUSED, SAFE, WINDOW, copier, counter, late, member, services
 
 pytestmark = pytest.mark.chaos
 FINAL = {"GRACE_S": "1", "FINAL": "yes"}
+LONGER = {"workers": 1, "partitions": 2, "records": 900, "records_per_s": 60, "keys": 5}
 
 
 def assert_valid(results):
-    assert (results.verdict, results.findings, results.reasons, results.lints) == ("valid", [], [], [])
+    assert (results.verdict, results.findings, results.reasons) == ("valid", [], [])
+    assert {each.name for each in results.lints} <= {"unnamed-topic"}  # a changelog that was never read
 
 
 def test_services_of_two_kinds_are_judged_apart(chaos):
@@ -56,8 +58,7 @@ def test_a_deploy_that_keeps_its_group(chaos):
 @pytest.mark.long
 @pytest.mark.parametrize("window", [None, WINDOW], ids=["advanced", "declared"])
 def test_windows_that_are_written_when_they_close(chaos, window):
-    work = {"workers": 1, "partitions": 2, "records": 900, "records_per_s": 60, "keys": 5}
-    run = chaos.start(counter("final", env=FINAL, window=window, workload=work))
+    run = chaos.start(counter("final", env=FINAL, model={"once": True, "window": window}, workload=LONGER))
     assert_valid(run.all())
     assert bool(run.history.events().first(EventTimeAdvanced)) == (window is None)
 
@@ -65,3 +66,26 @@ def test_windows_that_are_written_when_they_close(chaos, window):
 @pytest.mark.long
 def test_a_grace_that_covers_the_late_inputs(chaos):
     assert_valid(chaos.run(late("long-grace", 40)))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("once", [True, False])
+def test_a_window_that_is_written_twice(chaos, once):
+    results = chaos.run(counter("twice", env=FINAL | {"FINAL": "twice"}, model={"once": once}))
+    assert [each.cls for each in results.findings] == ["duplicate"] * once
+    assert any("once = true" in each.says for each in results.limits) != once
+
+
+@pytest.mark.long
+def test_inputs_that_an_outage_has_exhausted_are_not_valid_unless_that_is_allowed(chaos):
+    results = chaos.run(member("no-pause", REFUSED | {"lasts_s": 4}))
+    assert (results.findings, [each.code for each in results.reasons]) == ([], ["exhausted-inputs"])
+
+
+@pytest.mark.long
+def test_a_kill_after_a_commit_comes_before_the_accept(chaos):
+    env = CLIENT | {"TRANSACTIONAL_ID": "{transactional_id}"}
+    app = {"env": env, "transactional": True, "guarantee": "exactly-once"}
+    made = member("", app=app, faults=[KILLED | {"when": {"worker": 0, "phase": "after-commit", "count": 4}}])
+    [found] = chaos.run(made).findings
+    assert (found.cls, found.cause.name) == ("duplicate", "redelivered")

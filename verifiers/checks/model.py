@@ -56,6 +56,8 @@ _UNDECODABLE = "outputs are not in the format of their topic"
 _EACH = "outputs are none of those that the model gives for their input"
 _REPEATED = "inputs lack one of the outputs that the model gives for them, and have another one more than once"
 _BY_KEY = "outputs of a key are not what the model gives for it, or are missing"
+_AGAIN = "outputs belong to keys that were to be written once, and have several"
+_LONGER = "without window in [model] the run advances event time; or give it a load that closes more windows"
 _DECLARE = "if the application emits windows when they close, say window = { size_s = …, grace_s = … } in [model]"
 _LEFT: tuple[tuple[ReasonKind, str, str], ...] = (
     ("stalled", "unprocessed-inputs", "is|are at or above the committed offset"),
@@ -82,6 +84,14 @@ def _judge(tables: Tables) -> Judged:
             reasons += _of_doubtful_windows(
                 tables, name, left_out.doubtful.count(), compared=not is_empty(groups[name])
             )
+    for sink in (each for each in _sinks(tables) if each.name in groups):
+        if (repeated := _written_again(tables, sink)) is not None and expectation.once:
+            findings += finding(
+                tables, "duplicate", _AGAIN, repeated, lambda row: {**place(tables, row), "key": row["key"]}
+            )
+        elif repeated is not None:
+            says = f"keys of {sink.name} have one value several times, and none has two; if each is to be written once"
+            limits.append(Limit(classes=["duplicate"], says=f"{says}, say once = true in [model]"))
     counted = {"keys": sum(each.select("key").distinct().count() for each in groups.values()), **counted}
     if groups:
         wrong = reduce(
@@ -92,6 +102,29 @@ def _judge(tables: Tables) -> Judged:
     return Judged(compared=counted, findings=findings, reasons=reasons + _left(tables), limits=limits)
 
 
+def _written_again(tables: Tables, sink: Sink) -> DataFrame | None:
+    """Return the outputs of keys that have several, if each is to have one, or if windows seem to be written so."""
+    expectation = tables.pipeline.expectation
+    windowed = expectation.compare == "final-per-key" and (expectation.by_event_time or expectation.window_ms)
+    if (
+        not (expectation.once or (windowed and tables.pipeline.guarantee == "exactly-once"))
+        or not sink.traits.changelog
+    ):
+        return None
+    outputs = _keyed(tables, sink).where("record.value IS NOT NULL")
+    counts = outputs.groupBy("key").agg(F.count("*").alias("count"), F.count_distinct("record.value").alias("values"))
+    several = tables.unless_empty(counts.where("count > 1"))
+    if several is None or not (expectation.once or is_empty(several.where("values > 1"))):
+        return None
+    return steps.join(outputs, several.select("key"), "left_semi", on=["key"]).select(*PLACE, "key")
+
+
+def _keyed(tables: Tables, sink: Sink) -> DataFrame:
+    by_model = tables.pipeline.expectation.compare != "each" and sink.name not in reference_runs.of_sinks(tables)
+    key_type = model_rows.rows(tables).schema["key"].dataType if by_model else None
+    return steps.keyed(tables, sink, columns=_columns(tables).names, key_type=key_type)
+
+
 def _of_open_windows(tables: Tables, name: str, count: int) -> list[Limit]:
     """Without `window`, only the inputs that have advanced event time are in open windows, and nobody misses these."""
     says = counted(count, f"key|keys of {name} is|are of a window that was still open, and has|have no output")
@@ -100,7 +133,7 @@ def _of_open_windows(tables: Tables, name: str, count: int) -> list[Limit]:
 
 def _of_doubtful_windows(tables: Tables, name: str, count: int, *, compared: bool) -> list[Reason]:
     declared = tables.pipeline.expectation.window_ms
-    remedy = "a longer load, or timestamps of its own, let more windows close" if declared else _DECLARE
+    remedy = _LONGER if declared else _DECLARE
     if count:
         says = counted(
             count, f"key|keys of {name} has|have no output, but its|their window may still be open; {remedy}"
@@ -155,8 +188,7 @@ def _groups(tables: Tables, sink: Sink) -> DataFrame:
     expectation = tables.pipeline.expectation
     reference = reference_runs.of_sinks(tables).get(sink.name)
     by_key = expectation.compare != "each"
-    key_type = model_rows.rows(tables).schema["key"].dataType if by_key and reference is None else None
-    outputs = steps.keyed(tables, sink, columns=_columns(tables).names, key_type=key_type)
+    outputs = _keyed(tables, sink)
     if not by_key:  # a weaker guarantee makes suspects that are no findings
         whose = suspects.fitting(tables) if tables.pipeline.guarantee == "exactly-once" else causes.standing(tables)
         if whose is not tables.outputs:  # speed

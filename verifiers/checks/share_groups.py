@@ -13,10 +13,11 @@
 
 Kafka does not promise the following, so each is a limit: an order, that a rejected or exhausted input has been
 processed, that a deposed leader delivers nothing, and that an accept stays which was never confirmed. An input that
-awaits its next delivery when the run ends is a reason (`unknown`).
+awaits its next delivery when the run ends is a reason (`unknown`). So is an exhausted one without outputs, unless the
+description says whether the application allows that.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 import numpy as np
 from numpy.typing import NDArray
@@ -31,6 +32,7 @@ from onceproof.verifiers.evidence.findings import Sample, explained
 from onceproof.verifiers.evidence.share_holders import Conflict, Conflicts, broker_of
 from onceproof.verifiers.evidence.share_ledger import EXHAUSTED, PENDING, REJECTED, SKIPPED, Delivery, Mask, ShareLedger
 from onceproof.verifiers.evidence.tables import Tables
+from onceproof.verifiers.spark.frames import rows
 
 CLAIM = "each input of a share group ends once, has one holder at a time, and stays ended"
 _SAYS = {
@@ -40,6 +42,7 @@ _SAYS = {
     "state-regression": "stored states of a share group went back, or lack an end that a broker had confirmed",
     "lost": "inputs were passed by their share group, although nobody had accepted or rejected them",
 }
+Place = tuple[str, int, int]
 Seen = tuple[str, NDArray[np.int64], Sample]  # a class, offsets of one partition, and what their samples say
 
 
@@ -56,7 +59,10 @@ def _judge(tables: Tables) -> Judged:
         "deliveries": sum(len(each.deliveries) for each in ledgers),
         "acknowledgements": sum(len(each.answers) for each in ledgers),
     }
-    return Judged(compared=compared, findings=findings, reasons=_pending(found), limits=list(_limits(tables, found)))
+    archived = list(_archived(tables, ledgers))
+    reasons = [*_pending(found), *(each for each in archived if isinstance(each, Reason))]
+    limits = [*_limits(found), *(each for each in archived if isinstance(each, Limit))]
+    return Judged(compared=compared, findings=findings, reasons=reasons, limits=limits)
 
 
 def _finding(tables: Tables, cls: str, found: dict[tuple[str, int, int], Sample]) -> Finding:
@@ -124,14 +130,39 @@ def _pending(ledgers: Iterable[ShareLedger]) -> list[Reason]:
     return [Reason(kind="stalled", code="unacknowledged-inputs", says=says, partitions=places)] if places else []
 
 
-def _limits(tables: Tables, found: dict[ShareLedger, Conflicts]) -> Iterator[Limit]:
-    yield Limit(classes=["reordered"], says="a share group keeps no order, so none is asked of its outputs")
+def _archived(tables: Tables, ledgers: Collection[ShareLedger]) -> Iterator[Limit | Reason]:
+    """Yield what is said of archived inputs without outputs. A reject is the application's choice; the limit is not."""
     for end, how in ((REJECTED, "rejected by a member"), (EXHAUSTED, "archived at the group's delivery limit")):
-        places = [(*it.partition, at) for it in found for at in np.flatnonzero(_inputs(it) & (it.ends == end)).tolist()]
-        if places and not tables.pipeline.archived_lost:
-            first, those = "{}/{} offset {}".format(*places[0]), counted(len(places), "input was|inputs were")
-            says = f'{those} {how}, the first at {first}; such inputs need no output, unless app.archived is "lost"'
-            yield Limit(classes=["lost"], says=says)
+        places = [
+            (*it.partition, at) for it in ledgers for at in np.flatnonzero(_inputs(it) & (it.ends == end)).tolist()
+        ]
+        if tables.pipeline.archived == "lost" or not (places := _without_outputs(tables, places)):
+            continue
+        those, first = counted(len(places), "input|inputs was|were"), "{}/{} offset {}".format(*places[0])
+        says = f"{those} {how}{' without an output' * tables.pipeline.identified}, the first at {first}"
+        if end == EXHAUSTED and tables.pipeline.archived is None:
+            says += '; Kafka allows that, so say in [app] whether your application does: archived = "allowed" or "lost"'
+            yield Reason(kind="indeterminate", code="exhausted-inputs", says=says)
+        else:
+            yield Limit(classes=["lost"], says=f'{says}; such inputs need none, unless app.archived is "lost"')
+
+
+def _without_outputs(tables: Tables, places: Sequence[Place]) -> list[Place]:
+    """Return those of these records that are ordinary inputs, and that no output names."""
+    if not places:
+        return []
+    known = {
+        (tables.input_index(topic, partition), offset): (topic, partition, offset)
+        for topic, partition, offset in places
+    }
+    some = tables.with_progress(tables.expected_inputs).where("progress = 'rejected'")
+    if tables.pipeline.identified:
+        some = some.join(tables.outputs.select("number"), "number", "left_anti")
+    return sorted(filter(None, (known.get(tuple(each)) for each in rows(some.select("partition", "offset")))))
+
+
+def _limits(found: dict[ShareLedger, Conflicts]) -> Iterator[Limit]:
+    yield Limit(classes=["reordered"], says="a share group keeps no order, so none is asked of its outputs")
     if stale := sum(int(_among(ledger, each.stale).sum()) for ledger, each in found.items()):
         says = "that had ended was|were delivered by a broker that may not have known of a newer leader"
         yield Limit(classes=["accepted-redelivery"], says=counted(stale, f"record|records {says}"))

@@ -230,7 +230,8 @@ def sessions(facts: Facts) -> dict[Request, float]:
 
 def progress(facts: Facts) -> list[ProgressRange]:
     """Return the progress of the share groups."""
-    return [it for each in ledgers(facts).values() for it in each.ranges(archived_lost=facts.pipeline.archived_lost)]
+    lost = facts.pipeline.archived == "lost"
+    return [it for each in ledgers(facts).values() for it in each.ranges(archived_lost=lost)]
 
 
 def _take_batches(facts: Facts, found: dict[Partition, ShareLedger]) -> None:

@@ -93,7 +93,7 @@ final class Connection {
                 report(request.withoutRecords());
             }
             List<Lane.Stop> stops = stops(request);
-            if (!stops.isEmpty() && !waits(stops, request, in)) {
+            if (!stops.isEmpty() && !waits(stops, request, in) || lane != null && !waitsAfterCommit(request, in)) {
                 return;
             }
             Rule rule = control.match(link, request); // a fault that begins at a stop may have made it meanwhile
@@ -171,6 +171,18 @@ final class Connection {
             control.tellTimed(stopped("went-on", stop, request));
         }
         return true;
+    }
+
+    /** Let an acknowledgement wait at the stops after a commit. Returns false if its client has gone by the end. */
+    private boolean waitsAfterCommit(Frame request, DataInputStream in) throws IOException, InterruptedException {
+        List<Lane.Stop> stops = lane.afterCommit();
+        if (stops.isEmpty() || !Decoder.acknowledges(request)) {
+            return true;
+        }
+        for (Lane.Stop stop : stops) {
+            stop.released().await();
+        }
+        return !gone(in);
     }
 
     /** Return whether the client has closed its connection. */

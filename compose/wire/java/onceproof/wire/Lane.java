@@ -22,7 +22,8 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * partly-written  the first Produce after a TxnOffsetCommit, the first TxnOffsetCommit after a Produce, or else the EndTxn
  * offsets-sent    the EndTxn after a TxnOffsetCommit was answered
  * before-commit   the EndTxn that commits
- * after-commit    the first request of the next transaction; the stop begins when EndTxn was answered
+ * after-commit    the first request of the next transaction, and acknowledgements to a share group; the stop begins when
+ *                 EndTxn was answered
  * </pre>
  */
 final class Lane {
@@ -138,6 +139,11 @@ final class Lane {
             after.computeIfAbsent(name, none -> new ArrayList<>()).addAll(found);
         }
         return found;
+    }
+
+    /** Return the stops after a commit that have begun and last. */
+    synchronized List<Stop> afterCommit() {
+        return after.values().stream().flatMap(List::stream).filter(stop -> stop.released().getCount() > 0).toList();
     }
 
     /** Return the number of the latest transaction of a request's transactional id. */
