@@ -95,11 +95,11 @@ class Runner:
         self.check({})
         return preflight.refusals(scenarios, self.master)
 
-    def run(self, scenario: Scenario, seed: int, *, samples_max: int = SAMPLES_MAX) -> FinishedRun:
-        """Execute and judge one run, whose findings have up to `samples_max` samples. Raises as `prepare` does."""
+    def run(self, scenario: Scenario, seed: int, *, samples_max: int | None = None) -> FinishedRun:
+        """Execute and judge one run; `samples_max` takes the place of the runner's. Raises as `prepare` does."""
         self.keep_clusters_of([(scenario, seed)])
         run = self.prepare(scenario, seed)
-        run.samples_max = samples_max
+        run.samples_max = self.samples_max if samples_max is None else samples_max
         with self._naming_if_interrupted(run):
             results = run.all()
         self._learn(run)

@@ -5,6 +5,7 @@ import math
 import shutil
 import tarfile
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pyarrow.parquet as pq
 import pytest
@@ -153,6 +154,14 @@ def test_a_record_without_its_surroundings_is_placed_by_its_offset(runs):
     [lost] = (each for each in run.results.findings if each.cls == "lost")
     bare = {key: lost.samples[0][key] for key in ("topic", "partition", "offset")}
     assert planted(run, "lost", bare | {"offset": bare["offset"] + 50}) == SHOWN["cut-off"]
+
+
+def test_the_folder_of_a_hunted_run_lists_every_record(runs):
+    stored = RunEvidence(folder := runs / "late-end").results
+    [found] = stored.findings
+    whole = replace(found, count=11, samples=[*found.samples, {"topic": "other", "partition": 0, "offset": 1}])
+    RunEvidence.of(SimpleNamespace(results=replace(stored, findings=[whole]), run=SimpleNamespace(folder=folder)))
+    assert kinds(RunEvidence(folder)) == SHOWN["late-end"] | {"aborted-read": "new"}
 
 
 def test_records_that_were_not_listed_are_undecided(runs):

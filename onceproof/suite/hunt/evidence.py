@@ -6,7 +6,7 @@ Times are seconds since the run's start, as in its report.
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property
 from pathlib import Path
@@ -29,8 +29,10 @@ from onceproof.harness.record.events import (
     RunDescribed,
 )
 from onceproof.harness.record.refusals import error_name
+from onceproof.harness.record.results import SAMPLES_MAX
 from onceproof.harness.record.tables import STATES
 from onceproof.report import timeline
+from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.hunt import node_errors
 
 FENCING_EPOCH = 32_767
@@ -91,6 +93,14 @@ class RunEvidence:
         self.described = described.versions if described else {}
         self._began = datetime.fromisoformat(self.events.the(HistoryBegins).wall).timestamp()
         self.errors = node_errors.read(folder, self._began)
+
+    @classmethod
+    def of(cls, finished: FinishedRun) -> "RunEvidence":
+        """Return the evidence of a run that has just ended. Its results.json gets all samples of its findings."""
+        if any(len(each.samples) > SAMPLES_MAX for each in finished.results.findings):
+            findings = finished.results.findings
+            replace(finished.results.abridged(), findings=findings).write(finished.run.folder / "results.json")
+        return cls(finished.run.folder)
 
     @cached_property
     def pipeline(self) -> Pipeline:

@@ -61,7 +61,7 @@ def search(
 
     def done(finished: FinishedRun) -> None:
         hunt.seconds = round(time.monotonic() - began, 1)
-        run = add(hunt, RunEvidence(finished.run.folder), drawn.pop(finished.results.seed))
+        run = add(hunt, RunEvidence.of(finished), drawn.pop(finished.results.seed))
         remove_folders(hunt, runner.folder)
         hunt.write(runner.folder)
         shown = "".join(f"; {hunt.results[each].kind}: {each}" for each in run.signatures)

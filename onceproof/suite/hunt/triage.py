@@ -80,7 +80,7 @@ def compare(found: Triage, trials: Trials, shown: Trials, play: replay.Play, end
 
 def _by_signature(finished: FinishedRun) -> Results:
     """Return the results of a run with a finding for each signature, so that stalls and errors are shrunk too."""
-    found = known.sightings(RunEvidence(finished.run.folder))
+    found = known.sightings(RunEvidence.of(finished))
     findings = [Finding(cls=signature, count=1, says=each.symptom.says) for signature, each in found.items()]
     return replace(finished.results, findings=findings)
 
