@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from onceproof.harness.record import apis as api
-from onceproof.harness.record import undecodable
+from onceproof.harness.record import share_requests, undecodable
 from onceproof.harness.record.apis import NAMES
 from onceproof.harness.record.memberships import HEARTBEATS
 from onceproof.harness.record.refusals import error_name
@@ -18,10 +18,11 @@ ROLES: Mapping[int, str] = {
     ),
     **dict.fromkeys((api.OFFSET_COMMIT, api.OFFSET_FETCH, api.TXN_OFFSET_COMMIT, api.JOIN_GROUP), GROUP),
     **dict.fromkeys((api.SYNC_GROUP, *HEARTBEATS), GROUP),
-    **dict.fromkeys((api.PRODUCE, api.FETCH), LEADER),
+    **dict.fromkeys((api.PRODUCE, api.FETCH, *share_requests.APIS), LEADER),
 }
 _SENDS = (api.PRODUCE, api.ADD_PARTITIONS_TO_TXN)
 _ROUTINE = {51, 79}  # CONCURRENT_TRANSACTIONS and MEMBER_ID_REQUIRED occur in every run
+_ACKNOWLEDGES = dict(enumerate(("accept", "release", "reject", "renew"), share_requests.ACCEPT))
 _LISTED_MAX = 3
 Names = Callable[[str], str]  # the scenario's name of a topic
 
@@ -71,6 +72,8 @@ def messages(requests: Iterable[Request], names: Names) -> list[Message]:
 def _idle(each: Request) -> bool:
     if each.api == api.FETCH:
         return not each.body.get("topics")
+    if each.api in share_requests.APIS and each.decoded:
+        return not (_acknowledged(each, str) or _acquired(each, str) or each.errors)
     assigned = each.response.get("assignment") is not None or each.response.get("activeTasks") is not None
     return (
         each.api in HEARTBEATS and each.answered is not None and each.generation > 0 and not (assigned or each.errors)
@@ -128,6 +131,8 @@ def _subject(run: Sequence[Request], names: Names) -> str:
             return _offsets({place: each["fetchOffset"] for place, each in partition_entries(first.body)}, names)
         case api.OFFSET_COMMIT | api.TXN_OFFSET_COMMIT:
             return _offsets(first.offsets, names)
+        case api.SHARE_FETCH | api.SHARE_ACKNOWLEDGE:
+            return _acknowledged(first, names)
         case api.OFFSET_FETCH:
             return "stable" if first.body.get("requireStable") else "not stable"
         case api.END_TXN:
@@ -154,8 +159,20 @@ def _said(each: Request, names: Names) -> str:
         return ", ".join(map(error_name, each.errors))
     if each.api == api.OFFSET_FETCH:
         return _offsets(each.offsets, names) or "ok"
+    if each.api == api.SHARE_FETCH:
+        return _acquired(each, names) or "ok"
     told = {"producerEpoch": "epoch", "generationId": "generation", "memberEpoch": "member epoch"}
     return ", ".join(["ok", *(f"{word} {each.response[key]}" for key, word in told.items() if key in each.response)])
+
+
+def _acknowledged(each: Request, names: Names) -> str:
+    sent = (it for it in share_requests.acknowledgements(each.body) if it.type in _ACKNOWLEDGES)
+    return _listed([f"{_ACKNOWLEDGES[kind]} {names(of[0])}/{of[1]} {first}..{last}" for of, first, last, kind in sent])
+
+
+def _acquired(each: Request, names: Names) -> str:
+    got = share_requests.acquisitions(each.response)
+    return _listed([f"{names(of[0])}/{of[1]} {first}..{last} (delivery {nth})" for of, first, last, nth in got])
 
 
 def _offsets(offsets: Mapping[Partition, int], names: Names) -> str:

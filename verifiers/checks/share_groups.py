@@ -51,7 +51,7 @@ def _judge(tables: Tables) -> Judged:
     found = {each: share_holders.conflicts(each, sessions) for each in ledgers}
     samples: dict[str, dict[tuple[str, int, int], Sample]] = {cls: {} for cls in _SAYS}
     for ledger, conflicts in found.items():
-        for cls, offsets, told in (*_of_brokers(ledger, conflicts), *_passed(tables, ledger)):
+        for cls, offsets, told in (*_of_brokers(ledger, conflicts, tables.events[0].at), *_passed(tables, ledger)):
             for offset in offsets.tolist():
                 samples[cls].setdefault((*ledger.partition, offset), {"group": ledger.group, **told})
     findings = [_finding(tables, cls, each) for cls, each in samples.items() if each]
@@ -73,17 +73,23 @@ def _finding(tables: Tables, cls: str, found: dict[tuple[str, int, int], Sample]
     return Finding(cls=cls, count=len(found), says=_SAYS[cls], samples=explained(tables, cls, shown))
 
 
-def _of_brokers(ledger: ShareLedger, conflicts: Conflicts) -> Iterator[Seen]:
+def _of_brokers(ledger: ShareLedger, conflicts: Conflicts, start: float) -> Iterator[Seen]:
+    """Yield what brokers must not have done. The times of samples are seconds since the run's `start`."""
     for cls, some, name in (
         ("accepted-redelivery", conflicts.redeliveries, "ended"),
         ("lock-overlap", conflicts.overlaps, "held"),
     ):
         for each in some:
-            earlier = {f"{name}_by": str(each.earlier.process), f"{name}_at": each.earlier.answered}
-            yield cls, each.offsets, _delivered(each.delivery) | earlier
+            at = each.earlier.answered or each.earlier.at
+            earlier = {f"{name}_by": str(each.earlier.process), f"{name}_s": round(at - start, 3)}
+            yield cls, each.offsets, _delivered(each.delivery, start) | earlier
     if ledger.settings and all(each.isolation == "read_committed" for each in ledger.settings):
         for it in ledger.deliveries:
-            yield "aborted-read", np.flatnonzero(ledger.aborted[it.first : it.last + 1]) + it.first, _delivered(it)
+            yield (
+                "aborted-read",
+                np.flatnonzero(ledger.aborted[it.first : it.last + 1]) + it.first,
+                _delivered(it, start),
+            )
     again = _among(ledger, conflicts.redeliveries)
     for back in ledger.regressions:
         stored = {"stored_at": f"{share_states.TOPIC}/{back.state.log} offset {back.state.offset}"}
@@ -95,10 +101,10 @@ def _of_brokers(ledger: ShareLedger, conflicts: Conflicts) -> Iterator[Seen]:
     yield "state-regression", np.flatnonzero(unstored), {"stored_at": None}
 
 
-def _delivered(delivery: Delivery) -> Sample:
+def _delivered(delivery: Delivery, start: float) -> Sample:
     request = delivery.request
-    told = {"delivered_to": str(request.process), "delivered_by": broker_of(request), "delivered_at": delivery.at}
-    return {**told, "delivery_count": delivery.deliveries}
+    told = {"delivered_to": str(request.process), "delivered_by": broker_of(request)}
+    return {**told, "delivered_s": round(delivery.at - start, 3), "delivery_count": delivery.deliveries}
 
 
 def _passed(tables: Tables, ledger: ShareLedger) -> Iterator[Seen]:
