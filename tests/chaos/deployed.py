@@ -40,6 +40,16 @@ def copier(name, *faults, group):
     return _parsed(name, app | {"next": {"env": {"GROUP": group, "VERSION": "2"}}}, faults)
 
 
+def checkpointer(name, *faults):
+    """It has no group, and its next version keeps its checkpoint in another folder."""
+    env = CLIENT | {"MISTAKE": "outputs-without-transaction", "INSTANCE": "0", "INSTANCES": "1", "STATE": "{state}"}
+    copy = [sys.executable, str(MEMBER.with_name("mistaken_copier.py"))]
+    moved = ["sh", "-c", 'STATE="$STATE/2"; mkdir -p "$STATE"; exec "$@"', "sh", *copy]
+    app = {"command": copy, "env": env | {"TRANSACTIONAL_ID": "unused"}, "next": {"command": moved}}
+    app |= {"ready": "log: ^copying", "position": "none", "assignment": "fixed", "transactional": False}
+    return _parsed(name, app, faults, done={"by": "sentinel"})
+
+
 def services(name, *faults, group=""):
     """Billing is a member of a consumer group; shipping too if both have one `group`, and else of a share group."""
     stages = {

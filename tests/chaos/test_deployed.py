@@ -4,7 +4,20 @@ import pytest
 
 from onceproof.harness.record.events import Deployed, EventTimeAdvanced
 from tests.chaos.consumers import held
-from tests.chaos.deployed import CLIENT, DEPLOY, KILLED, REFUSED, SAFE, WINDOW, copier, counter, late, member, services
+from tests.chaos.deployed import (
+    CLIENT,
+    DEPLOY,
+    KILLED,
+    REFUSED,
+    SAFE,
+    WINDOW,
+    checkpointer,
+    copier,
+    counter,
+    late,
+    member,
+    services,
+)
 
 pytestmark = pytest.mark.chaos
 FINAL = {"GRACE_S": "1", "FINAL": "yes"}
@@ -89,3 +102,9 @@ def test_a_kill_after_a_commit_comes_before_the_accept(chaos):
     made = member("", app=app, faults=[KILLED | {"when": {"worker": 0, "phase": "after-commit", "count": 4}}])
     [found] = chaos.run(made).findings
     assert (found.cls, found.cause.name) == ("duplicate", "redelivered")
+
+
+@pytest.mark.long
+def test_a_deploy_that_moves_its_checkpoint(chaos):
+    [found] = chaos.run(checkpointer("moved", DEPLOY)).findings
+    assert (found.cls, found.cause.name) == ("duplicate", "position-left-behind")
