@@ -2,27 +2,35 @@
 
 import gzip
 import random
-import tracemalloc
+import re
 
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-from onceproof.harness.base.errors import BadInput
 from onceproof.workloads.load_files.reader import records
 from tests import fresh
-from tests.unit.counted import count
 
 MB = 10**6
 TEXT = "x" * 10_000
 ROWS = 2_000  # 20 MB
+TRACED = """
+import pathlib, sys, tracemalloc
+from onceproof.harness.base.errors import BadInput
+from tests.unit.counted import count
+tracemalloc.start()
+try:
+    said = count(pathlib.Path(sys.argv[1]), most=int(sys.argv[2]))
+except BadInput as error:
+    said = error
+print(tracemalloc.get_traced_memory()[1], said)
+"""
 
 
-@pytest.fixture
-def peak_bytes():
-    tracemalloc.start()
-    yield lambda: tracemalloc.get_traced_memory()[1]
-    tracemalloc.stop()
+def traced(path, most):
+    """The peak of bytes, and the count or the refusal. In a process of its own: tracing is not safe beside threads."""
+    peak_bytes, said = fresh.printed(TRACED, str(path), str(most)).strip().split(" ", 1)
+    return int(peak_bytes), said
 
 
 def write(path, head, row, rows, tail=""):
@@ -41,21 +49,22 @@ def write(path, head, row, rows, tail=""):
         ("a.csv", "key,value\n", "k,%s\n", "k"),
     ],
 )
-def test_text_is_streamed(tmp_path, peak_bytes, name, head, row, tail):
+def test_text_is_streamed(tmp_path, name, head, row, tail):
     write(tmp_path / name, head, row % TEXT, ROWS, tail)
-    assert count(tmp_path / name, most=ROWS) == ROWS
-    assert peak_bytes() < 2 * MB
+    peak_bytes, said = traced(tmp_path / name, ROWS)
+    assert said == str(ROWS)
+    assert peak_bytes < 2 * MB
 
 
 @pytest.mark.parametrize(
     ("name", "head", "row"),
     [("a.jsonl", '1\n"', "%s"), ("a.json", '1\n"', "%s"), ("a.csv", "a\n", "%s"), ("a.csv", 'a\n"', '%s\n","')],
 )
-def test_an_endless_row_is_not_read_whole(tmp_path, peak_bytes, name, head, row):
+def test_an_endless_row_is_not_read_whole(tmp_path, name, head, row):
     write(tmp_path / name, head, row % TEXT, 2 * ROWS)
-    with pytest.raises(BadInput, match=f"{name} line 2: .*more than 6000000 characters; allowed: records of at most"):
-        count(tmp_path / name, most=9)
-    assert peak_bytes() < 20 * MB
+    peak_bytes, said = traced(tmp_path / name, 9)
+    assert re.search(f"{name} line 2: .*more than 6000000 characters; allowed: records of at most", said)
+    assert peak_bytes < 20 * MB
 
 
 def test_a_row_group_is_not_read_whole(tmp_path):
