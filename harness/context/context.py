@@ -147,13 +147,16 @@ class FaultContext:
             self.check_aborted()
             tracker = self.workers.tracker
             interval_s = tracker.profile.usual_interval_s if tracker and self.writing else 0.0
-            commit = next((each.at for each in self.history.events().of(Outcome, type="ok")[-1:]), 0.0)
-            if not interval_s or commit > silent_at:  # that of another instance, whose writes these may be
+            if not interval_s or self._last_commit_at() > silent_at:  # of another instance, whose writes these may be
                 silent_at = time.monotonic()
             elif (seconds := time.monotonic() - silent_at) > max(_UNCOMMITTED_S, 3 * interval_s):
                 raise DeadlineError(f"it has written for {seconds:.0f} s without a commit")
 
         return check
+
+    def _last_commit_at(self) -> float:
+        commits = self.history.events().of(Outcome, type="ok")
+        return commits[-1].at if commits else 0.0
 
     def patient(self, seconds: float, *, paused: bool = False) -> Seconds:
         """Return a deadline of `seconds` more than the workers' own time-outs may keep them from committing.

@@ -83,13 +83,14 @@ def common_claim(claims: list[Claim]) -> Claim:
 
 def problems(app: AppSpec, outputs: Mapping[str, OutputSpec], origins: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     """Yield what keeps services from being judged apart, as `key: problem`. `origins` has the inputs of each output."""
+    several = are_several(app)
     for name, stage in app.stages.items():
         for wrong in (each for each in stage.writes if each not in outputs):
             yield f"app.stages.{name}.writes: {wrong}; allowed: {', '.join(outputs)}"
-        if are_several(app) and not writes(app, name, outputs):
+        if several and not writes(app, name, outputs):
             yield f"app.stages.{name}.writes: missing; allowed: its outputs, of {', '.join(outputs)}"
     found = services(app, outputs)
-    for name in app.stages if are_several(app) else ():
+    for name in app.stages if several else ():
         if not any(name in each.stages for each in found):
             yield f"app.stages.{name}: its outputs lead in a circle; allowed: a last stage whose outputs none reads"
     for name in (name for name in outputs if found and not any(name in each.sinks for each in found)):

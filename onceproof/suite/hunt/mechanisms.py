@@ -112,11 +112,12 @@ def verification_cut(run: RunEvidence, symptom: Symptom) -> Shown:
 
 def cleaned(run: RunEvidence, symptom: Symptom, *, cause: str) -> Shown:
     """Return whether a finding has this cause, or follows from one that has: the replica may have become the leader."""
+    if symptom.cause:
+        return symptom.cause == cause
     caused = [each for each in run.results.findings if each.cause and each.cause.name == cause]
     places = {(it["topic"], it["partition"]) for each in caused if each.cls == symptom.cls for it in each.samples}
     hung = symptom.kind == "stall" and any(each.cls == "hung-transaction" for each in caused)
-    follows = hung or not places.isdisjoint(symptom.partitions)
-    return symptom.cause == cause or (follows and not symptom.cause)
+    return hung or not places.isdisjoint(symptom.partitions)
 
 
 def power_lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Shown:
@@ -215,9 +216,10 @@ def sent_again_in_new_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
     topic = (
         "input" if symptom.code == "not-in-ledger" else "output" if symptom.cls == "duplicate" and of_workers else ""
     )
+    if not (topic and _logged(run, f"{gap}-{topic}-")):
+        return False
     repeated = {each for each in run.repeated_in_new_epoch if each[0] == run.pipeline.location(topic)}
-    there = repeated.intersection(symptom.partitions) if symptom.kind == "finding" else repeated
-    return bool(there) and _logged(run, f"{gap}-{topic}-")
+    return bool(repeated.intersection(symptom.partitions) if symptom.kind == "finding" else repeated)
 
 
 def abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
