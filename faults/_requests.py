@@ -14,6 +14,7 @@ from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.request_proxy import Action, Wire
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.plan import PlannedFault
+from onceproof.harness.model.workload import Claim
 from onceproof.harness.record.apis import Api
 from onceproof.harness.record.events import FaultTarget, RequestEvent
 
@@ -98,3 +99,8 @@ def await_one(context: FaultContext, fault: PlannedFault[RequestSpec], kind: typ
         lambda event: event.fault == fault.id,
         deadline_s=context.patient(_MATCH_DEADLINE_S),
     )
+
+
+def progress_api(claim: Claim) -> Api:
+    """Return the API by which a consumer records its progress outside of transactions."""
+    return "ShareAcknowledge" if claim.acknowledges else "OffsetCommit"

@@ -121,8 +121,7 @@ def _have_committed(recovery: Recovery, workers: Sequence[int]) -> bool:
     while True:
         commits = context.history.events().of(Outcome, type="ok")
         silent = set(workers) - {each.worker for each in commits if each.incarnation >= since.get(each.source, 0)}
-        stage_of = context.names.pipeline.stage_of
-        if any(context.workers.assignments(stage_of(each)).get(each) != set() for each in silent):
+        if any(map(recovery.has_work, silent)):
             busy_at = time.monotonic()
         if not silent or time.monotonic() > min(deadline, busy_at + _IDLE_S):
             return len(silent) < len(workers)

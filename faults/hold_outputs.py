@@ -30,13 +30,12 @@ from onceproof.faults import _outputs, _recovery
 from onceproof.faults._disturbance import Disturbed
 from onceproof.faults._outputs import OutputFaultSpec
 from onceproof.faults._recovery import Recovery
-from onceproof.faults._requests import wire
+from onceproof.faults._requests import progress_api, wire
 from onceproof.harness.cluster import topology
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.store import Disturbance, Locking
 from onceproof.harness.model.pipeline import Sink
 from onceproof.harness.model.plan import PlannedFault
-from onceproof.harness.record.apis import Api
 from onceproof.harness.record.events import Assigned, Outcome, RequestDropped
 from onceproof.harness.record.history import Events
 
@@ -146,8 +145,7 @@ def _await_commit(recovery: Recovery, deadline_s: float) -> None:
     context, rule, now = recovery.context, f"{recovery.id}/commit", time.monotonic()
     links = topology.all_worker_links(context.plan.scenario.workload.workers, context.cluster.brokers)
     claim = context.names.pipeline.claim
-    api: Api = "ShareAcknowledge" if claim.acknowledges else "OffsetCommit"
-    wire(context).rule(rule, links=links, action="keep-response", api=api, requests=0)
+    wire(context).rule(rule, links=links, action="keep-response", api=progress_api(claim), requests=0)
     recovery.undos.append(partial(wire(context).release, rule))
     if claim.commits_by_consumer or claim.acknowledges:
         recovery.wait(RequestDropped, lambda each: each.fault == rule, deadline_s)

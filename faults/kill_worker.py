@@ -34,6 +34,7 @@ from typing import Annotated, Any, ClassVar
 from pydantic import Field as Key
 
 from onceproof.faults import _aiming
+from onceproof.faults._requests import progress_api
 from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
@@ -41,7 +42,6 @@ from onceproof.harness.context.store import Proxied
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import FaultSpec
-from onceproof.harness.record.apis import Api
 from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, KillAimed, Outcome
 from onceproof.harness.record.history import Events
 
@@ -120,8 +120,7 @@ def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     if proxied := [each for each in outputs if isinstance(each, Proxied)]:
         return _aiming.at_store_commit(context, fault, worker, proxied)
     if pipeline.claim.commits_by_consumer or pipeline.claim.acknowledges:
-        api: Api = "ShareAcknowledge" if pipeline.claim.acknowledges else "OffsetCommit"
-        return _aiming.at_request(context, fault, worker, api)
+        return _aiming.at_request(context, fault, worker, progress_api(pipeline.claim))
     return _aiming.at_visible_write(context, worker, [context.stores[each.name] for each in mains])
 
 

@@ -229,7 +229,7 @@ class RecoveryWatch:
             commits = [e for e in self.of(Outcome) if e.type == "ok" and (e.source, e.transaction) in begun]
             silent = set(everyone) - {each.worker for each in commits}
             if commits and time.monotonic() - since > _IDLE_S:
-                silent = {each for each in silent if self._has_work(each)}
+                silent = {each for each in silent if self.has_work(each)}
             if offsets:
                 offsets.begin()
             if silent:
@@ -252,7 +252,8 @@ class RecoveryWatch:
                 return DeadlineError(says, code=code, partitions=list(still.values()), since=error.since)
         return None
 
-    def _has_work(self, worker: int) -> bool:
+    def has_work(self, worker: int) -> bool:
+        """Return whether a worker has partitions, or may have."""
         return self.context.workers.assignments(self.context.names.pipeline.stage_of(worker)).get(worker) != set()
 
     def _restart_all(self, hung: DeadlineError) -> None:

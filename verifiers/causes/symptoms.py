@@ -164,9 +164,8 @@ def gaps(facts: Facts, log: RequestEffects) -> list[Gap]:
 
 
 def _is_passed(facts: Facts, gap: Gap) -> bool:
-    source, partition = facts.pipeline.source_at(gap.partition)
-    if (shared := share_ledger.ledgers(facts).get((source.location, partition))) is None:
-        return bool(gap.commit) if source.tracked else gap.above < math.inf
+    if (shared := share_ledger.of_partition(facts, gap.partition)) is None:
+        return bool(gap.commit) if facts.pipeline.source_at(gap.partition)[0].tracked else gap.above < math.inf
     archived = (share_ledger.REJECTED, share_ledger.EXHAUSTED) if facts.pipeline.archived == "lost" else ()
     return gap.first < len(shared.ends) and shared.ends[gap.first] in (
         share_ledger.ACCEPTED,

@@ -54,7 +54,7 @@ def conflicts(ledger: ShareLedger, sessions: Mapping[Request, float]) -> Conflic
         elif is_delivery:
             delivery = ledger.deliveries[nth]
             for number, offsets in _by_number(enders, delivery, ledger):
-                _after_end(ledger, found, Conflict(delivery, ledger.answers[number].request, offsets), number)
+                _after_end(ledger, found, Conflict(delivery, ledger.answers[number].request, offsets))
             for number, offsets in _by_number(holders, delivery, ledger):
                 if _is_held(ledger, ledger.deliveries[number], delivery, sessions):
                     found.overlaps.append(Conflict(delivery, ledger.deliveries[number].request, offsets))
@@ -92,9 +92,9 @@ def _is_held(ledger: ShareLedger, held: Delivery, later: Delivery, sessions: Map
     return lasted and settled and broker_of(held.request) == broker_of(later.request)
 
 
-def _after_end(ledger: ShareLedger, found: Conflicts, conflict: Conflict, number: int) -> None:
+def _after_end(ledger: ShareLedger, found: Conflicts, conflict: Conflict) -> None:
     """Add a delivery of what an answer has ended, if its fetch began after the confirmation."""
-    fetch, ended = conflict.delivery.request, ledger.answers[number].request
+    fetch, ended = conflict.delivery.request, conflict.earlier
     if fetch.at > (ended.answered or fetch.at):
         known = broker_of(fetch) == broker_of(ended) or _is_newer(ledger, conflict.delivery, ended)
         (found.redeliveries if known else found.stale).append(conflict)

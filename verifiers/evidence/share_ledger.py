@@ -207,6 +207,12 @@ def ledgers(facts: Facts) -> dict[Partition, ShareLedger]:
     return found
 
 
+def of_partition(facts: Facts, index: int) -> ShareLedger | None:
+    """Return the ledger of a partition index; None if no share group reads it."""
+    source, partition = facts.pipeline.source_at(index)
+    return ledgers(facts).get((source.location, partition))
+
+
 @cached
 def of_members(facts: Facts) -> list[Request]:
     """Return the ShareFetch and ShareAcknowledge requests that were decoded, in their order."""

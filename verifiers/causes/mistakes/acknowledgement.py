@@ -17,19 +17,14 @@ from onceproof.verifiers.causes.mistake import Episode, Mistake
 from onceproof.verifiers.causes.run import Run, inputs
 from onceproof.verifiers.causes.symptoms import Gap, Surplus
 from onceproof.verifiers.evidence import share_ledger
-from onceproof.verifiers.evidence.share_ledger import EXHAUSTED, REJECTED, SKIPPED, Delivery, ShareLedger
+from onceproof.verifiers.evidence.share_ledger import EXHAUSTED, REJECTED, SKIPPED, Delivery
 
 _ENDS_S = 2.0
 
 
-def _ledger(run: Run, index: int) -> ShareLedger | None:
-    source, partition = run.pipeline.source_at(index)
-    return share_ledger.ledgers(run.facts).get((source.location, partition))
-
-
 def _accepted(run: Run, gap: Gap) -> Delivery | None:
     """Return the delivery of a gap that its member has accepted."""
-    ledger, accept = _ledger(run, gap.partition), gap.commit
+    ledger, accept = share_ledger.of_partition(run.facts, gap.partition), gap.commit
     if ledger is None or accept is None or not run.direct:
         return None
     own = (each for each in ledger.deliveries_of(gap.first) if each.request.process == accept.process)
@@ -95,7 +90,7 @@ def _unexplained(run: Run, gap: Gap) -> Episode | None:
 
 
 def _archived(run: Run, gap: Gap) -> Episode | None:
-    ledger = _ledger(run, gap.partition)
+    ledger = share_ledger.of_partition(run.facts, gap.partition)
     if (
         ledger is None
         or ledger.ends[gap.first] not in (REJECTED, EXHAUSTED)
@@ -113,7 +108,7 @@ def _archived(run: Run, gap: Gap) -> Episode | None:
 
 
 def _reset(run: Run, gap: Gap) -> Episode | None:
-    ledger = _ledger(run, gap.partition)
+    ledger = share_ledger.of_partition(run.facts, gap.partition)
     if ledger is None or ledger.ends[gap.first] != SKIPPED or not ledger.deliveries:
         return None
     first = min(ledger.deliveries, key=lambda each: each.first)
@@ -140,7 +135,7 @@ def _uncommitted(run: Run, finding: Finding) -> Episode | None:
 
 
 def _redelivered(run: Run, surplus: Surplus) -> Episode | None:
-    ledger, offset = _ledger(run, surplus.partition), surplus.offsets[0]
+    ledger, offset = share_ledger.of_partition(run.facts, surplus.partition), surplus.offsets[0]
     if ledger is None or len(got := ledger.deliveries_of(offset)) < 2:
         return None
     first, again = got[:2]

@@ -29,15 +29,14 @@ class _Late(NamedTuple):
 
     by_ms: int
     topic: str
-    records: int
     at: float | None
 
 
 def _late(run: Run) -> Iterator[_Late]:
     """Yield the batches of the topics that the application reads back, and the inputs, with how late they were."""
     own = (e for e in run.clients.batches if e.offset is not None and e.topic in run.clients.fetched_topics)
-    rows: list[tuple[Partition, int | None, int, int, float | None]] = [
-        ((e.topic, e.partition), e.offset, e.timestamp_ms, e.records, e.at) for e in own if "changelog" not in e.topic
+    rows: list[tuple[Partition, int | None, int, float | None]] = [
+        ((e.topic, e.partition), e.offset, e.timestamp_ms, e.at) for e in own if "changelog" not in e.topic
     ]
     load = ds.dataset(list(map(str, run.facts.folder.glob("ledger/load-*.parquet")))).to_table(
         ["number", "timestamp_ms"]
@@ -45,12 +44,12 @@ def _late(run: Run) -> Iterator[_Late]:
     sent = ds.dataset(list(map(str, run.facts.ledger_files))).to_table(["number", "partition", "offset"]).drop_null()
     for row in sent.join(load, "number", join_type="inner").to_pylist():
         source, partition = run.pipeline.source_at(row["partition"])
-        rows.append(((source.name, partition), row["offset"], row["timestamp_ms"], 1, None))
+        rows.append(((source.name, partition), row["offset"], row["timestamp_ms"], None))
     for (topic, _), batches in groupby(sorted(rows, key=lambda each: each[:2]), key=lambda each: each[0]):
         newest_ms = 0
-        for _, _, timestamp_ms, records, at in batches:
+        for _, _, timestamp_ms, at in batches:
             newest_ms = max(newest_ms, timestamp_ms)
-            yield _Late(newest_ms - timestamp_ms, topic, records, at)
+            yield _Late(newest_ms - timestamp_ms, topic, at)
 
 
 def _logged(run: Run) -> dict[Process, int]:
