@@ -45,8 +45,14 @@ def restore(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], compacted
             segment_archive.freeze(directory / name, at_rest(directory) / name)
         kept = {broker: segment_archive.kept(directory) / name for broker, directory in logs.directories.items()}
         earlier = _kept_batches(kept, each.replicas) if each.topic in {*compacted, *logs.cut} else {}
-        for broker in each.replicas:
-            segments = sorted((at_rest(logs.directories[broker]) / name).glob("*.log"))
+        files = {it: sorted((at_rest(logs.directories[it]) / name).glob("*.log")) for it in each.replicas}
+        held = {
+            broker: {batch.first: batch for segment in segments for batch in segment_file.batches(segment)}
+            for broker, segments in (files.items() if earlier else ())
+        }
+        # The active segment is never cleaned, and retention removes segments from the beginning.
+        below = {it: int(own[-1 if each.topic in compacted else 0].stem) if own else 0 for it, own in files.items()}
+        for broker, segments in files.items():
             target = restored(logs).directories[broker] / name
             shutil.rmtree(target, ignore_errors=True)
             target.mkdir(parents=True)
@@ -54,11 +60,12 @@ def restore(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], compacted
                 for segment in segments:
                     os.link(segment, target / segment.name)
                 continue
-            own = {batch.first: batch for segment in segments for batch in segment_file.batches(segment)}
-            # The active segment is never cleaned, and retention removes segments from the beginning.
-            below = int(segments[-1 if each.topic in compacted else 0].stem) if segments else 0
             fills = {first: batch for other in (*earlier, broker) for first, batch in earlier[other].items()}
-            _write(_filled(own, fills, below), target / f"{0:020}.log")
+            gone = {first for first in fills if first < below[broker]}
+            if each.topic in compacted:  # a follower does not get what its leader has cleaned before it was fetched
+                unfetched = fills.keys() - earlier[broker].keys()
+                gone |= {at for at in unfetched if any(at < below[it] and at not in held[it] for it in held)}
+            _write(_filled(held[broker], fills, gone), target / f"{0:020}.log")
 
 
 def _kept_batches(kept: Mapping[str, Path], replicas: Sequence[str]) -> dict[str, dict[int, StoredBatch]]:
@@ -100,9 +107,11 @@ def _epochs(folder: Path) -> Epochs:
     return known
 
 
-def _filled(own: Mapping[int, StoredBatch], fills: Mapping[int, StoredBatch], below: int) -> list[StoredBatch]:
-    """Return the batches of a replica in order, with those of `fills` that it lacks below an offset, or has changed."""
-    merged = {first: batch for first, batch in fills.items() if first < below or first in own}
+def _filled(
+    own: Mapping[int, StoredBatch], fills: Mapping[int, StoredBatch], gone: Collection[int]
+) -> list[StoredBatch]:
+    """Return the batches of a replica in order, with those of `fills` that are rightly `gone`, or were changed."""
+    merged = {first: batch for first, batch in fills.items() if first in gone or first in own}
     merged |= {first: batch for first, batch in own.items() if batch.as_written or first not in merged}
     return [merged[first] for first in sorted(merged)]
 
