@@ -35,7 +35,7 @@ class Incarnations:
         launch: Callable[[int, int], None],
         on_event: Callable[[int, Event], None],
         on_crash: Callable[[int, int, Path], None],
-        on_last_restart: Callable[[int, str], None],
+        on_last_restart: Callable[[int, str], object],
     ) -> None:
         self._processes, self._launch = processes, launch
         self._on_event, self._on_crash, self._on_last_restart = on_event, on_crash, on_last_restart

@@ -17,7 +17,7 @@ from onceproof.harness.model.names import Names
 from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.model.spec import When
-from onceproof.harness.record.events import AtPhase, Began, Event
+from onceproof.harness.record.events import AtPhase, Began, Event, Stalled
 from onceproof.harness.record.history import History
 
 _STOP_DEADLINE_S = 25.0
@@ -51,7 +51,7 @@ class Workers(WorkerSet):
             launch=self._launch,
             on_event=self._on_event,
             on_crash=lambda worker, code, log: self.failures.ended(worker, code, tail(log)),
-            on_last_restart=lambda _, says: self.failures.crashes.append(says),
+            on_last_restart=lambda _, says: history.append("harness", Stalled(reason=says, code="crash-loop")),
         )
         self._transactions: dict[int, int] = {}  # the latest one of each worker
         self._fired: set[str] = set()  # the stops that have been reached

@@ -23,7 +23,7 @@ from onceproof.harness.model.numbering import STRIDE
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.examination import OffsetRange
-from onceproof.run import rest
+from onceproof.run import crash_loop, rest
 from onceproof.run.rest import Quiet
 from onceproof.run.source import source_of
 from onceproof.verifiers.collect import records
@@ -117,9 +117,12 @@ class _Lag:
         return self._rough if self._rough != before and sum(self._rough.values()) >= _LARGE else {}
 
     def check(self) -> None:
-        """Raise the failure of the workers, or NotCommitted if only commits are missing, and none has come for long."""
+        """Raise the workers' failure, DeadlineError in a crash loop, or NotCommitted if only commits are missing."""
         context = self._context
         context.workers.failures.check()
+        if self._lags and (loop := crash_loop.holding_up(context, self._since)):
+            says = f"{loop}, and a lag of {sum(self._lags.values()):,} stays"
+            raise DeadlineError(says, code="crash-loop", partitions=self.partitions(), since=self._since)
         tracker, pipeline, group = context.workers.tracker, context.names.pipeline, context.names.group
         if tracker is None or not self._lags or tracker.open_transactions() or tracker.last_requests.rebalancing:
             return
