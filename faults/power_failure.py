@@ -8,11 +8,11 @@
     lasts_s = 4
 
 The active segment of each replica is cut at a byte that is drawn from the seed (`harness/cluster/page_cache.py`). A
-topic with `flush.messages` or `flush.ms` loses nothing. The controllers keep their power.
+topic with `flush.messages` or `flush.ms` can lose only what these leave unflushed. The controllers keep their power.
 
 Kafka promises to lose no committed record while a replica that was in sync survives; with eligible leader replicas
 (KIP-966) also if the ISR had shrunk below `min.insync.replicas`. Where it promises nothing, the findings are still
-reported, with the cause `power-failure`, as a documented limit.
+reported. One whose records all relied on what was lost has the cause `power-failure`, as a documented limit.
 """
 
 import random
@@ -36,15 +36,16 @@ from onceproof.harness.context.fault import Undo
 from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.traits import FaultTraits
-from onceproof.harness.record.events import PowerLost, Unflushed
+from onceproof.harness.record.events import FaultHealed, NodeState, PowerLost, ReplicasChanged, Unflushed
 from onceproof.harness.record.history import Events
 
-_NEVER = str((1 << 63) - 1)  # the default of both settings that make a broker flush
 _DEADLINE_S = 20.0
 _BACK_DEADLINE_S = 60.0
 _RECONNECT_S = 3.0
 _RENEW_S = 3.0
-_States = dict[Partition, tuple[PartitionState, int]]
+_SETTINGS = ("min.insync.replicas", "flush.messages", "flush.ms")
+_KILLED = (-9, 137)  # the exit status of a process, and of a container
+_States = dict[Partition, tuple[PartitionState, Mapping[str, int]]]
 
 
 class PowerFailureSpec(BrokerSpec):
@@ -90,11 +91,17 @@ class PowerFailure:
             with suppress(DeadlineError):  # the earlier description is then the best that is known
                 [states] = until("the ISRs at the failure", lambda: [_renewed(admin, states)], deadline_s=_RENEW_S)
         lost = [each for node in nodes for each in _cut(context, fault, node, states)]
-        harmed = {(each.topic, each.partition) for each in lost}
+        harmed, events = {(each.topic, each.partition) for each in lost}, context.history.events()
         unprotected = [
             f"{topic}/{number}"
-            for (topic, number), (state, least) in sorted(states.items())
-            if (topic, number) in harmed and not promised(state, failed, least=least, eligible=eligible)
+            for (topic, number), (state, settings) in sorted(states.items())
+            if (topic, number) in harmed
+            and not promised(
+                state,
+                [*{*failed, *unclean(events, context.names.pipeline.name_of(topic), number, state.isr)}],
+                least=settings["min.insync.replicas"],
+                eligible=eligible,
+            )
         ]
         context.cluster.used_up |= bool(unprotected)
         context.note(
@@ -125,29 +132,44 @@ def promised(state: PartitionState, failed: Sequence[int], *, least: int, eligib
     return eligible and len(state.isr) < least and len(failed) < least and bool(survivors)
 
 
+def unclean(events: Events, topic: str, partition: int, isr: Sequence[int]) -> Iterator[int]:
+    """Yield the brokers that have not been in sync on a partition since they were killed.
+
+    The controller takes such a broker for one that has lost records, and so from the eligible leader replicas. One
+    that is still down may be listed in the ISR until its session expires.
+    """
+    for killed in (each for each in events.of(NodeState) if each.exit_code in _KILLED):
+        if not killed.node.startswith("broker"):
+            continue
+        broker, started = int(killed.node.removeprefix("broker")), events.first(FaultHealed, fault=killed.fault)
+        since = events.of(ReplicasChanged, topic=topic, partition=partition)
+        if started is None or not (broker in isr or any(broker in each.isr and each.at > started.at for each in since)):
+            yield broker
+
+
 def _described(admin: Admin) -> tuple[_States, bool]:
-    """Return the partitions that nothing flushes, each with its `min.insync.replicas`, and whether KIP-966 is on."""
+    """Return the partitions, each with the `_SETTINGS` of its topic, and whether KIP-966 is on."""
     found: _States = {}
     for topic in sorted(admin.topics()):
-        if all(admin.topic_setting(topic, name) == _NEVER for name in ("flush.messages", "flush.ms")):
-            least = int(admin.topic_setting(topic, "min.insync.replicas"))
-            found |= {(topic, number): (state, least) for number, state in admin.partitions(topic).items()}
+        settings = {name: int(admin.topic_setting(topic, name)) for name in _SETTINGS}
+        found |= {(topic, number): (state, settings) for number, state in admin.partitions(topic).items()}
     return found, admin.features().get("eligible.leader.replicas.version", 0) > 0
 
 
 def _renewed(admin: Admin, states: _States) -> _States:
     """Describe the partitions again. A leader may shrink its ISR until the moment at which it is killed."""
     now = {topic: admin.partitions(topic) for topic in {topic for topic, _ in states}}
-    return {(topic, number): (now[topic][number], least) for (topic, number), (_, least) in states.items()}
+    return {(topic, number): (now[topic][number], settings) for (topic, number), (_, settings) in states.items()}
 
 
 def _cut(
-    context: FaultContext, fault: PlannedFault[PowerFailureSpec], node: str, places: Mapping[Partition, object]
+    context: FaultContext, fault: PlannedFault[PowerFailureSpec], node: str, states: _States
 ) -> Iterator[Unflushed]:
     """Cut the active segments of a broker. What an earlier power failure has left is on the disk."""
     earlier = [each for event in context.history.events().of(PowerLost) for each in event.lost if each.node == node]
-    for topic, number in places:
-        if (found := page_cache.unflushed(context.cluster.log_dirs()[node], topic, number)) is None:
+    for (topic, number), (_, settings) in states.items():
+        flushes = {"flush_messages": settings["flush.messages"], "flush_ms": settings["flush.ms"]}
+        if (found := page_cache.unflushed(context.cluster.log_dirs()[node], topic, number, **flushes)) is None:
             continue
         segment, sizes = found
         same = (

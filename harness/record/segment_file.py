@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-# Base offset, length, leader epoch, attributes, last offset delta, and the number of records.
-_HEADER = struct.Struct(">qii5xhi30xi")
+# Base offset, length, leader epoch, attributes, last offset delta, highest timestamp, and the number of records.
+_HEADER = struct.Struct(">qii5xhi8xq14xi")
 _PREFIX, _DELETE_HORIZON = 12, 0x40
 
 
@@ -21,6 +21,7 @@ class StoredBatch(NamedTuple):
     path: Path
     at: int
     size: int
+    timestamp_ms: int
 
 
 def batches(path: Path) -> Iterator[StoredBatch]:
@@ -28,9 +29,10 @@ def batches(path: Path) -> Iterator[StoredBatch]:
     with path.open("rb") as file:
         size, at = os.fstat(file.fileno()).st_size, 0
         while at + _HEADER.size <= size:
-            first, length, epoch, attributes, delta, records = _HEADER.unpack(os.pread(file.fileno(), _HEADER.size, at))
+            header = os.pread(file.fileno(), _HEADER.size, at)
+            first, length, epoch, attributes, delta, timestamp_ms, records = _HEADER.unpack(header)
             if _PREFIX + length < _HEADER.size or at + _PREFIX + length > size:
                 return
             as_written = records == delta + 1 and not attributes & _DELETE_HORIZON
-            yield StoredBatch(first, first + delta, epoch, as_written, path, at, _PREFIX + length)
+            yield StoredBatch(first, first + delta, epoch, as_written, path, at, _PREFIX + length, timestamp_ms)
             at += _PREFIX + length

@@ -4,10 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from onceproof.faults.power_failure import promised
+from onceproof.faults.power_failure import promised, unclean
 from onceproof.harness.cluster import page_cache
 from onceproof.harness.cluster.described import PartitionState
 from onceproof.harness.cluster.segment_archive import SegmentArchive
+from onceproof.harness.record.events import FaultHealed, NodeState, ReplicasChanged
+from onceproof.harness.record.history import Events
 from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.verifiers.collect import restored_logs
 from onceproof.verifiers.collect.source import BrokerLogs
@@ -59,6 +61,18 @@ def test_what_the_cleaner_removed_is_filled_in_also_for_a_follower_that_never_ha
     assert len(left) < len(LOG) and brokers.restored(compacted=["t"]) == [encoded(LOG)] * 2
     at_rest = restored_logs.at_rest(brokers.logs.directories["broker2"]) / "t-0"
     assert b"".join(each.read_bytes() for each in sorted(at_rest.iterdir())) == encoded(left)
+
+
+@pytest.mark.parametrize("leader_has_cleaned", [True, False])
+def test_the_active_segment_of_a_follower_may_lack_what_its_leader_had_cleaned(tmp_path, leader_has_cleaned):
+    brokers, left = Brokers(tmp_path), cleaned(LOG, LOG[-2].first, passes=3)
+    brokers.segment("broker1", 0, LOG[:-2])
+    brokers.segment("broker1", LOG[-2].first, LOG[-2:])
+    brokers.archive.link()
+    brokers.segment("broker1", 0, (left if leader_has_cleaned else LOG)[:-2])
+    brokers.segment("broker2", 0, left)
+    leader, follower = brokers.restored(compacted=["t"])
+    assert (leader, follower == leader) == (encoded(LOG), leader_has_cleaned)
 
 
 def test_a_truncated_segment_stays_out_although_retention_has_taken_its_epochs(tmp_path):
@@ -127,3 +141,33 @@ def test_a_power_failure_takes_only_the_unflushed_end_of_the_active_segment(tmp_
 def test_what_kafka_promises(isr, failed, without_kip_966, with_it):
     state = PartitionState(leader=1, replicas=(1, 2, 3), isr=isr)
     assert [promised(state, failed, least=2, eligible=each) for each in (False, True)] == [without_kip_966, with_it]
+
+
+@pytest.mark.parametrize(
+    ("settings", "flushed"),
+    [
+        ({"flush_messages": 10_000}, 0),
+        ({"flush_messages": LOG[-1].first}, -1),
+        ({"flush_messages": 1}, len(LOG)),
+        ({"flush_ms": 1}, len(LOG)),
+    ],
+)
+def test_a_topic_that_flushes_loses_what_came_after_its_last_flush(tmp_path, settings, flushed):
+    (brokers := Brokers(tmp_path)).segment("broker1", 0, LOG)
+    _, sizes = page_cache.unflushed(brokers.logs.directories["broker1"], "t", 0, **settings)
+    assert sizes == range(len(encoded(LOG[:flushed])), len(encoded(LOG)) + 1)
+
+
+def test_a_killed_broker_is_no_survivor_until_it_was_in_sync_again():
+    killed = NodeState(fault="0", node="broker2", before="running", state="exited", exit_code=137, at=1.0)
+    started, in_sync = (
+        FaultHealed(fault="0", name="kill", at=2.0),
+        ReplicasChanged(topic="t", partition=0, leader=1, isr=[1, 2], at=3.0),
+    )
+
+    def of(*events, isr=(1,)):
+        return list(unclean(Events(events), "t", 0, isr))
+
+    assert of(killed, isr=(1, 2)) == of(killed, started) == [2]
+    assert of(killed, started, isr=(1, 2)) == of(killed, started, in_sync) == []
+    assert of(killed.model_copy(update={"exit_code": 143}), started) == []
