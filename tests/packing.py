@@ -47,6 +47,8 @@ TABLES = (
     "other_positions",
     "at_rest",
     "compacted",
+    "indexed",
+    "index_entries",
     "store_history",
     "requests",
     "share_states",

@@ -31,6 +31,8 @@ from onceproof.harness.record.tables import (
     SHARE_STATES,
     STATES,
     STORE_HISTORY,
+    TRANSACTION_INDEX,
+    write_rows,
 )
 from onceproof.verifiers.evidence.tables import TRANSACTION
 
@@ -73,6 +75,8 @@ class RunData:
         self.load: list[Row] = []
         self.at_rest: list[Row] = []
         self.compacted: list[Row] = []
+        self.indexed: list[Row] = []
+        self.index_entries: list[Row] = []
         self.store_history: list[Row] = []
         self.requests: list[Row] = []
         self.share_states: list[Row] = []
@@ -159,6 +163,9 @@ class RunData:
             ]
             + self.other_positions,
         }
+        if self.indexed:
+            facts["indexed"] = self.indexed
+            write_rows(self.index_entries, TRANSACTION_INDEX, folder / "tables" / "transaction_index.parquet")
         if self.compacted:
             facts["compacted"] = self.compacted
             pq.write_table(pa.Table.from_pylist(self.at_rest, AT_REST.arrow), folder / "tables" / "at_rest.parquet")

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.judge import expectation, vacuity
+from onceproof.harness.judge import expectation, power_failures, vacuity
 from onceproof.harness.judge.expectation import RunOutcome
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.migration.run_folder import Evidence
@@ -20,7 +20,7 @@ from onceproof.harness.model import plan, registry
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import long_history, snapshot
 from onceproof.harness.record.events import KillAimed, RunDescribed
-from onceproof.harness.record.results import CheckResult, Lint, Mode, Reason, Results, decide
+from onceproof.harness.record.results import EXAMINED_MAX, CheckResult, Lint, Mode, Reason, Results, decide
 from onceproof.verifiers import levels, lints, run_summary, service_view, unsplit_calls
 from onceproof.verifiers.causes.attribution import Attribution
 from onceproof.verifiers.collect import summaries
@@ -70,7 +70,8 @@ class RunVerdict:
                 records=work(asdict(snapshot.read(evidence.path).rows)), uri=uri or str(evidence.path.absolute())
             )
             made = None if evidence.migrated else summaries.taken(folder)
-            open_ = partial(Tables, spark=spark, planned=self._plan, samples_max=asked.samples_max)
+            listed = max(asked.samples_max, EXAMINED_MAX if power_failures.unprotected(self._events) else 0)
+            open_ = partial(Tables, spark=spark, planned=self._plan, samples_max=listed)
             whole = open_(evidence.path, events=self._events, look=asked.look, at=uri, summaries=made)
             if pipeline.divided and asked.look and scenario.collect.read_uncommitted:
                 asked.look()
@@ -155,7 +156,7 @@ class RunVerdict:
             guarantee="exactly-once" if declared is None else declared.guarantee,
             reference=declared is not None and declared.expectation.reference,
             not_aimed={each.fault: each.missed for each in events.of(KillAimed) if each.missed},
-        )
+        ).abridged(self._request.samples_max)
 
 
 def _without_workload(check: Check) -> Check:

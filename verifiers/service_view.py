@@ -98,6 +98,7 @@ def _write_snapshot(folder: Path, path: Path, service: Pipeline) -> None:
     replace(
         whole,
         partitions=own(whole.partitions),
+        indexed=own(whole.indexed),
         positions=positions,
         ranges=ranges,
         services=None,

@@ -15,9 +15,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.record import transaction_index
 
 EPOCHS = "leader-epoch-checkpoint"
 _DEADLINE_S = 30.0
+_FROZEN = (".log", ".swap", *transaction_index.SUFFIXES)
 
 
 def kept(directory: Path) -> Path:
@@ -52,13 +54,13 @@ class SegmentArchive:
 
 
 def freeze(replica: Path, target: Path) -> None:
-    """Link the segments that a replica has at one moment into a new folder, although its cleaner goes on.
+    """Link the segments and indexes that a replica has at one moment into a new folder, while its cleaner goes on.
 
     Raises DeadlineError when the cleaner does not pause for that within 30 seconds.
     """
 
     def segments() -> dict[str, int]:
-        return {each.name: each.inode() for each in _entries(replica) if each.name.endswith((".log", ".log.swap"))}
+        return {each.name: each.inode() for each in _entries(replica) if each.name.endswith(_FROZEN)}
 
     def linked() -> bool:
         shutil.rmtree(target, ignore_errors=True)

@@ -179,7 +179,7 @@ def _self_timed(planned: PlannedFault[FaultSpec], events: Events) -> bool:
 
 def must_commit_under(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> bool:
     """Return whether a transaction must be committed between the injection of a fault and its heal."""
-    if not plan.scenario.expect.commit_under_fault or _self_timed(planned, events):
+    if not plan.scenario.expect.commit_under_fault or planned.spec.from_start or _self_timed(planned, events):
         return False
     target = events.first(FaultTarget, fault=planned.id)
     role = "" if target is None else target.role

@@ -5,8 +5,14 @@ from typing import Literal, Protocol, get_args
 
 from onceproof.harness.model.pipeline import Pipeline
 
-Part = Literal["segments", "compaction", "retention", "expiry", "epochs"]
-PARTS: tuple[Part, ...] = get_args(Part)
+Part = Literal["segments", "compaction", "retention", "expiry", "epochs", "retention-time", "retention-size"]
+ALL_PARTS: tuple[Part, ...] = get_args(Part)
+# The settings of the topics that no worker reads, from which the brokers then delete segments by themselves.
+RETENTION: Mapping[Part, Mapping[str, str]] = {
+    "retention-time": {"retention.ms": "5000"},
+    "retention-size": {"retention.bytes": "8192"},
+}
+PARTS = tuple(each for each in ALL_PARTS if each not in RETENTION)  # those of `aged = true`
 _DAY_MS = 30_000
 _SETTINGS: Mapping[Part, Mapping[str, int | float]] = {
     "segments": {"log.roll.ms": 1_000, "log.index.size.max.bytes": 1 << 18},
@@ -51,15 +57,27 @@ def parts(given: object) -> object:
     """Return the value of the key as parts, in their order. Compaction and retention need segments that roll."""
     if isinstance(given, bool):
         return PARTS if given else ()
-    if not isinstance(given, list | tuple) or any(each not in PARTS for each in given):
-        raise ValueError(f"allowed: true, false, or a list of {', '.join(PARTS)}")
-    rolls = "compaction" in given or "retention" in given
-    return tuple(each for each in PARTS if each in given or (each == "segments" and rolls))
+    if not isinstance(given, list | tuple) or any(each not in ALL_PARTS for each in given):
+        raise ValueError(f"allowed: true, false, or a list of {', '.join(ALL_PARTS)}")
+    rolls = any(each in given for each in ("compaction", "retention", *RETENTION))
+    return tuple(each for each in ALL_PARTS if each in given or (each == "segments" and rolls))
 
 
 def settings(aged: Iterable[Part]) -> dict[str, int | float]:
     """Return the brokers' settings for these parts."""
-    return {name: value for part in aged for name, value in _SETTINGS[part].items()}
+    return {name: value for part in aged for name, value in _SETTINGS.get(part, {}).items()}
+
+
+def retention(aged: Iterable[Part]) -> dict[str, str]:
+    """Return the settings of the `expiring` topics."""
+    return {name: value for part in aged for name, value in RETENTION.get(part, {}).items()}
+
+
+def expiring(aged: Iterable[Part], pipeline: Pipeline) -> list[str]:
+    """Return the names of the topics under retention by time or size. It would not wait for a reader."""
+    read = {*pipeline.read_topics, pipeline.expectation.changelog}
+    outputs = (each for each in pipeline.on_cluster.values() if each.name in pipeline.topics and each.name not in read)
+    return [each.name for each in outputs if retention(aged) and "compact" not in each.config.get("cleanup.policy", "")]
 
 
 def changes_logs(aged: Iterable[Part]) -> bool:

@@ -80,6 +80,10 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     if chosen and not ageing.known_ids(workload, work.workers, scenario.app):
         says = "allowed if the run knows the transactional ids before they are used, as with {transactional_id}"
         raise BadInput(f"{where}: cluster.aged: epochs; {says}")
+    retained = next((each for each in scenario.cluster.aged if each in ageing.RETENTION), "")
+    if retained and (scenario.app or not ageing.expiring(scenario.cluster.aged, workload)):
+        says = "allowed without [app], with a workload that has an output topic which it does not read or compact"
+        raise BadInput(f"{where}: cluster.aged: {retained}; {says}")
     if work.static_member and workload.share_stages:
         raise BadInput(f"{where}: workload.static_member: not with a share group, which has no static members")
     in_transactions = workload.wiring.transactional and workload.wiring.position == "in-transaction"
@@ -237,7 +241,9 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     aged, bait = bool(scenario.cluster.aged), any(each.aborted for each in (scenario.load, *scenario.inputs.values()))
     if problem := topic_changes.problem(pipeline, spec, scenario.faults, app=app, aged=aged, bait=bait):
         return problem
-    if traits.of(spec).before_load and (spec.at_s != 0 or spec.after is not None):
+    if spec.from_start and app:
+        return "from_start: not with [app]; allowed with a workload"
+    if traits.of(spec).before_load and (spec.at_s != 0 or spec.after is not None or spec.from_start):
         return f"name: {spec.name}: it is injected before the first input; allowed: at_s = 0, without when and after"
     for when in spec.stops.values() if app else ():
         if problem := _wrong_phase(pipeline.of_worker(when.worker), spec):

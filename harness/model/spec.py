@@ -56,8 +56,8 @@ class ClusterSpec(Strict):
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
       they share the machine's. It is in memory, and needs root and the runtime `docker`.
     - `aged`: `true` lets days pass in seconds; or a list of what ages: `segments`, `compaction`, `retention`, `expiry`,
-      `epochs`. A run counts only if each part was seen to happen. Unless only `epochs` age, it has a cluster of its
-      own.
+      `epochs`. A list may also have `retention-time` and `retention-size`, for the outputs of a workload. A run counts
+      only if each part was seen to happen. Unless only `epochs` age, it has a cluster of its own.
     - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
@@ -218,6 +218,8 @@ class FaultSpec(Strict):
 
     - `name`: the fault, as a registered name or `FILE.py:NAME`.
     - `at_s`: starts the fault this many seconds after the first inputs were sent.
+    - `from_start`: whether `at_s` counts from the start of the workers instead, so that the fault meets them as they
+      find their coordinators, get their producer ids and join their group. Not with `[app]`.
     - `when`: starts the fault when a worker reaches this phase; the worker waits there until the fault is injected.
     - `after`: starts the fault when an earlier fault, given by its number from 0, is healed. Beside it, the seconds of
       `at_s` or the transactions of `when` count from then.
@@ -233,6 +235,7 @@ class FaultSpec(Strict):
     awaits_recovery: ClassVar[bool] = False  # whether the fault's own code does what `recover` asks for
     name: str
     at_s: Annotated[float, Field(ge=0, le=3600)] | None = None
+    from_start: bool = False
     when: When | None = None
     after: Annotated[int, Field(ge=0, lt=FAULTS_MAX)] | None = None
     lasts_s: Annotated[float, Field(gt=0, le=600)] = 5.0
@@ -265,7 +268,14 @@ class FaultSpec(Strict):
         starts = sum(each is not None for each in (self.at_s, self.when))
         if starts > 1 or (starts == 0 and self.after is None):
             raise ValueError("give exactly one of at_s, when and after, or after with one of the others")
+        if self.from_start and (self.at_s is None or self.after is not None):
+            raise ValueError("from_start: allowed with at_s, without when and after")
         return self
+
+    @model_serializer(mode="wrap")
+    def _stored(self, dump: SerializerFunctionWrapHandler) -> Any:
+        """Leave out `from_start` if it has its default, since explorations are resumed by a digest of the plan."""
+        return {key: value for key, value in dump(self).items() if key != "from_start" or self.from_start}
 
 
 class RecordedFault(FaultSpec):

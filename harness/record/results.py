@@ -29,6 +29,7 @@ from onceproof.harness.record import documents
 
 SCHEMA_VERSION = 5
 SAMPLES_MAX = 10
+EXAMINED_MAX = 200_000  # samples of a finding, where a known bug or a limit must explain each of its records
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
 DOCUMENTED_LIMIT = "power-failure"  # the name of the cause of findings against which Kafka promises nothing
 Mode = Literal["full", "ledger"]
@@ -88,6 +89,11 @@ class Finding:
             whose = "1 input has" if self.inputs == 1 else f"{self.inputs:,} inputs have"
             counted = f" ({whose} {self.surplus:,} surplus output{'' if self.surplus == 1 else 's'})"
         return _after(self.cause, self.says + counted)
+
+    @property
+    def unlisted(self) -> int:
+        """The number of occurrences without a sample."""
+        return max(0, self.count - occurrences(self.samples))
 
     @property
     def line(self) -> str:
@@ -283,11 +289,11 @@ class Results:
         """What the checks could not have found."""
         return [limit for check in self.checks for limit in check.limits]
 
-    def abridged(self) -> "Results":
-        """Return the results with the first ten samples of each finding."""
+    def abridged(self, samples_max: int = SAMPLES_MAX) -> "Results":
+        """Return the results with the first samples of each finding."""
 
         def cut(findings: Sequence[Finding]) -> list[Finding]:
-            return [replace(each, samples=each.samples[:SAMPLES_MAX]) for each in findings]
+            return [replace(each, samples=each.samples[:samples_max]) for each in findings]
 
         checks = [replace(each, findings=cut(each.findings)) for each in self.checks]
         return replace(self, findings=cut(self.findings), checks=checks)
@@ -307,6 +313,11 @@ def place_of(sample: Mapping[str, Any]) -> str:
     if "where" in sample:
         return f"{sample['topic']}, {sample['where']}"
     return f"{sample['topic']}/{sample['partition']} offset {sample['offset']}"
+
+
+def occurrences(samples: Sequence[Mapping[str, Any]]) -> int:
+    """Return how much of a finding's count these samples are. That of a replica's batch stands for its records."""
+    return sum(each.get("records", 1) if "replica" in each else 1 for each in samples)
 
 
 def is_limit(findings: Sequence[Finding]) -> bool:

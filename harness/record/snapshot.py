@@ -14,6 +14,7 @@ from onceproof.harness.record.examination import OffsetRange
 from onceproof.harness.record.progress_ranges import ProgressRange, by_partition, of_offset
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.tables import READ_AS_THEY_ARE, SCHEMA_VERSION
+from onceproof.harness.record.transaction_index import IndexedRange
 
 FILE = "tables/collect.json"
 COORDINATORS, OFFSETS = "__transaction_state", "__consumer_offsets"
@@ -104,6 +105,8 @@ class Snapshot:
     `services`           the progress of each service, if there are several; the two before are then of the first one
     `internal`           those of __consumer_offsets and __transaction_state that were read; None if no log was
     `compacted`          those in the table `at_rest`; None unless the cluster has aged
+    `indexed`            the replicas in the table `transaction_index`; None if the brokers' files were not read
+    `expired`            the offsets that retention by time or size has removed; None unless it has run
     `open_transactions`  None if the system does not report them
     `moved`              the offsets that changed while the topics were read
     `migrated_from`      the version of tables that were migrated when they were opened; no stored file has it
@@ -122,6 +125,8 @@ class Snapshot:
     migrated_from: int | None = None
     ranges: Sequence[ProgressRange] | None = None
     services: Mapping[str, Sequence[ProgressRange]] | None = None
+    indexed: Sequence[IndexedRange] | None = None
+    expired: Sequence[OffsetRange] | None = None
 
     def of_internal(self, topic: str) -> list[InternalSnapshot]:
         """Return the partitions of an internal topic that were read."""
@@ -195,7 +200,8 @@ def read(folder: Path, *, missing: str = _NOT_COLLECTED) -> Snapshot:
     inputs = ("tables/inputs.parquet",) if found.mode == "full" else ()
     logs = [name for name in _OF_LOGS if not (found.migrated_from and name == "tables/states.parquet")]
     aged = () if found.compacted is None else ("tables/at_rest.parquet",)
-    for name in (*_ALWAYS, *inputs, *aged, *(() if found.internal is None else logs)):
+    indexed = () if found.indexed is None else ("tables/transaction_index.parquet",)
+    for name in (*_ALWAYS, *inputs, *aged, *indexed, *(() if found.internal is None else logs)):
         if not any(folder.glob(name)):
             raise BadInput(f"{folder / name}: no such file, although the tables were collected")
     return found

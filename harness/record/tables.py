@@ -178,6 +178,11 @@ DIFFERENCES = _table(
     "producer_epoch smallint, timestamp_ms bigint, broker string, transactional boolean, records int, fate string, "
     "marker bigint, certain boolean, incomplete boolean, served bigint, tombstone boolean",
 )
+# The entries of the replicas' `.txnindex` files (`transaction_index.py`).
+TRANSACTION_INDEX = _table(
+    "transaction_index",
+    "topic string, partition int, broker string, producer_id bigint, first bigint, marker bigint, found_from bigint",
+)
 # What an audit could not read of a segment: it ends in `rest` bytes that are no batch, or a record cannot be decoded.
 # `rest` is -1 for a replica whose broker stopped answering.
 DAMAGE = _table("damage", "topic string, partition int, broker string, segment string, rest bigint, damage string")

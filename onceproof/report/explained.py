@@ -156,6 +156,10 @@ _OF_HISTORY = Anomaly(
     resembles="the same class among rows; here the rows of the table may be right while its changes are not",
     try_next="Compare the commits that a sample names, and the requests that made them.",
 )
+_REBUILD_INDEX = (
+    "Keep that replica from leading. Stop its broker, and remove the .index and .txnindex files of the partition: it "
+    "rebuilds them from the segments when it starts."
+)
 _REPLICATE_ANEW = (
     "This is a bug of Kafka. Remove the replica from that broker and let it be replicated anew. Keep "
     "delete.retention.ms above the longest outage of a broker, and empty the log directory of one that was down longer."
@@ -164,6 +168,8 @@ _REPLICATE_ANEW = (
 FIXES: Mapping[str, str] = {
     "cleaned-marker": _REPLICATE_ANEW,
     "cleaned-tombstone": _REPLICATE_ANEW,
+    "wrong-transaction-index": _REBUILD_INDEX,
+    "shadowed-abort": _REBUILD_INDEX,
     "power-failure": "Give the brokers separate power supplies, and use eligible leader replicas (KIP-966, the default "
     "since Kafka 4.1). flush.messages=1 makes a broker flush each write, at a high cost.",
     "offset-too-low": "Commit the offset of the last processed record plus one.",

@@ -2,7 +2,7 @@
 
     {"event": "aged", "part": "compaction", "subject": "changelog", "says": "the cleaner has reached …"}
 
-The brokers do most of it by their settings (`harness/model/ageing.py`). Retention is done here: whole segments are
+The brokers do most of it by their settings (`harness/model/ageing.py`). `retention` is done here: segments are
 deleted below the offsets that their readers have committed. So that something expires although the workers are busy, a
 bystander commits one transaction with an offset before the run, and nothing afterwards.
 """
@@ -110,6 +110,7 @@ class Ageing:
             "retention": self._delete,
             "expiry": self._expired,
             "epochs": self._epochs,
+            **dict.fromkeys(ageing.RETENTION, self._retained),
         }
         while not self._stopped.wait(_EVERY_S):
             for part in self._parts:
@@ -158,6 +159,12 @@ class Ageing:
                 self._cut |= admin.delete_records(due)
             offsets = sum(self._cut.get(each, 0) for each in places)
             yield name, offsets, f"the first {offsets:,} offsets of {name} are deleted"
+
+    def _retained(self) -> Seen:
+        admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
+        for name in ageing.expiring(self._parts, pipeline):
+            offsets = sum(admin.offsets(pipeline.partitions(name), "earliest", "read_uncommitted").values())
+            yield name, offsets, f"retention has removed the first {offsets:,} offsets of {name}"
 
     def _expired(self) -> Seen:
         admin = self._context.cluster.admin

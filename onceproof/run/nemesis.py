@@ -71,6 +71,12 @@ class Nemesis:
         if isinstance(event, Outcome):
             self._transactions[event.worker] = event.transaction
 
+    def start_with_workers(self) -> None:
+        """Start the faults whose `at_s` counts from the start of the workers, which is now."""
+        for planned, thread in zip(self._context.plan.faults, self._threads, strict=True):
+            if planned.spec.from_start:
+                thread.start()
+
     def arm(self) -> None:
         """Start the faults that come before the load, and wait until they are injected. Raises DeadlineError."""
         for planned, thread in zip(self._context.plan.faults, self._threads, strict=True):
@@ -193,7 +199,7 @@ class Nemesis:
                 progress=lambda: min(self._transactions.get(worker, 0), count),
             )
         elif spec.at_s is not None and not planned.traits.before_load:
-            started = self._started if first else time.monotonic()
+            started = self._started if first and not spec.from_start else time.monotonic()
             self._wait_for_first_commit(spec)
             if context.aborted.wait(max(0.0, started + spec.at_s - time.monotonic())):
                 raise DeadlineError(f"the run ended before the fault's time, {spec.at_s:g} s")

@@ -18,7 +18,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
 from onceproof.harness.migration import pipeline_file
-from onceproof.harness.model import progress
+from onceproof.harness.model import ageing, progress
 from onceproof.harness.model.app import PACKAGES, AppSpec
 from onceproof.harness.model.pipeline import Stage
 from onceproof.harness.record.events import Assigned, Event, Exited, Ready, RunDescribed
@@ -86,6 +86,8 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
         if each.name in aged_topics.compacted(context.plan, pipeline):
             config |= {"cleanup.policy": each.config.get("cleanup.policy", "compact")}
             config |= {} if "compaction" in context.plan.scenario.cluster.aged else _COMPACTION_HELD_OFF
+        if each.name in ageing.expiring(context.plan.scenario.cluster.aged, pipeline):
+            config |= ageing.retention(context.plan.scenario.cluster.aged)
         alike.setdefault((each.partitions, tuple(config.items())), []).append(topic)
     for (count, settings), topics in alike.items():
         context.created.add(topics)

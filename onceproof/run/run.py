@@ -136,7 +136,7 @@ class Run:
         self._exits: Watch | None = None
         self._started_wall = time.time()
         self.samples_max = SAMPLES_MAX  # of each finding that `verify` returns
-        self.before_load: Callable[[], None] = lambda: None  # called when the workers are ready
+        self.before_load: Callable[[], None] = lambda: None  # called before the first input, and before the first fault
         self._say, self._on_cluster = self.progress.say, True
         self._interrupted = False
         self.new_ports: set[int] = set()  # on which something began to listen while the workers ran
@@ -294,12 +294,17 @@ class Run:
         subjects.register(self.names.pipeline.endpoints.values(), self.workers.processes.schema_registry)
         self.workers.processes.preload(self.context.created)
         ports = listening.chosen_ports()
+        if early := self._faults and any(each.spec.from_start for each in self.plan.faults):
+            self.before_load()
         self.workers.start()
+        if early:
+            self._nemesis.start_with_workers()
         self._monitor.start()
         ready.await_workers(self.context)
         ready.learn_groups(self.context, self.folder)
         ready.await_share_groups(self.context)
-        self.before_load()
+        if not early:
+            self.before_load()
         self.context.visible.begin()
         if self._faults:
             self._nemesis.arm()

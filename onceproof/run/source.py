@@ -15,6 +15,7 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
     cluster, scenario, tracker = context.cluster, context.plan.scenario, context.workers.tracker
     admin, shared, logs = cluster.patient_admin, protocols.shared(cluster) is not None, None
     if "log-access" in cluster.system.capabilities:
+        expiring = list(map(context.names.topic, ageing.expiring(scenario.cluster.aged, context.names.pipeline)))
         logs = BrokerLogs(
             folder=cluster.folder,
             directories=cluster.log_dirs(),
@@ -22,7 +23,8 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
             release=scenario.newest_release,
             starts=context.created.log_starts,
             aged=ageing.changes_logs(scenario.cluster.aged),
-            cut=list(map(context.names.topic, aged_topics.cut(context.plan, context.names.pipeline))),
+            cut=[*map(context.names.topic, aged_topics.cut(context.plan, context.names.pipeline)), *expiring],
+            expiring=expiring,
         )
 
     def on_hung() -> None:

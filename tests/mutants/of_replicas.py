@@ -114,3 +114,50 @@ def segment_not_kept(run):
     """Nothing is asserted: the log as it was written lacks a batch."""
     at_rest(run, written(run)[1:], written(run))
     return {}
+
+
+def indexed(run):
+    """Give each replica of stock/0 the index of its markers; return the entry of broker 2, and the batches of that."""
+    log, pinned = written(run), run.pinned("stock", 0)
+    abort = next(each for each in log if each.commits is False)
+    first, end = transaction(log, abort)[0].first, pinned["high_watermark"]
+    replicas = [{"topic": pinned["topic"], "partition": 0, "broker": f"broker{each}"} for each in (1, 2, 3)]
+    run.indexed = [each | {"start": 0, "end": end, "settled_start": 0, "settled_end": end} for each in replicas]
+    entry = {"producer_id": abort.producer, "first": first, "marker": abort.first, "found_from": first}
+    run.index_entries = [each | entry for each in replicas]
+    return run.index_entries[1], {("stock", 0, each.first) for each in transaction(log, abort)}
+
+
+@mutant(ABORTS)
+def index_of_a_cleaned_replica(run):
+    """Harmless: the cleaner has removed an aborted transaction from a replica, and its entry with it."""
+    indexed(run)
+    at_rest(run, written(run), written(run))
+    del run.index_entries[0]
+    return {}
+
+
+@mutant(ABORTS)
+def index_entry_missing(run):
+    """The transaction index of a follower lacks an aborted transaction."""
+    entry, batches = indexed(run)
+    run.index_entries.remove(entry)
+    return {"aborted-read": batches}
+
+
+@mutant(ABORTS)
+def index_entry_shadowed(run):
+    """A follower's search of its transaction index ends before an entry."""
+    entry, batches = indexed(run)
+    entry["found_from"] = entry["marker"]
+    return {"aborted-read": batches}
+
+
+@mutant(ABORTS)
+def index_entry_of_a_commit(run):
+    """The transaction index of a follower has a committed transaction."""
+    entry, log = indexed(run)[0], written(run)
+    batches = transaction(log, log[-1])
+    span = {"first": batches[0].first, "found_from": batches[0].first, "marker": log[-1].first}
+    run.index_entries.append(entry | span | {"producer_id": log[-1].producer})
+    return {"lost": {("stock", 0, each.first) for each in batches}}

@@ -47,7 +47,8 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "markers": ("unit/test_audit*", "mutants/test_one_matcher"),
     "reconcile": ("unit/test_reconcile*", "chaos/test_reconcile*", "chaos/test_watch", "chaos/test_existing_clusters"),
     "unsplit_calls": ("unit/test_service_records",),
-    "served": ("unit/test_last_values",),
+    "served": ("unit/test_last_values", "unit/test_transaction_index"),
+    "audit.indexes": ("unit/test_transaction_index",),
     "run_summary": ("unit/test_verifiers", "unit/test_broken_runs"),
     **{
         f"onceproof.harness.record.{name}": _OF_THE_TRACKER

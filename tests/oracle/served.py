@@ -4,9 +4,10 @@ from onceproof.harness.record.snapshot import AS_WRITTEN
 
 
 def judge(case):
+    _indexes(case)
     for each in case.run.compacted:
         place = case.own(each["topic"]), each["partition"]
-        logs = {broker: _log(case, each, broker) for broker in (AS_WRITTEN, *each["isr"])}
+        logs = {broker: _log(case.run.at_rest, each, broker) for broker in (AS_WRITTEN, *each["isr"])}
         whole = logs.pop(AS_WRITTEN)
         if sum(batch["records"] for batch, _ in whole) < each["high_watermark"] - each["start"]:
             case.wonder("indeterminate", "not-kept", f"{place[0]}/{place[1]}")
@@ -28,10 +29,24 @@ def judge(case):
                     case.add("returned-key", *place, mine["offset"])
 
 
-def _log(case, partition, broker):
+def _indexes(case):
+    for replica in case.run.indexed:
+        own = [
+            it for it in case.run.index_entries if all(it[k] == replica[k] for k in ("topic", "partition", "broker"))
+        ]
+        for batch, end in _log(case.run.at_rest or case.run.batches, replica, replica["broker"]):
+            later = [it for it in own if it["producer_id"] == batch["producer_id"] and batch["last"] <= it["marker"]]
+            place = case.own(replica["topic"]), replica["partition"], batch["first"]
+            if batch["records"] and end == "abort" and not any(it["found_from"] <= batch["last"] for it in later):
+                case.add("aborted-read", *place)
+            if batch["records"] and end == "commit" and any(it["first"] <= batch["last"] for it in later):
+                case.add("lost", *place)
+
+
+def _log(batches, partition, broker):
     """Return the batches, each with the kind of the marker that ends it in this replica."""
     place = partition["topic"], partition["partition"], broker
-    rows = [row for row in case.run.at_rest if (row["topic"], row["partition"], row["broker"]) == place]
+    rows = [row for row in batches if (row["topic"], row["partition"], row["broker"]) == place]
     found, following = [], {}
     for row in sorted(rows, key=lambda row: -row["first"]):
         if row["control"] in ("commit", "abort"):

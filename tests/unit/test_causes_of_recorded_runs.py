@@ -46,6 +46,7 @@ def test_every_cause_has_an_application_a_fix_and_a_row_in_the_manual():
     names = {each.name for each in attribution.MISTAKES}
     assert names == set(MISTAKES)
     names |= {"cleaned-marker", "cleaned-tombstone", "power-failure"}  # which are no mistakes of an application
+    names |= {"wrong-transaction-index", "shadowed-abort"}
     assert names == set(explained.FIXES) == set(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE))
 
 

@@ -7,6 +7,7 @@
     replica-divergence    replicas hold different batches, or bytes that do not have their CRC, below the high watermark
     aborted-read, lost, returned-key, hung-transaction
                           a replica of a compacted partition serves something else than the others (`last_values`)
+    aborted-read, lost    the transaction index of a replica disagrees with its markers (`indexes`)
 
 `verifiers/markers` has the rules. Neither history nor ledger is used, so nothing is said about the records' content,
 nor about commits that the client never asked for (KAFKA-17754): the log is consistent then.
@@ -26,7 +27,7 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.record.examination import OffsetRange, Window, iso
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason, Verdict, decide
 from onceproof.harness.record.snapshot import COORDINATORS
-from onceproof.verifiers.audit import coordinators, last_values, logs, sequences
+from onceproof.verifiers.audit import coordinators, indexes, last_values, logs, sequences
 from onceproof.verifiers.audit.checkpoints import Place
 from onceproof.verifiers.audit.copies import LEADERS_ONLY, LogCopies, with_reasons_of_topics
 from onceproof.verifiers.audit.logs import Log
@@ -137,10 +138,12 @@ def _audit(copies: LogCopies, count: int) -> Audit:
     if differ:
         findings.append(Finding(cls="replica-divergence", count=differ, says=replica_divergence.SAYS, samples=first))
     served, undecided, unkeyed = last_values.judge(copies, held, coordinators.whole(states, of_states))
-    findings += served
+    misindexed, unsettled, indexed = indexes.judge(copies, held)
+    findings += served + misindexed
     reasons = [
         *copies.reasons,
         *undecided,
+        *unsettled,
         *found.reasons,
         *logs.reasons(held, with_losses),
         *logs.uncompared(copies, held, ranges),
@@ -164,6 +167,7 @@ def _audit(copies: LogCopies, count: int) -> Audit:
             "replicas": len({(each.place, broker) for each in ranges for broker in each.brokers}),
             "batches": count,
             "keys": copies.keys,
+            **({"transaction indexes": indexed} if indexed else {}),
         },
         ids=[{key: value for key, value in each.items() if key != "log"} for each in ids],
         limits=limits,

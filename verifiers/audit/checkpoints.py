@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from onceproof.harness.record import checkpoint_file
+from onceproof.harness.record import checkpoint_file, transaction_index
 
 Place = tuple[str, int]
 _MARKS, _CLEANED, _EPOCHS = "replication-offset-checkpoint", "cleaner-offset-checkpoint", "leader-epoch-checkpoint"
@@ -27,7 +27,7 @@ class Checkpoints:
     `hw` is its high watermark, and `cleaned` the offset below which its cleaner has removed and rewritten batches; None
     if that is not known. `start` is its log start offset, `bases` are the base offsets of its segments, and `base` is
     that of the last one. `epochs` are the leader epochs with their first offsets. No transaction is open below
-    `stable`.
+    `stable`. Its segments have their indexes from `indexed_from` on, and its broker has noted a `clean_shutdown`.
     """
 
     hw: int | None = None
@@ -37,6 +37,8 @@ class Checkpoints:
     start: int = 0
     bases: Sequence[int] = ()
     epochs: Sequence[tuple[int, int]] = ()
+    indexed_from: int | None = None
+    clean_shutdown: bool = False
 
     def epoch(self, last: int) -> int:
         """Return the leader epoch of the batch that ends a log with this last offset; −1 if none is known."""
@@ -50,6 +52,7 @@ class DirectoryCheckpoints:
         self._marks, self._cleaned, self._starts = (
             checkpoint_file.offsets(directory / name) for name in (_MARKS, _CLEANED, _STARTS)
         )
+        self._clean_shutdown = (directory / ".kafka_cleanshutdown").exists()
 
     def of(self, place: Place, folder: Path) -> Checkpoints:
         """Return what is noted of a replica, whose segments are in `folder`."""
@@ -61,4 +64,6 @@ class DirectoryCheckpoints:
             start=max(self._starts.get(place, 0), min(bases, default=0)),
             bases=bases,
             epochs=checkpoint_file.epochs(folder / _EPOCHS),
+            indexed_from=transaction_index.indexed_from(folder),
+            clean_shutdown=self._clean_shutdown,
         )

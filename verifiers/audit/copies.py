@@ -43,6 +43,7 @@ class LogCopies:
 
     `batches`    the batches of all replicas, `state_rows` their records of __transaction_state, and `damage` what could
                  not be read, each with the columns of its table
+    `index_entries`  the table `transaction_index`; None if no index was read
     `size`       the number of bytes that are read, about
     `noted`      what is known of each replica, which may have no batch
     `stopped`    whether the logs end at one moment, so that nothing is missing at an end
@@ -76,6 +77,7 @@ class LogCopies:
     of_topics: Callable[[Set[str]], Iterable[Reason]] | None = None
     read_keys: Callable[[Mapping[Place, Sequence[str]]], Reading] | None = None
     differences: DataFrame | None = None
+    index_entries: DataFrame | None = None
     keys: int = 0
     overwritten: int = 0
     reasons: list[Reason] = field(default_factory=list)
@@ -161,6 +163,7 @@ def of_directories(
     return LogCopies(
         **frames(spark, segments.options(found.replicas)),
         read_keys=read_keys,
+        index_entries=None if found.index_entries is None else spark.createDataFrame(found.index_entries),
         size=found.size,
         noted=found.noted,
         stopped=stopped,

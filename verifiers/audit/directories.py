@@ -7,10 +7,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+import pyarrow as pa
+
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.record.snapshot import COORDINATORS
+from onceproof.harness.record.tables import TRANSACTION_INDEX
 from onceproof.verifiers.audit.checkpoints import Checkpoints, DirectoryCheckpoints, Place
+from onceproof.verifiers.collect import transaction_indexes
 from onceproof.verifiers.collect.segments import Replica
 
 UNREAD = ("__cluster_metadata", "__share_group_state")  # no producer writes to them
@@ -22,12 +26,16 @@ _PARTITION_MAX = (1 << 31) - 1
 
 @dataclass(frozen=True, kw_only=True)
 class Found:
-    """Replicas, what their brokers noted of them, the bytes of their segments, and the topics that had several ids."""
+    """Replicas, what their brokers noted of them, the bytes of their segments, and the topics that had several ids.
+
+    `index_entries` is the table `transaction_index`; None if the copies have no indexes.
+    """
 
     replicas: Sequence[Replica]
     noted: Mapping[tuple[Place, str], Checkpoints]
     size: int
     made_again: Sequence[str]
+    index_entries: pa.Table | None
 
 
 def read(paths: Sequence[Path], topics: Sequence[str]) -> Found:
@@ -48,9 +56,16 @@ def read(paths: Sequence[Path], topics: Sequence[str]) -> Found:
         places = (((each.topic, each.partition), each) for each in replicas)
         noted = {(place, each.broker): notes[each.folder.parent].of(place, each.folder) for place, each in places}
         size = sum(files.regular(segment) for each in replicas for segment in each.folder.glob("*.log"))
+        indexed = [
+            each for each in replicas if noted[(each.topic, each.partition), each.broker].indexed_from is not None
+        ]
+        parts = [
+            pa.Table.from_pylist(list(transaction_indexes.rows(each)), TRANSACTION_INDEX.arrow) for each in indexed
+        ]
     except OSError as error:
         raise BadInput(f"{error.filename}: cannot be read: {error.strerror}") from None
-    return Found(replicas=replicas, noted=noted, size=size, made_again=made_again)
+    entries = pa.concat_tables(parts).combine_chunks() if parts else None
+    return Found(replicas=replicas, noted=noted, size=size, made_again=made_again, index_entries=entries)
 
 
 def chosen(there: Iterable[str], patterns: Sequence[str]) -> list[str]:

@@ -2,6 +2,7 @@
 
 tables/batches.parquet, states.parquet, damage.parquet     no key and no value of any record is in them,
 tables/differences.parquet                                 nor in this one, which is there if replicas differ
+tables/transaction_index.parquet                           if the copies of log directories have indexes
 tables/logs.json                                           `LogSnapshot`
 manifest.json
 """
@@ -16,12 +17,26 @@ from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.record import documents, manifest
 from onceproof.harness.record.results import Limit, Reason
-from onceproof.harness.record.tables import BATCHES, DAMAGE, DIFFERENCES, READ_AS_THEY_ARE, SCHEMA_VERSION, STATES
+from onceproof.harness.record.tables import (
+    BATCHES,
+    DAMAGE,
+    DIFFERENCES,
+    READ_AS_THEY_ARE,
+    SCHEMA_VERSION,
+    STATES,
+    TRANSACTION_INDEX,
+)
 from onceproof.verifiers.audit.checkpoints import Checkpoints
 from onceproof.verifiers.audit.copies import LogCopies, Start
 from onceproof.verifiers.collect import parquet
 
-_TABLES = {"batches": BATCHES, "state_rows": STATES, "damage": DAMAGE, "differences": DIFFERENCES}
+_TABLES = {
+    "batches": BATCHES,
+    "state_rows": STATES,
+    "damage": DAMAGE,
+    "differences": DIFFERENCES,
+    "index_entries": TRANSACTION_INDEX,
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -79,7 +94,8 @@ def snapshot(folder: Path) -> LogSnapshot:
 
 def read(folder: Path, found: LogSnapshot, start: Start, *, at: str) -> LogCopies:
     """Return the logs in a folder, which Spark reads below the URI `at`. Raises BadInput when a table is damaged."""
-    absent = {"damage": found.own, "differences": not found.differ}
+    indexed = any(checkpoints.indexed_from is not None for *_, checkpoints in found.replicas)
+    absent = {"damage": found.own, "differences": not found.differ, "index_entries": not indexed}
     tables = {name: table for name, table in _TABLES.items() if not absent.get(name)}
     footers = {name: table.check([folder / "tables" / f"{table.name}.parquet"]) for name, table in tables.items()}
     spark = start(records=sum(each.num_rows for each in footers["batches"].values()))

@@ -13,7 +13,7 @@ from math import isfinite
 from typing import NamedTuple, TypeVar
 
 from onceproof.harness.base.errors import in_a_line
-from onceproof.harness.judge import power_failures
+from onceproof.harness.judge.power_failures import PowerFailures
 from onceproof.harness.migration import old_sentences
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
@@ -118,6 +118,7 @@ class Attribution:
 
     def __init__(self, facts: Facts) -> None:
         self._facts = facts
+        self._power_failures = PowerFailures(facts.folder, facts.plan, facts.pipeline, facts.events)
 
     def of_check(self, check: CheckResult) -> CheckResult:
         """Return the result of a check with the causes of its findings."""
@@ -125,8 +126,8 @@ class Attribution:
 
     def of_finding(self, finding: Finding) -> Finding:
         """Return a finding with its cause."""
-        if finding.cause is None and (limit := power_failures.limit(self._facts.events)):
-            return replace(finding, cause=limit)
+        if finding.cause is None and (limited := self._power_failures.explained(finding)):
+            return limited
         if finding.cause is None and finding.cls == "aborted-read":
             cause = self._guarded(finding.cls, lambda run: _first(lambda m: m.aborted_read(run, finding)))
             return replace(finding, cause=cause)

@@ -12,15 +12,17 @@ outside of the ISR may lag, so it is not compared, and the verdict is `unknown` 
 On an aged cluster these are the batches as they were written. What the cleaner has left of them on each replica must
 then give a read_committed consumer the last value of each key that was committed, and no record that was aborted:
 `verifiers/served` has the classes `aborted-read`, `lost`, `returned-key` and `hung-transaction` for that.
+Each replica's `.txnindex` must list exactly the transactions that its markers abort.
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.snapshot import PartitionSnapshot
-from onceproof.verifiers.evidence import fingerprints, replica_divergence, served_records
+from onceproof.verifiers.evidence import fingerprints, indexed_aborts, replica_divergence, served_records
 from onceproof.verifiers.evidence.check import LOG, Check, Judged
 from onceproof.verifiers.evidence.findings import finding
 from onceproof.verifiers.evidence.fingerprints import Fingerprint
@@ -38,6 +40,9 @@ def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: Partition
 
 def _judge(tables: Tables) -> Judged:
     judged = _of_batches(tables)
+    if tables.snapshot.indexed is not None:
+        compared = {**judged.compared, "transaction indexes": len(tables.snapshot.indexed)}
+        judged = replace(judged, compared=compared, findings=[*judged.findings, *indexed_aborts.findings(tables)])
     if tables.snapshot.compacted is None:
         return judged
     findings, reasons, keys = served_records.judge(tables)

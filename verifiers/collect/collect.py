@@ -8,6 +8,7 @@
                                of the whole record, if `digest` covers a part of it), total and grouping (of an
                                aggregate)
     tables/batches.parquet     batch headers of every replica, from the segments
+    tables/transaction_index.parquet  the entries of the replicas' .txnindex files; only of a cluster of the run's own
     tables/hidden.parquet      outputs that a read_committed reader does not see; only if they are asked for
     tables/at_rest.parquet     the replicas of the compacted partitions, with their keys; only of an aged cluster
     tables/commits.parquet     the offsets that the groups committed, in the order of the log
@@ -45,6 +46,7 @@ from onceproof.harness.base.errors import HarnessError, in_a_line
 from onceproof.harness.context.store import Salvaging
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record import history_table, manifest, snapshot
+from onceproof.harness.record.examination import OffsetRange
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.snapshot import PartitionSnapshot, RowCounts, Snapshot
 from onceproof.harness.record.tables import OUTPUTS, UNCOMMITTED, write_rows
@@ -127,13 +129,16 @@ def write_tables(
     store_rows.write_calls(source, folder / "tables" / "calls.parquet")
     _write_histories(pipeline, source, folder, master)
     schemas.store(pipeline, source.schema_registry, folder, master)
+    expiring = source.logs.expiring if source.logs else ()
     moved = [
         f"{old.name}: {name} {getattr(old, name)} → {getattr(new, name)}"
         for old, new in zip(partitions, offset_snapshot.take(source.admin, places), strict=True)
         for name in ("start", "end", "high_watermark")
-        if getattr(old, name) != getattr(new, name)
+        if getattr(old, name) != getattr(new, name) and (name != "start" or old.topic not in expiring)
     ]
-    found = replace(found, moved=moved)
+    gone = (each for each in partitions if each.topic in expiring)
+    expired = [OffsetRange(topic=each.topic, partition=each.partition, start=0, end=each.start) for each in gone]
+    found = replace(found, moved=moved, expired=expired or None)
     found.write(folder)
     manifest.seal(folder)
     summaries.keep()
@@ -186,6 +191,7 @@ def _fill(
             partitions=of_logs.partitions,
             internal=of_logs.internal,
             compacted=of_logs.compacted,
+            indexed=of_logs.indexed,
             rows=RowCounts(**counts),
         )
 

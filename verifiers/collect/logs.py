@@ -12,6 +12,7 @@ from onceproof.harness.cluster.described import Partition
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.record.snapshot import AS_WRITTEN, COORDINATORS, OFFSETS, InternalSnapshot, PartitionSnapshot
 from onceproof.harness.record.tables import AT_REST, COMMITS, write_rows
+from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.collect import (
     commits,
     copied_logs,
@@ -21,6 +22,7 @@ from onceproof.verifiers.collect import (
     restored_logs,
     segments,
     states,
+    transaction_indexes,
 )
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.segments import Replica
@@ -41,6 +43,7 @@ class LogTables:
     internal: Sequence[InternalSnapshot] | None = None
     compacted: Sequence[PartitionSnapshot] | None = None
     stored: Sequence[Replica] = ()
+    indexed: Sequence[IndexedRange] | None = None
 
 
 def prepare(
@@ -62,11 +65,13 @@ def prepare(
     found, tables = offset_snapshot.take(source.admin, _internal(pipeline, source)), folder / "tables"
     if logs.fetched:
         partitions = copied_logs.copy(spark, source.connection, logs, partitions, found)
+    offsets, coordinators = ([each for each in found if each.topic == topic] for topic in (OFFSETS, COORDINATORS))
     aged = LogTables(steps=[], partitions=partitions)
     if logs.aged:
         aged = _of_aged(spark, source, logs, partitions, found, tables)
+    indexed = None if logs.fetched else _write_indexes(logs, [*partitions, *offsets], tables)
+    if logs.aged:
         logs, partitions = restored_logs.restored(logs), aged.partitions
-    offsets, coordinators = ([each for each in found if each.topic == topic] for topic in (OFFSETS, COORDINATORS))
 
     def checked(each: PartitionSnapshot, broker: str) -> bool:
         name = pipeline.name_of(each.topic)
@@ -117,7 +122,19 @@ def prepare(
         internal=[_with_compaction(logs, each, shared=source.shared) for each in found],
         compacted=aged.compacted,
         stored=aged.stored,
+        indexed=indexed,
     )
+
+
+def _write_indexes(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], tables: Path) -> list[IndexedRange]:
+    at_rest = _at_rest(logs) if logs.aged else logs
+    replicas = [_replica(at_rest, each, broker) for each in partitions for broker in each.isr]
+    own = (replace(each, start=max(each.start, logs.starts.get(each.place, 0))) for each in partitions)
+    return transaction_indexes.write(replicas, own, tables)
+
+
+def _at_rest(logs: BrokerLogs) -> BrokerLogs:
+    return replace(logs, directories={name: restored_logs.at_rest(each) for name, each in logs.directories.items()})
 
 
 def _of_aged(
@@ -139,8 +156,7 @@ def _of_aged(
     others = offset_snapshot.take(source.admin, [place for each in described.values() for place in each.partitions])
     compacted = [*(each for each in own if each.topic in topics), *others, *internal]
     restored_logs.restore(logs, [*own, *others, *internal], {each.topic for each in compacted})
-    whole = restored_logs.restored(logs)
-    at_rest = replace(logs, directories={name: restored_logs.at_rest(each) for name, each in logs.directories.items()})
+    whole, at_rest = restored_logs.restored(logs), _at_rest(logs)
     replicas = [_replica(at_rest, each, broker) for each in compacted for broker in each.isr]
     replicas += [replace(_replica(whole, each), broker=AS_WRITTEN) for each in compacted]
     frame = segments.with_contents(spark, segments.options(replicas)).where("first IS NOT NULL")

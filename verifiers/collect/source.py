@@ -23,6 +23,7 @@ class BrokerLogs:
     `starts`   the ends of the internal topics when the run began; an earlier run may have had the same names
     `aged`     whether the cluster has aged, so that their segments were kept (`restored_logs`)
     `cut`      the topics of which that has deleted the oldest segments
+    `expiring` those of them in which retention by time or size goes on
     """
 
     folder: Path
@@ -32,6 +33,7 @@ class BrokerLogs:
     starts: Mapping[tuple[str, int], int] = field(default_factory=dict)
     aged: bool = False
     cut: Collection[str] = ()
+    expiring: Collection[str] = ()
 
 
 @dataclass(frozen=True, kw_only=True)

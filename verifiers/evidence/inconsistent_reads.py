@@ -6,6 +6,7 @@ from pyspark.sql import functions as F
 from onceproof.verifiers.evidence import fingerprints, incomplete_partitions, served_records, visibility
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, Tables
+from onceproof.verifiers.spark.frames import small
 
 
 @cached
@@ -35,7 +36,8 @@ def inconsistent(tables: Tables) -> DataFrame | None:
 def skipped(tables: Tables) -> DataFrame | None:
     """Return the outputs that the observer did not get, although it got later ones; None if there are none.
 
-    Of a compacted partition, these are only those that every replica still has at rest.
+    Of a compacted partition, these are only those that every replica still has at rest. Retention does not wait for the
+    observer either.
     """
     if tables.observed is None or "auto.offset.reset" in tables.plan.scenario.client_config:
         return None
@@ -50,4 +52,8 @@ def skipped(tables: Tables) -> DataFrame | None:
         unseen = unseen.join(hidden, PLACE, "left_anti")
     if tables.snapshot.compacted:
         unseen = unseen.join(served_records.cleaned(tables), PLACE, "left_anti")
+    if tables.snapshot.expired:
+        ends = [(tables.role(each.topic), each.partition, each.end) for each in tables.snapshot.expired]
+        expired = F.broadcast(small(tables.spark, ends, "topic string, partition int, retained bigint"))
+        unseen = unseen.join(expired, lane, "left").where("offset >= coalesce(retained, 0)")
     return tables.unless_empty(unseen)

@@ -181,6 +181,7 @@ def _finding(cls: str, found: list[Row]) -> Finding:
     samples = [
         {"topic": row["topic"], "partition": row["partition"], "offset": row["at"], "replica": row["broker"]}
         | {name: row[name] for name in _SAMPLE if row[name] is not None}
+        | ({"records": row["records"]} if (row["kind"], cls) == ("batch", "aborted-read") else {})
         for row in found
     ]
     # A replica may lack a record for other reasons than a marker, unless it still has it as an aborted one.

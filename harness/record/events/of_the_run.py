@@ -99,7 +99,7 @@ class Aged(Event):
     """A `part` of the ageing has got further with its `subject`, such as a topic."""
 
     kind: ClassVar = "aged"
-    part: Literal["segments", "compaction", "retention", "expiry", "epochs"]
+    part: Literal["segments", "compaction", "retention", "expiry", "epochs", "retention-time", "retention-size"]
     subject: str
     says: str
 

@@ -1,0 +1,106 @@
+"""The `.txnindex` files of a replica, from which its broker tells read_committed consumers what was aborted.
+
+An entry has a producer id, the first offset of its transaction, the offset of the abort marker, and the last stable
+offset after that marker. To answer a Fetch, a broker reads entries until one has a last stable offset at or behind the
+end of the response (`TransactionIndex.collectAbortedTxns`). So a last stable offset that is too high hides later ones.
+"""
+
+import os
+import struct
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from pydantic import ConfigDict
+
+from onceproof.harness.base import files
+
+SUFFIXES = (".txnindex", ".index")  # of the files that are read beside a segment
+_ENTRY, _POSITION = struct.Struct(">hqqqq"), struct.Struct(">ii")
+
+
+class Entry(NamedTuple):
+    """An aborted transaction. A Fetch whose response ends at or before `found_from` is not told of it."""
+
+    producer_id: int
+    first: int
+    marker: int
+    found_from: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class IndexedRange:
+    """The offsets of a replica, from `start` to before `end`, whose transactions are compared with its index.
+
+    Index and segments are known to be of the same moment from `settled_start` to before `settled_end`.
+    """
+
+    __pydantic_config__ = ConfigDict(extra="forbid")
+    topic: str
+    partition: int
+    broker: str
+    start: int
+    end: int
+    settled_start: int
+    settled_end: int
+
+
+def indexed_from(folder: Path) -> int | None:
+    """Return the offset from which all segments of a replica have their indexes; None if the last one has none.
+
+    A broker that loads a segment without an offset index rebuilds all of its indexes.
+    """
+    start = None
+    for base in reversed(_bases(folder)):
+        if not (folder / f"{base:020}.index").exists():
+            break
+        start = base
+    return start
+
+
+def entries(folder: Path) -> Iterator[Entry]:
+    """Yield the entries of a replica in the order in which its broker reads them. Raises OSError and BadInput.
+
+    Like a broker, it ignores an incomplete entry at the end of a file, and reads none behind one of a later version.
+    """
+    bases, highest = _bases(folder), 0
+    for base in bases:
+        for version, producer, first, marker, stable in _unpacked(folder / f"{base:020}.txnindex", _ENTRY):
+            if version > 0:
+                break
+            found_from = max(first, _response_end(folder, bases, highest)) if highest > first else first
+            yield Entry(producer, first, marker, found_from)
+            highest = max(highest, stable)
+
+
+def _response_end(folder: Path, bases: Sequence[int], stable: int) -> int:
+    """Return where the longest response ends for which an entry with this last stable offset ends the search.
+
+    A broker rounds the end of a response up to an entry of the offset index, or to the next segment.
+    """
+    if not (segments := bisect_right(bases, stable)):
+        return 0
+    base = bases[segments - 1]
+    position = 0
+    for relative, at in _unpacked(folder / f"{base:020}.index", _POSITION):
+        if base + relative > stable or at < position or not (relative or at):  # an active index is padded with zeros
+            break
+        position = at
+    with suppress(FileNotFoundError), (folder / f"{base:020}.log").open("rb") as segment:
+        return int.from_bytes(os.pread(segment.fileno(), 8, position), signed=True) if position else base
+    return base
+
+
+def _unpacked(path: Path, layout: struct.Struct) -> Iterator[tuple[int, ...]]:
+    with suppress(FileNotFoundError):
+        files.regular(path)
+        with path.open("rb") as file:
+            while data := file.read(layout.size << 10):
+                yield from layout.iter_unpack(data[: len(data) - len(data) % layout.size])
+
+
+def _bases(folder: Path) -> list[int]:
+    return sorted(int(each.stem) for each in folder.glob("*.log") if each.stem.isdigit())

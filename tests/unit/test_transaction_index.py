@@ -1,0 +1,75 @@
+"""The transaction index of each replica against its markers, in copies of log directories."""
+
+import struct
+
+import pytest
+
+import onceproof
+from onceproof.cli import main
+from tests import cleaned_logs
+from tests.cleaned_logs import Log
+
+pytestmark = pytest.mark.usefixtures("spark")
+# Offsets 0 to 2 and 5 to 7 are aborted, 3 and 8 committed, and 10 is open.
+LOG = Log().abort(1, a="1", b="2").commit(1, c="3").send(1, d="4").abort(1, e="5").commit(2, f="6").send(1, g="7")
+RIGHT = [(1, 0, 2, 3), (1, 5, 7, 8)]
+INDEXES = {
+    "right": RIGHT,
+    "first-missing": RIGHT[1:],
+    "last-missing": RIGHT[:1],
+    "begins-late": [RIGHT[0], (1, 6, 7, 8)],
+    "begins-early": [RIGHT[0], (1, 3, 7, 8)],
+    "invented": [*RIGHT, (2, 8, 9, 10)],
+    "other-producer": [(2, 0, 2, 3), RIGHT[1]],
+    "shadowed": [(1, 0, 2, 8), RIGHT[1]],
+    "sparse": [(1, 0, 2, 8), RIGHT[1]],  # its offset index has no entry at which a response could end
+    "__consumer_offsets": [(1, 0, 2, 8), RIGHT[1]],  # which no pipeline fetches
+    "rebuilt": [],  # it has no offset index
+}
+WRONG = [
+    ("begins-early", "lost", 3, "wrong-transaction-index"),
+    ("begins-late", "aborted-read", 5, "wrong-transaction-index"),
+    ("first-missing", "aborted-read", 0, "wrong-transaction-index"),
+    ("invented", "lost", 8, "wrong-transaction-index"),
+    ("last-missing", "aborted-read", 5, "wrong-transaction-index"),
+    ("last-missing", "aborted-read", 6, "wrong-transaction-index"),
+    ("other-producer", "aborted-read", 0, "wrong-transaction-index"),
+    ("shadowed", "aborted-read", 5, "shadowed-abort"),
+]
+
+
+def written(path, *, clean):
+    position = sum(len(each.encoded()) for each in LOG if each.first < 6)
+    for folder in cleaned_logs.write(path, {topic: [LOG, LOG] for topic in INDEXES}):
+        (folder / "cleaner-offset-checkpoint").unlink()
+        if clean:
+            (folder / ".kafka_cleanshutdown").touch()
+        for topic, entries in INDEXES.items():
+            segment, own = folder / f"{topic}-0" / f"{0:020}.log", entries if folder.name == "b2" else RIGHT
+            segment.with_suffix(".txnindex").write_bytes(b"".join(struct.pack(">hqqqq", 0, *it) for it in own) + b"\0")
+            if topic != "rebuilt":
+                segment.with_suffix(".index").write_bytes(
+                    struct.pack(">ii", 6, position) * (topic != "sparse") + bytes(16)
+                )
+    return path
+
+
+def places(done):
+    samples = [(each, it) for each in done.findings if each.cause for it in each.samples]
+    assert {it["replica"] for _, it in samples} == {"broker 2"}
+    return sorted((it["topic"], each.cls, it["offset"], each.cause.name) for each, it in samples)
+
+
+def test_each_disagreement_is_found_on_its_replica_and_again_in_the_folder(tmp_path):
+    logs = written(tmp_path / "logs", clean=True)
+    assert main.main(["audit", str(logs), "--stopped", "--runs", str(tmp_path / "runs")]) == 1
+    again = onceproof.verify(next((tmp_path / "runs").glob("audit-*")))
+    assert places(again) == WRONG
+    assert again.checks[0].compared["transaction indexes"] == 2 * (len(INDEXES) - 1)
+
+
+def test_the_end_of_an_index_is_undecided_unless_its_broker_has_shut_down(tmp_path):
+    done = onceproof.audit(written(tmp_path, clean=False), stopped=True)
+    assert places(done) == [each for each in WRONG if each[0] != "last-missing"]
+    [reason] = (each for each in done.reasons if each.code == "transaction-index-undecided")
+    assert reason.partitions == (("last-missing", 0),)

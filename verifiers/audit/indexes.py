@@ -1,0 +1,51 @@
+"""Compare the transaction indexes in copies of log directories with their markers (`served/indexes.py`)."""
+
+from collections.abc import Iterator, Mapping
+
+from pyspark.sql import DataFrame
+from pyspark.sql import functions as F
+
+from onceproof.harness.record.results import SAMPLES_MAX, Finding, Reason
+from onceproof.harness.record.transaction_index import IndexedRange
+from onceproof.verifiers.audit import logs
+from onceproof.verifiers.audit.checkpoints import Place
+from onceproof.verifiers.audit.copies import LogCopies
+from onceproof.verifiers.audit.logs import Log
+from onceproof.verifiers.served import indexes
+from onceproof.verifiers.served.differences import REPLICA
+from onceproof.verifiers.spark.frames import rows
+
+_Held = Mapping[Place, Mapping[str, Log]]
+
+
+def judge(copies: LogCopies, held: _Held) -> tuple[list[Finding], list[Reason], int]:
+    """Return where they disagree, where that may be due to the copying, and the number of compared replicas."""
+    if copies.index_entries is None:
+        return [], [], 0
+    ranges = list(_ranges(copies, copies.index_entries, held))
+    return *indexes.judge(copies.batches, copies.index_entries, ranges, samples_max=SAMPLES_MAX), len(ranges)
+
+
+def _ranges(copies: LogCopies, entries: DataFrame, held: _Held) -> Iterator[IndexedRange]:
+    """Yield what can be compared of each replica.
+
+    A broker appends an entry after its marker, and rebuilds the index of its active segment after a crash. Its cleaner
+    replaces a segment and its indexes one after the other.
+    """
+    last_entries = {((row[0], row[1]), row[2]): row[3] for row in rows(entries.groupBy(*REPLICA).agg(F.max("marker")))}
+    for place, of in sorted(held.items()):
+        for broker, log in sorted(of.items()):
+            noted = logs.noted_of(copies, place, broker)
+            if noted.indexed_from is None:
+                continue
+            cleaned, final = noted.cleaned is not None, copies.stopped and noted.clean_shutdown
+            end = log.last + 1 if log.damaged is None else log.damaged
+            yield IndexedRange(
+                topic=place[0],
+                partition=place[1],
+                broker=broker,
+                start=max(noted.indexed_from, noted.start, 0 if cleaned else log.whole_from),
+                end=end,
+                settled_start=noted.base if cleaned and not final else 0,
+                settled_end=end if final else max(noted.base, last_entries.get((place, broker), -1) + 1),
+            )

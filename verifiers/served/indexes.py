@@ -1,0 +1,121 @@
+"""Compare the transaction index of each replica with the markers in its own segments.
+
+    aborted-read    a batch ends in an abort marker, and a Fetch of it is not told so
+    lost            a batch ends in a commit marker, and the index has it as aborted
+
+    broker2 output/0:   40..49 producer 7   50 abort of 7        .txnindex: no entry of producer 7 from 40 to 50
+
+Consumers go by the index, and so does the cleaner. A follower serves from its index once it leads, or with KIP-392.
+"""
+
+from collections.abc import Sequence
+from dataclasses import astuple
+
+from pyspark.sql import DataFrame, Row
+from pyspark.sql import functions as F
+
+from onceproof.harness.base.text import counted
+from onceproof.harness.record.results import Cause, Finding, Reason
+from onceproof.harness.record.transaction_index import IndexedRange
+from onceproof.verifiers.markers.findings import first_of, unknown
+from onceproof.verifiers.served.differences import REPLICA
+from onceproof.verifiers.spark.frames import rows, small
+
+_PRODUCER = [*REPLICA, "producer_id"]
+_RANGE = (
+    "topic string, partition int, broker string, start bigint, end bigint, settled_start bigint, settled_end bigint"
+)
+_SERVES = "a replica serves records of aborted transactions to read_committed consumers"
+# The class, its description, the cause, and what the index does.
+_WRONG = {
+    "missing": ("aborted-read", _SERVES, "wrong-transaction-index", "has no entry for the transaction"),
+    "surplus": (
+        "lost",
+        "a replica hides committed records from read_committed consumers",
+        "wrong-transaction-index",
+        "has an entry that covers the committed transaction",
+    ),
+    "shadowed": (
+        "aborted-read",
+        f"{_SERVES} whose Fetch response ends within them",
+        "shadowed-abort",
+        "has an entry whose last stable offset is too high, so the broker stops its search before the transaction",
+    ),
+}
+
+
+def judge(
+    batches: DataFrame, entries: DataFrame, ranges: Sequence[IndexedRange], *, samples_max: int
+) -> tuple[list[Finding], list[Reason]]:
+    """Return what the table `transaction_index` says differently from the batches, and what cannot be told."""
+    if not ranges:
+        return [], []
+    group = "OVER (PARTITION BY wrong"
+    first = (
+        _differences(batches, entries, ranges)
+        .selectExpr(
+            "*",
+            f"row_number() {group} ORDER BY topic, partition, first, broker) AS nth",
+            f"sum(records) {group}) AS count",
+        )
+        .where(f"nth <= {samples_max}")
+    )
+    found: dict[str, list[Row]] = {}
+    for row in sorted(rows(first), key=lambda each: each["nth"]):
+        found.setdefault(row["wrong"], []).append(row)
+    findings = [_finding(each, found[each]) for each in _WRONG if each in found]
+    return findings, [_reason(found["undecided"])] if "undecided" in found else []
+
+
+def _differences(batches: DataFrame, entries: DataFrame, ranges: Sequence[IndexedRange]) -> DataFrame:
+    """Return the batches with records on which marker and index disagree, and what is `wrong`."""
+    bounds = F.broadcast(small(batches.sparkSession, list(map(astuple, ranges)), _RANGE))
+    log = batches.where("transactional OR control IS NOT NULL").select(
+        *_PRODUCER, "first", "last", "records", "control"
+    )
+    aborting = log.where("control = 'abort'").select(*_PRODUCER).union(entries.select(*_PRODUCER))
+    log = log.join(aborting, _PRODUCER, "left_semi")  # speed
+    listed = entries.selectExpr(*_PRODUCER, "marker AS last", "first AS listed_from", "found_from")
+    later = f"OVER (PARTITION BY {', '.join(_PRODUCER)} ORDER BY last DESC, first ROWS UNBOUNDED PRECEDING)"
+    both = log.unionByName(listed, allowMissingColumns=True).selectExpr(
+        "*",
+        f"last(control, true) {later} AS outcome",
+        f"min(IF(control IS NULL, NULL, first)) {later} AS marker",
+        f"coalesce(min(listed_from) {later} <= last, false) AS listed",
+        f"coalesce(min(found_from) {later} <= last, false) AS found",
+    )
+    wrong = """CASE
+        WHEN first < settled_start OR marker >= settled_end THEN 'undecided'
+        WHEN outcome = 'commit' THEN 'surplus' WHEN listed THEN 'shadowed' ELSE 'missing' END"""
+    return (
+        both.where("control IS NULL AND records > 0 AND IF(outcome = 'commit', listed, NOT found)")
+        .join(bounds, REPLICA)
+        .where("last >= start AND marker < end")
+        .withColumn("wrong", F.expr(wrong))
+    )
+
+
+def _finding(wrong: str, found: Sequence[Row]) -> Finding:
+    (cls, says, cause, does), one = _WRONG[wrong], found[0]
+    samples = [
+        {"topic": row["topic"], "partition": row["partition"], "offset": row["first"], "replica": row["broker"]}
+        | {name: row[name] for name in ("records", "producer_id", "marker")}
+        for row in found
+    ]
+    why = (
+        f"The .txnindex of {one['topic']}/{one['partition']} on {one['broker']} {does} of producer "
+        f"{one['producer_id']} whose marker is at offset {one['marker']}."
+    )
+    why += " Kafka writes such an entry when a follower catches up; it is no mistake of a client." * (
+        wrong == "shadowed"
+    )
+    return Finding(cls=cls, count=one["count"], says=says, samples=samples, cause=Cause(name=cause, says=why))
+
+
+def _reason(found: Sequence[Row]) -> Reason:
+    places = [f"{row['topic']}/{row['partition']} offset {row['first']} on {row['broker']}" for row in found]
+    says = (
+        f"a .txnindex and its markers disagree on {counted(found[0]['count'], 'record')} ({first_of(places)}), but "
+        "the broker may have been writing; --stopped with a copy after a clean shutdown decides that"
+    )
+    return unknown(says, "transaction-index-undecided", ((row["topic"], row["partition"]) for row in found))
