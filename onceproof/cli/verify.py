@@ -8,7 +8,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from onceproof.cli import audit, commands, machine, reconciled, values
+from onceproof.cli import audit, commands, known_bugs, machine, reconciled, values
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.progress import Progress
 
@@ -43,13 +43,19 @@ def add(subcommands: Any) -> None:
         "--workload", metavar="FILE.py:NAME", help="load the workload of a run that release 1034e51 recorded"
     )
     verify.add_argument("--report-only", action="store_true", help="keep the verdict, and only write the report again")
+    verify.add_argument(
+        "--known-bugs",
+        action="store_true",
+        help="say what known bugs and limits of Kafka explain in a run of a workload, and what is new",
+    )
     verify.set_defaults(command=command)
 
 
 def command(options: argparse.Namespace) -> int:
     """Judge a run's folder again, print the verdict, and write its report."""
     if getattr(options, "report_only", False):
-        if not isinstance(options.run, Path) or options.storage or options.check or options.workload or options.json:
+        others = options.storage or options.check or options.workload or options.json or known_bugs.asked(options)
+        if not isinstance(options.run, Path) or others:
             raise BadInput("--report-only: allowed with a folder on this machine and no other option")
         return commands.report(options)
     if isinstance(options.run, Path):
@@ -106,6 +112,7 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
     from onceproof.verifiers.judge import judge
 
     told = problem = ""
+    samples_max = known_bugs.samples_max(options, folder)
     with Progress(quiet=machine.alone(options)) as progress:
         try:
             results = judge(
@@ -115,6 +122,7 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
                 say=progress.far,
                 at=storage,
                 workload=options.workload,
+                samples_max=samples_max,
             )
         except OSError as error:  # such as a full disk: what was found is not recorded, so it is no verdict
             commands.say(commands.line(f"{folder.absolute().name}: unknown: harness-error: {error}"))
@@ -123,6 +131,8 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
             told = str(report.write(folder))
         except Exception as error:  # the verdict does not depend on the report
             problem = commands.line(f"the report was not written: {type(error).__name__}: {error}")
+    recognised = known_bugs.recognise(folder, results) if known_bugs.asked(options) else None
+    results = results.abridged()
     if told and storage is not None and not isinstance(options.run, Path):
         told = f"{storage.uri}/{Path(told).name}"
     if not machine.alone(options) and manifest.of_audit(folder):
@@ -131,8 +141,10 @@ def _judge(options: argparse.Namespace, folder: Path, storage: Storage | None) -
         reconciled.print_results(folder, results, problem or f"report: {told}")
     elif not machine.alone(options):
         commands.print_results(results)
+        known_bugs.show(recognised)
         commands.say(problem or f"report: {told}")
-    machine.write_json(options, asdict(JudgedRun(folder=str(options.run), report=told, results=results)))
+    document = asdict(JudgedRun(folder=str(options.run), report=told, results=results))
+    machine.write_json(options, document | ({} if recognised is None else {"recognised": [*map(asdict, recognised)]}))
     return commands.status(results)
 
 

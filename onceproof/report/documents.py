@@ -42,6 +42,23 @@ class JudgedRun:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Recognition:
+    """One result of a run, as a hunt has it. `verify --known-bugs` adds a list of them as the key `recognised`.
+
+    - `signature`: the name of a known bug or limit, or the signature of the first symptom.
+    - `kind`: `known bug`, `documented limit`, `new` or `undecided`.
+    - `says`: the first symptom.
+    - `symptoms`: the signatures of its symptoms, each with how many records or occurrences belong to this result.
+    """
+
+    __pydantic_config__ = _CONFIG
+    signature: str
+    kind: str
+    says: str
+    symptoms: dict[str, int]
+
+
+@dataclass(frozen=True, kw_only=True)
 class SoakDocument:
     """A soak.
 

@@ -104,6 +104,7 @@ _DOCUMENTS: Mapping[str, type] = {
     "A run of a hunt": state.HuntRun,
     "A result of a hunt": state.HuntResult,
     "The triage of a result": state.Triage,
+    "A result of `verify --known-bugs`": documents.Recognition,
 }
 _LIST_MAX = 5  # keys of a nested table that are named where the table is used
 _PATTERN_MAX = 26

@@ -2,20 +2,26 @@
 
     python -m onceproof.tools.score docs/hunt.md [RELEASE ...] [--minutes N] [--seed N] [--runs FOLDER]
 
-A hunt is told its release and nothing else. It ends early when it has found each bug of that release that a hunt can
-name. The hunts in the folder are resumed, so the table can be filled a few releases at a time.
+A hunt is told its release and nothing else. A bug is missed only after the whole time. What was measured is kept in
+score.json beside the page, so the table can be filled a few releases at a time; other draws or options empty it.
 """
 
 import argparse
+import hashlib
 import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from pydantic import BaseModel, TypeAdapter
+
 from onceproof.cli import commands, values
+from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.record import documents
 from onceproof.report.table import Table
-from onceproof.suite.hunt import known, search, state, write_up
-from onceproof.suite.hunt.state import Hunt
+from onceproof.suite import repeat
+from onceproof.suite.hunt import ingredients, known, search, state, write_up
+from onceproof.suite.hunt.state import Hunt, HuntRun
 from onceproof.suite.runner import Runner
 from onceproof.tools.marked_table import MarkedTable
 
@@ -29,52 +35,110 @@ BUGS: Mapping[str, tuple[str, ...]] = {
 }
 
 
+_SEED, _DRAWS = 261_230_000, 40
+
+
+class Measured(BaseModel):
+    """How many minutes a hunt has searched, and after how many it first saw each known bug or limit."""
+
+    minutes: float
+    found: dict[str, float]
+
+    @classmethod
+    def of(cls, hunt: Hunt) -> "Measured":
+        """Return the measurement of a hunt."""
+        results = (*hunt.of_kind("known bug"), *hunt.of_kind("documented limit"))
+        return cls(minutes=round(hunt.seconds / 60, 1), found={each.signature: each.minutes for each in results})
+
+
+class Score(BaseModel):
+    """The content of score.json. `draws` is the `digest_of_draws` with which all of its hunts ran."""
+
+    schema_version: int = 1
+    draws: str
+    seed: int
+    minutes: int
+    hunts: dict[str, Measured] = {}
+
+
+def digest_of_draws() -> str:
+    """Return a hash of what a hunt draws for a fixed seed, and of what it avoids after each known bug."""
+    hunt = Hunt(kafka="4.4.0", previous="4.3.1", seed=1)
+    drawn: list[object] = [sorted((each.name, each.avoid) for each in known.KNOWN if each.avoid)]
+    for number in range(_DRAWS):
+        scenario, chosen = ingredients.draw(hunt, number)
+        hunt.runs.append(
+            HuntRun(seed=0, ingredients=chosen, headline="", signatures=[], novel=[], transactions=99, folder="")
+        )
+        drawn.append(repeat.document(scenario))
+    return hashlib.sha256(repr(drawn).encode()).hexdigest()[:12]
+
+
+def continued(file: Path, *, seed: int, minutes: int) -> Score:
+    """Return the score in a file if it has today's draws and these options, or else an empty one. Raises BadInput."""
+    empty = Score(draws=digest_of_draws(), seed=seed, minutes=minutes)
+    if not file.exists():
+        return empty
+    stored = documents.parse(file, documents.read(file, schema_version=1, missing=""), TypeAdapter(Score))
+    return stored if stored.model_copy(update={"hunts": {}}) == empty else empty
+
+
 def main(arguments: Sequence[str]) -> int:
     """Hunt on what the arguments name, and return the exit status."""
     parser = argparse.ArgumentParser(prog="python -m onceproof.tools.score", description=__doc__.splitlines()[0])
     parser.add_argument("page", type=Path, help="the Markdown file with the table")
     parser.add_argument("releases", nargs="*", type=values.one_of(list(BUGS)), metavar="RELEASE", help="default: all")
     parser.add_argument("--minutes", type=values.positive, default=30, help="for each release (default: 30)")
-    parser.add_argument("--seed", type=values.seed, default=1, help="of new hunts (default: 1)")
+    parser.add_argument("--seed", type=values.seed, default=_SEED, help=f"of the hunts (default: {_SEED})")
     parser.add_argument("--runs", type=Path, default=Path("runs/score"), help="parent of the hunts' folders")
     options = parser.parse_args(arguments)
     try:
         page = MarkedTable(options.page, "score")
-        hunts = {each: state.read(options.runs / each) for each in BUGS if (options.runs / each / state.FILE).exists()}
-        for release in options.releases or BUGS:
-            hunts[release] = hunts.get(release) or search.new_hunt(release, None, seed=options.seed)
-            _search(hunts[release], options.runs / release, options.minutes)
-            page.write(table(hunts))
+        score = continued(file := options.page.with_name("score.json"), seed=options.seed, minutes=options.minutes)
+        for release in [each for each in options.releases or BUGS if each not in score.hunts]:
+            if not (hunt := _search(score, release, options.runs / f"{release}-{score.seed}-{score.draws}")):
+                break
+            score.hunts[release] = Measured.of(hunt)
+            files.write(file, score.model_dump_json(indent=1) + "\n")
+            page.write(table(score.hunts))
     except (BadInput, HarnessError) as error:
         sys.stderr.write(f"{error}\n")
         return commands.BAD_INPUT if isinstance(error, BadInput) else commands.FAILED
-    commands.say(table(hunts))
+    commands.say(table(score.hunts))
     return commands.AS_EXPECTED
 
 
-def _search(hunt: Hunt, folder: Path, minutes: int) -> None:
-    wanted = {each.name for each in known.KNOWN}.intersection(BUGS[hunt.kafka])
+def _search(score: Score, release: str, folder: Path) -> Hunt | None:
+    """Start or resume a hunt, and return it when its time is over or no bug is left; None if it was stopped before."""
+    hunt = state.read(folder) if (folder / state.FILE).exists() else search.new_hunt(release, None, seed=score.seed)
     with Runner(folder=folder) as runner:
         runner.check({})
-        search.search(runner, hunt, minutes=minutes, say=commands.say, enough=lambda: wanted <= hunt.results.keys())
+        whole = search.search(
+            runner,
+            hunt,
+            minutes=score.minutes,
+            say=commands.say,
+            enough=lambda: hunt.results.keys() >= {*BUGS[release]},
+        )
     commands.say(f"{hunt.headline}\nwrite-up: {write_up.write(hunt, folder)}")
+    return hunt if whole else None
 
 
-def table(hunts: Mapping[str, Hunt]) -> str:
+def table(hunts: Mapping[str, Measured]) -> str:
     """Return the table of all bugs in Markdown, and the score below it."""
     rows, found = [], 0
     for release, bugs in BUGS.items():
         hunt = hunts.get(release)
         for bug in bugs:
-            times = {
-                name: f"{each.results[bug].minutes:.0f} min" for name, each in hunts.items() if bug in each.results
-            }
-            missed = f"missed in {hunt.seconds / 60:.0f} min" if hunt else "not hunted"
+            times = {name: f"{each.found[bug]:.0f} min" for name, each in hunts.items() if bug in each.found}
+            missed = f"missed in {hunt.minutes:.0f} min" if hunt else "not hunted"
             others = ", ".join(f"{name} ({times[name]})" for name in BUGS if name in times and name != release)
             rows.append((bug, release, times.get(release, missed), others))
             found += release in times
     heads = ("bug", "release", "found after", "also found on")
-    return f"{Table(heads, rows).markdown()}\n**{found} of {len(rows)}** were found on their release.\n"
+    hunted = sum(len(BUGS[each]) for each in hunts)
+    rest = f", and {len(rows) - hunted} are not hunted yet" * (hunted < len(rows))
+    return f"{Table(heads, rows).markdown()}\n**{found} of {hunted}** were found on their release{rest}.\n"
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ def test_random_transactions_are_valid_under_harmless_delays_on_each_path(tmp_pa
         run = RunEvidence(runner.run(drawn(faults, name="scatter", client="java", mix=mix), 1).run.folder)
     assert (run.results.headline, run.results.reasons) == ("valid", [])
     assert {each.how for each in run.late if each.answer == "ok"} == {"answer-lost", "answer-held", "reset", "held"}
-    assert {each.outcome for each in run.transactions} >= {"committed", "aborted"}
+    assert {each.outcome for each in run.transactions()} >= {"committed", "aborted"}
 
 
 def test_a_bug_that_is_not_known_is_shrunk_and_tried_on_the_previous_release(tmp_path, monkeypatch):

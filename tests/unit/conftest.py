@@ -1,5 +1,7 @@
 """A good run's folder to break."""
 
+import shutil
+
 import pytest
 
 from tests.unit.good_run import GoodRun
@@ -8,3 +10,16 @@ from tests.unit.good_run import GoodRun
 @pytest.fixture
 def good_run() -> GoodRun:
     return GoodRun()
+
+
+@pytest.fixture(scope="session")
+def _hunted_runs(tmp_path_factory):
+    from tests.unit.hunted_runs import unpacked
+
+    return unpacked(tmp_path_factory.mktemp("hunted"))
+
+
+@pytest.fixture
+def hunted_runs(_hunted_runs, tmp_path):
+    """A folder with a copy of each recorded run of a hunt."""
+    return shutil.copytree(_hunted_runs, tmp_path, dirs_exist_ok=True)

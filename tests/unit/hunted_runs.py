@@ -12,13 +12,32 @@ from pathlib import Path
 
 import pyarrow.parquet as pq
 
+from onceproof.suite.hunt import known
 from tests.unit.mistaken_runs import DOCUMENTS, content
 
 ARCHIVE = Path(__file__).with_suffix(".tar.xz")
-BATCH = ["topic", "partition", "producer_id", "producer_epoch", "records", "timestamp_ms", "transactional"]
-OF_ONE_REPLICA = [("transactional", "=", False), ("broker", "=", "broker1")]
-ERROR = re.compile(r"^\[\S+ \S+\] (?:ERROR|FATAL) .*\n(?:[^\[].*\n){0,2}", re.MULTILINE)
+BATCH = ["topic", "partition", "first", "last", "producer_id", "producer_epoch", "records", "timestamp_ms"]
+BATCH += ["transactional", "control", "marker", "fate"]
+OF_ONE_REPLICA = [("broker", "=", "broker1")]
+ERROR = re.compile(r"^\[\S+ \S+\] (?:WARN|ERROR|FATAL) .*\n(?:[^\[].*\n)+", re.MULTILINE)
+LATER_FRAMES = re.compile(r"(\tat (?:org\.apache\.)?kafka\..*\n)(?:\t.*\n)+")
 COORDINATED = re.compile(r"^.* Initialized transactionalId .*\n", re.MULTILINE)
+
+
+def unpacked(folder):
+    with tarfile.open(ARCHIVE) as archive:
+        for member in archive:
+            (folder / member.name).parent.mkdir(parents=True, exist_ok=True)
+            (folder / member.name).write_bytes(archive.extractfile(member).read())
+    for path in folder.glob("*/results.json"):  # a hunt lists every record, and some of these runs have listed ten
+        told = json.loads(path.read_text())
+        findings = [each | {"count": len(each["samples"])} for each in told["findings"]]
+        path.write_text(json.dumps(told | {"findings": findings}))
+    return folder
+
+
+def kinds(run):
+    return {signature: each.kind for signature, each in known.sightings(run).items()}
 
 
 def files(folder):
@@ -29,8 +48,9 @@ def files(folder):
     plain, path = io.BytesIO(), folder / "tables" / "batches.parquet"
     pq.write_table(pq.read_table(path, columns=BATCH, filters=OF_ONE_REPLICA), plain, compression="none")
     yield path, plain.getvalue()
-    for path in folder.glob("cluster/broker*.log"):
-        errors = "".join(ERROR.findall(path.read_text())[:50] + COORDINATED.findall(path.read_text()))
+    for path in folder.glob("cluster/[bc]*.log"):
+        errors = "".join(ERROR.findall(path.read_text()) + COORDINATED.findall(path.read_text()))
+        errors = LATER_FRAMES.sub(r"\1", errors)
         yield path, re.sub(r"/\S+/data/", "data/", errors).encode()
 
 

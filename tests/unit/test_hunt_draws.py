@@ -8,7 +8,7 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import plan, scenario
 from onceproof.harness.model.workload import Source
-from onceproof.suite import lookup, smaller
+from onceproof.suite import lookup, preflight, smaller
 from onceproof.suite.hunt import ingredients
 from onceproof.suite.hunt.state import Hunt, HuntRun
 from onceproof.suite.hunt.swarm import Swarm
@@ -50,6 +50,30 @@ def test_an_old_release_gets_no_consumer_protocol_and_a_candidate_a_published_cl
     runs = [each for each, _ in drawn(30, "4.5.0+3f9c01ab", "4.4.0")]
     assert {each.workload.client for each in runs} == {"java==4.4.0", "java==3.9.2", "librdkafka"}
     assert {each.cluster.version for each in runs} == {"4.5.0+3f9c01ab", "4.4.0"}
+
+
+def test_share_groups_retention_and_faults_of_the_start_are_drawn_where_they_can_run():
+    runs = [each for each, _ in drawn(200)]
+    assert {part for each in runs for part in each.cluster.aged} >= {"retention-time", "retention-size"}
+    shares = [each for each in runs if each.workload.name == "share"]
+    assert {getattr(it, "api", "") for each in shares for it in each.faults} >= {"ShareFetch", "ShareAcknowledge"}
+    assert not any(map(preflight.why_no_share_group, shares))
+    assert "share" not in {each.workload.name for each, _ in drawn(30, "4.1.0", "4.0.2")}
+    starts = [each.faults for each in runs if each.faults and each.faults[0].from_start]
+    assert {(second.after, second.target == first.target) for first, second, *_ in starts} == {(0, True), (0, False)}
+    assert "InitProducerId" in {getattr(it, "api", "") for each in starts for it in each if it.from_start}
+
+
+@pytest.mark.parametrize(
+    ("keys", "says"),
+    [
+        ({"faults": [{"name": "kill", "target": "broker-1", "from_start": True, "after": 0}]}, "from_start: allowed"),
+        ({"cluster": {"aged": ["retention-size"]}, "workload": {"name": "keyed"}}, "aged: retention-size; allowed"),
+    ],
+)
+def test_a_start_or_a_retention_that_cannot_be_had_is_refused(keys, says):
+    with pytest.raises(BadInput, match=says):
+        scenario.parse({"name": "a", "about": "b", "workload": {"name": "copy"}, **keys}, where="a.toml")
 
 
 def test_what_is_avoided_is_drawn_apart_only():
@@ -117,8 +141,8 @@ def test_upgrades_go_between_adjacent_releases(name, releases):
 
 
 def test_the_first_round_has_each_theme_by_itself():
-    runs = list(drawn(9))
-    assert len({chosen[0] for _, chosen in runs}) == 7
+    runs = list(drawn(11))
+    assert len({chosen[0] for _, chosen in runs}) == 9
     retries = [each for each, chosen in runs if "theme: retries" in chosen]
     assert {fault.name for each in retries for fault in each.faults} == {"late-requests"}
     assert not any(each.workload.mix and each.workload.mix.timeouts for each in retries)

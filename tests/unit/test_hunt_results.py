@@ -2,10 +2,9 @@
 
 import json
 import math
+import re
 import shutil
-import tarfile
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pyarrow.parquet as pq
 import pytest
@@ -16,11 +15,11 @@ from onceproof.harness.record import history
 from onceproof.harness.record.events import Died, NodeExited, Stalled
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason
-from onceproof.suite.hunt import excerpt, known, search, state, triage, write_up
+from onceproof.suite.hunt import excerpt, ingredients, known, search, state, triage, write_up
 from onceproof.suite.hunt.evidence import RunEvidence
 from onceproof.suite.replay import Trials
 from onceproof.tools import score
-from tests.unit.hunted_runs import ARCHIVE
+from tests.unit.hunted_runs import kinds
 
 SHOWN = {
     "late-end": {"KAFKA-17754": "known bug"},
@@ -47,24 +46,23 @@ SHOWN = {
         "the stale coordinator": "known bug",
     },
     "fence-race": {"the commit during a fence": "known bug"},  # although a power failure has hit that run too
+    "stale-commit": {"the stale commit": "known bug"},
+    "shadowed-abort": {"the shadowed abort": "known bug"},
+    # Of Kafka 4.0.0 with seed 77, as onceproof 0.3.0 has recorded them.
+    "follower-watermark": {"KAFKA-20634": "known bug"},
+    "overflow-retried": dict.fromkeys(("KAFKA-19367", "the stale sequence", "librdkafka#4849"), "known bug"),
+    "overflow-cut-off": {"KAFKA-19367": "known bug", "the stale sequence": "known bug"},
+    "forgotten-id": {"KAFKA-20310": "known bug"},
+    "pre-vote": {},
+    "last-replica": {"the last replica standing": "known bug"},
+    "older-epoch": {"KAFKA-19446": "known bug", "the sequence of an older epoch": "known bug"},
+    "epoch-overflow": {"KAFKA-19367": "known bug", "the sequence of an older epoch": "known bug"},
 }
 
 
 @pytest.fixture
-def runs(tmp_path):
-    with tarfile.open(ARCHIVE) as archive:
-        for member in archive:
-            (tmp_path / member.name).parent.mkdir(parents=True, exist_ok=True)
-            (tmp_path / member.name).write_bytes(archive.extractfile(member).read())
-    for path in tmp_path.glob("*/results.json"):  # a hunt lists every record, and these runs have listed ten
-        told = json.loads(path.read_text())
-        findings = [each | {"count": len(each["samples"])} for each in told["findings"]]
-        path.write_text(json.dumps(told | {"findings": findings}))
-    return tmp_path
-
-
-def kinds(run):
-    return {signature: each.kind for signature, each in known.sightings(run).items()}
+def runs(hunted_runs):
+    return hunted_runs
 
 
 def hunted(runs, *names):
@@ -101,6 +99,8 @@ def quiet_transaction(run):
     """The committed transaction with outputs that is furthest from all late requests and power failures."""
     times = [at for each in run.late if each.overtaken for at in (each.sent, each.arrived)] or [0.0]
     committed = (each for each in run.transactions() if each.outcome == "committed" and each.outputs and each.sources)
+    failures = run.power_failures
+    committed = (each for each in committed if not any(failures.relies(each, it) for it in failures.losses))
     return max(committed, key=lambda each: min(abs(at - end) for at in times for end in (each.begin, each.end)))
 
 
@@ -126,9 +126,6 @@ def test_records_of_another_topic_are_new(runs, name, cls):
 @pytest.mark.parametrize("cls", ["lost", "duplicate"])
 def test_a_record_of_a_transaction_that_no_bug_has_reached_is_new(runs, name, cls):
     run = RunEvidence(runs / name)
-    run.events = Events(
-        each.model_copy(update={"at": run.start - 99}) if each.kind == "power-lost" else each for each in run.events
-    )
     quiet = quiet_transaction(run)
     topic, partition, offset = (
         ("input", *quiet.sources[0][:2]) if cls == "lost" else quiet.outputs[0][:2] + quiet.outputs[0][3:4]
@@ -145,7 +142,6 @@ def test_a_fence_without_a_successor_or_a_time_out_is_new(runs, name):
     died = Died(call="commit", code="FENCED", text="", abortable=False, fatal=True, at=run.start + quiet.end, **process)
     run.last_transactions[died.process] = quiet
     run.events = Events([*(each for each in run.events if each.kind != "died"), died])
-    run.events = Events(each for each in run.events if each.kind != "power-lost" or each.at > died.at)
     assert kinds(run)["client-error: commit FENCED"] == "new"
 
 
@@ -160,7 +156,7 @@ def test_the_folder_of_a_hunted_run_lists_every_record(runs):
     stored = RunEvidence(folder := runs / "late-end").results
     [found] = stored.findings
     whole = replace(found, count=11, samples=[*found.samples, {"topic": "other", "partition": 0, "offset": 1}])
-    RunEvidence.of(SimpleNamespace(results=replace(stored, findings=[whole]), run=SimpleNamespace(folder=folder)))
+    RunEvidence.of(folder, replace(stored, findings=[whole]))
     assert kinds(RunEvidence(folder)) == SHOWN["late-end"] | {"aborted-read": "new"}
 
 
@@ -189,7 +185,7 @@ def test_a_known_bug_is_new_where_it_is_fixed(runs):
     assert kinds(run)["aborted-read"] == "new"
     plan = runs / "last-epoch" / "plan.json"
     plan.write_text(plan.read_text().replace('"4.1.0"', '"4.4.0"'))
-    assert kinds(RunEvidence(plan.parent))["stalled: lag"] == "new"
+    assert known.with_signature(RunEvidence(plan.parent), "stalled: lag").kind == "new"
 
 
 def test_a_known_bug_hides_neither_another_finding_nor_an_exit(runs):
@@ -270,11 +266,22 @@ def test_a_stored_hunt_cannot_name_a_folder_outside_of_its_own(runs, capsys):
 
 
 def test_the_score_counts_a_bug_on_its_own_release_and_lists_misses(runs):
-    table = score.table({"4.1.0": hunted(runs, "last-epoch"), "4.4.0": hunted(runs, "upgrade", "late-end")})
+    hunts = {"4.1.0": hunted(runs, "last-epoch"), "4.4.0": hunted(runs, "upgrade", "late-end")}
+    table = score.table({release: score.Measured.of(each) for release, each in hunts.items()})
     assert "| KAFKA-17754 | 4.4.0 | 2 min |  |" in table
     assert "| KAFKA-20090 | 4.2.0 | not hunted | 4.1.0 (1 min) |" in table
     assert "| KAFKA-19446 | 4.1.0 | missed in 1 min |  |" in table
-    assert "**1 of 13**" in table
+    assert "**1 of 6** were found on their release, and 7 are not hunted yet" in table
+
+
+def test_a_score_is_continued_only_with_the_same_draws_and_options(tmp_path, monkeypatch):
+    first = score.continued(file := tmp_path / "score.json", seed=5, minutes=30)
+    first.hunts["3.5.2"] = score.Measured(minutes=30, found={})
+    file.write_text(first.model_dump_json())
+    assert score.continued(file, seed=5, minutes=30) == first
+    assert not score.continued(file, seed=6, minutes=30).hunts
+    monkeypatch.setattr(ingredients, "_HELD_S", 11)
+    assert not score.continued(file, seed=5, minutes=30).hunts
 
 
 def test_errors_are_not_explained_without_the_logs_that_show_their_mechanism(runs):
@@ -354,7 +361,11 @@ OLD_SIGNATURES = {
 
 def test_the_results_of_a_hunt_of_version_1_are_found_again_in_their_runs(runs, monkeypatch):
     monkeypatch.setattr(known, "KNOWN", ())
+    shutil.rmtree(runs / "last-epoch" / "cluster")
+    (file := runs / "last-epoch" / "history.jsonl").write_text(re.sub(r'.*"event":"died".*\n', "", file.read_text()))
     today = hunted(runs, *OLD_SIGNATURES)
+    for each in today.results.values():
+        each.symptoms = []
     text = today.model_dump_json(exclude={"runs": {"__all__": {"verdict"}}})
     for old, new in OLD_SIGNATURES.values():
         assert new in today.results

@@ -166,9 +166,8 @@ def _known_bug(run: Run, evidence: Evidence) -> tuple[str, list[BugSpec]]:
     if scenario.app is None and any(each.traits.delays_requests for each in run.plan.faults):
         with suppress(BadInput):
             kind = "finding" if run.results.findings else "stall"
-            seen = [
-                each.known for each in known.sightings(RunEvidence(run.folder)).values() if each.symptom.kind == kind
-            ]
+            results = known.sightings(RunEvidence(run.folder)).values()
+            seen = [each.known for each in results if any(it.kind == kind for it in each.symptoms.values())]
             if None not in seen:
                 return ", ".join(each.name for each in seen if each), [each.bug for each in seen if each]
     return next((each.issue for each in evidence.explored.get(run.folder, ()) if each.status == "hole"), ""), []

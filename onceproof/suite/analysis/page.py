@@ -6,11 +6,11 @@ Every value that the template prints is escaped, so the text of a scenario or of
 """
 
 import os
-import re
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cached_property
 from importlib.metadata import version
 from pathlib import Path
 from urllib.parse import quote
@@ -19,27 +19,20 @@ from markdown_it import MarkdownIt
 
 from onceproof.harness.base import files
 from onceproof.harness.base.text import counted, shown
-from onceproof.report import pages
+from onceproof.report import markdown_pages, pages
 from onceproof.report.explained import anomaly_of
 from onceproof.report.sequence import Diagram
-from onceproof.report.table import Link, Table
+from onceproof.report.table import Table
 from onceproof.suite.analysis import conclusion, findings, limits, mechanism, shared_faults, tables, words
 from onceproof.suite.analysis.findings import Problem
 from onceproof.suite.analysis.mechanism import Mechanism
 from onceproof.suite.analysis.runs import Evidence, Run
 from onceproof.suite.analysis.ticket import Ticket
+from onceproof.suite.hunt import kafka_ticket
 from onceproof.suite.hunt.excerpt import NETWORK
+from onceproof.suite.hunt.kafka_ticket import KafkaTicket
 
 _RATES = "rates.svg"
-# What is markup anywhere, an underscore that is not inside a word, and what is markup at the start of a line.
-_MARKUP = re.compile(r"[\\|*`<\[\]#&~]|(?<![^\W_])_|_(?![^\W_])|^[-+>=]")
-_NUMBERED = re.compile(r"^(\d+)([.)](?: |$))")
-
-
-class _Markdown(str):
-    """A text that is Markdown already."""
-
-    __slots__ = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -108,6 +101,12 @@ class Section:
             else None
         )
 
+    @cached_property
+    def kafka_ticket(self) -> KafkaTicket | None:
+        """Its ticket, if it is a bug of Kafka that we have found."""
+        case = self.problem.example
+        return kafka_ticket.of_bugs(self.number, case.run.folder, case.bugs)
+
     def markdown_of(self, ticket: Ticket) -> str:
         """Return its ticket in Markdown."""
         return _rendered("ticket.md.j2", section=self, ticket=ticket)
@@ -173,6 +172,8 @@ def write(evidence: Evidence, folder: Path, *, title: str = "") -> Path:
         if ticket := each.ticket:
             files.write(folder / ticket.page, each.markdown_of(ticket))
             files.write(folder / ticket.scenario_file, ticket.scenario)
+        if each.kafka_ticket:
+            each.kafka_ticket.write(folder)
         if diagram := each.mechanism.diagram:
             figure = pages.environment().get_template("sequence.svg.j2").render(diagram=diagram)
             files.write(folder / each.figure, _standalone(figure, diagram))
@@ -186,11 +187,7 @@ def write(evidence: Evidence, folder: Path, *, title: str = "") -> Path:
 
 
 def _rendered(template: str, **values: object) -> str:
-    environment = pages.environment(autoescape=False, trim_blocks=True, lstrip_blocks=True, finalize=_printed)
-    text = environment.get_template(template).render(
-        words=words, counted=counted, link=Link, command=_command, **values
-    )
-    return re.sub(r"\n{3,}", "\n\n", text).rstrip() + "\n"
+    return markdown_pages.rendered(template, words=words, **values)
 
 
 def _standalone(figure: str, diagram: Diagram) -> str:
@@ -202,23 +199,3 @@ def _standalone(figure: str, diagram: Diagram) -> str:
         f"<style><![CDATA[{pages.text('style.css')}]]></style>"
         f"{drawing}</svg></svg>\n"
     )
-
-
-def _printed(value: object) -> str:
-    """Return a value of the template as Markdown."""
-    if isinstance(value, _Markdown):
-        return value
-    if isinstance(value, Table):
-        return value.markdown(text=_escaped)
-    if isinstance(value, Link):
-        return f"[{_escaped(value.text)}]({value.target})" if value.target else _escaped(value.text)
-    return _escaped(str(value))
-
-
-def _escaped(text: str) -> str:
-    return _NUMBERED.sub(r"\1\\\2", _MARKUP.sub(r"\\\g<0>", " ".join(shown(text).split())))
-
-
-def _command(text: str) -> _Markdown:
-    """Return a command as a block of code."""
-    return _Markdown("\n".join(f"    {each}" for each in shown(text).splitlines()))

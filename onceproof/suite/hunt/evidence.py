@@ -5,22 +5,22 @@ Times are seconds since the run's start, as in its report.
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from datetime import datetime
 from functools import cached_property
+from math import inf
 from pathlib import Path
 
-import pyarrow.compute as pc
-import pyarrow.parquet as pq
-
-from onceproof.faults.late_requests import ACTIONS, LateRequestsSpec
+from onceproof.faults.late_requests import ACTIONS
+from onceproof.harness.judge.log_times import LogTimes, State
+from onceproof.harness.judge.power_failures import PowerFailures
+from onceproof.harness.judge.record_owners import Owners
 from onceproof.harness.migration import old_sentences, pipeline_file
 from onceproof.harness.model import plan
 from onceproof.harness.model.pipeline import Pipeline
-from onceproof.harness.record import long_history
+from onceproof.harness.model.spec import FaultSpec
+from onceproof.harness.record import apis, long_history, manifest, snapshot
 from onceproof.harness.record.events import (
-    HistoryBegins,
     RequestAnswered,
     RequestDelivered,
     RequestDropped,
@@ -29,28 +29,18 @@ from onceproof.harness.record.events import (
     RunDescribed,
 )
 from onceproof.harness.record.refusals import error_name
-from onceproof.harness.record.results import SAMPLES_MAX
-from onceproof.harness.record.tables import STATES
+from onceproof.harness.record.results import SAMPLES_MAX, Results
+from onceproof.harness.record.snapshot import Snapshot
 from onceproof.report import timeline
-from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.hunt import node_errors
+from onceproof.suite.hunt.node_errors import NodeError
 
 FENCING_EPOCH = 32_767
 _HOW: dict[str, str] = {action: how for how, action in ACTIONS.items()}
+_APIS = {key: str(name) for name, key in apis.ALL_KEYS.items()}
 _ENDS = ("PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort")
 _COORDINATED = re.compile(r"\[TransactionCoordinator id=\d+\] .*?[Tt]ransactionalId:? ([\w.-]+)")
 _OWN_EFFECT_S = 0.005  # the proxy may report a delivery after the coordinator has recorded its effect
-
-
-@dataclass(frozen=True, kw_only=True, slots=True)
-class State:
-    """A record of `__transaction_state`."""
-
-    at: float
-    transactional_id: str
-    producer: int
-    epoch: int
-    name: str
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -62,7 +52,9 @@ class LateRequest:
     `answer` is `ok`, the names of errors, or `no answer`.
     """
 
-    fault: LateRequestsSpec
+    fault: FaultSpec
+    path: str
+    api: str
     how: str
     sender: str
     receiver: str
@@ -78,7 +70,7 @@ class LateRequest:
     def combination(self) -> str:
         """What a hunt counts as covered."""
         state = self.state + " after a later end" * self.overtaken
-        return " | ".join((self.fault.path, self.fault.api, self.how, state, self.answer))
+        return " | ".join((self.path, self.api, self.how, state, self.answer))
 
 
 class RunEvidence:
@@ -91,16 +83,15 @@ class RunEvidence:
         self.start = self.events[0].at
         described = self.events.first(RunDescribed)
         self.described = described.versions if described else {}
-        self._began = datetime.fromisoformat(self.events.the(HistoryBegins).wall).timestamp()
-        self.errors = node_errors.read(folder, self._began)
+        self.logs = LogTimes(folder, self.events)
 
     @classmethod
-    def of(cls, finished: FinishedRun) -> "RunEvidence":
-        """Return the evidence of a run that has just ended. Its results.json gets all samples of its findings."""
-        if any(len(each.samples) > SAMPLES_MAX for each in finished.results.findings):
-            findings = finished.results.findings
-            replace(finished.results.abridged(), findings=findings).write(finished.run.folder / "results.json")
-        return cls(finished.run.folder)
+    def of(cls, folder: Path, results: Results) -> "RunEvidence":
+        """Return the evidence of a run that was just judged. Its results.json gets all samples of its findings."""
+        if any(len(each.samples) > SAMPLES_MAX for each in results.findings):
+            replace(results.abridged(), findings=results.findings).write(folder / "results.json")
+            manifest.seal_results(folder)
+        return cls(folder)
 
     @cached_property
     def pipeline(self) -> Pipeline:
@@ -123,37 +114,52 @@ class RunEvidence:
     @cached_property
     def states(self) -> list[State]:
         """The states of the run's transactional ids, in the order of the coordinators' logs."""
-        if not (self.folder / "tables" / "collect.json").exists():
-            return []
-        STATES.check([path := self.folder / "tables" / "states.parquet"])
-        table = pq.read_table(path)
+        return self.logs.states
+
+    @cached_property
+    def errors(self) -> list[NodeError]:
+        """What the nodes have logged, each with the producer ids of the transactional id that it names."""
         return [
-            State(
-                at=row["timestamp_ms"] / 1000 - self._began,
-                transactional_id=row["transactional_id"],
-                producer=row["producer_id"],
-                epoch=row["producer_epoch"],
-                name=row["state"],
+            replace(
+                each, producers=each.producers | {it for name, it in self._producers if name == each.transactional_id}
             )
-            for row in table.sort_by([("log", "ascending"), ("offset", "ascending")]).to_pylist()
-            if row["state"] != "Tombstone" and row["timestamp_ms"] is not None
+            for each in node_errors.read(self.folder, self.logs.began)
         ]
 
     @cached_property
-    def repeated_in_new_epoch(self) -> set[tuple[str, int]]:
-        """The partitions that have a batch of the same size and time in two epochs, outside of transactions."""
-        if not (path := self.folder / "tables" / "batches.parquet").exists():
-            return set()
-        same = ["topic", "partition", "producer_id", "records", "timestamp_ms"]
-        batches = pq.read_table(path, columns=[*same, "producer_epoch"], filters=~pc.field("transactional"))
-        epochs = batches.group_by(same).aggregate([("producer_epoch", "count_distinct")])
-        repeated = epochs.filter(pc.field("producer_epoch_count_distinct") > 1)
-        return {(each["topic"], each["partition"]) for each in repeated.to_pylist()}
+    def snapshot(self) -> Snapshot | None:
+        """The cluster at the end of the run; None if the run ended early."""
+        return snapshot.parse(self.folder) if (self.folder / snapshot.FILE).exists() else None
+
+    @cached_property
+    def power_failures(self) -> PowerFailures:
+        """What its power failures have reached."""
+        return PowerFailures(self.folder, self.plan, self.pipeline, self.events)
+
+    @cached_property
+    def faults(self) -> list[timeline.FaultSpan]:
+        """The faults that were injected."""
+        return timeline.faults(self.events)
+
+    @cached_property
+    def owners(self) -> Owners:
+        """The transactions by their records."""
+        return Owners(self.pipeline, self.transactions())
+
+    @property
+    def transaction_version(self) -> int:
+        """The one in force: the lower of the client's and the brokers'."""
+        return int(self.described.get("transaction.version", 0))
+
+    def has_completed(self, producers: Collection[int], since: float, until: float = inf) -> bool:
+        """Return whether a coordinator has completed a commit of one of these producers between two times."""
+        commits = (each for each in self.states if each.name == "CompleteCommit")
+        return any(each.producer in producers and since < each.at < until for each in commits)
 
     @cached_property
     def late(self) -> list[LateRequest]:
-        """The requests of the faults `late-requests`, in the order in which they were sent."""
-        specs = {each.id: each.spec for each in self.plan.faults if isinstance(each.spec, LateRequestsSpec)}
+        """The requests that faults have delayed, or whose answers, in the order in which they were sent."""
+        specs = {each.id: each.spec for each in self.plan.faults}
         arrivals = {_key(each): each.at - self.start for each in self.events.of(RequestDelivered)}
         errors = {_key(each): each.errors for each in self.events.of(RequestAnswered)}
         errors |= {_key(each): each.errors for each in self.events.of(RequestDropped)}
@@ -162,7 +168,7 @@ class RunEvidence:
             of_producers[state.producer].append(state)
         found = []
         for each in self.events.of(RequestMatched):
-            if each.fault not in specs or (arrived := arrivals.get(_key(each))) is None:
+            if each.fault not in specs or each.action not in _HOW or (arrived := arrivals.get(_key(each))) is None:
                 continue
             before = [one for name in each.producers for one in of_producers[name] if one.at < arrived - _OWN_EFFECT_S]
             last = {one.producer: one.name for one in before}.values()  # markers may be those of several producers
@@ -171,8 +177,10 @@ class RunEvidence:
             found.append(
                 LateRequest(
                     fault=specs[each.fault],
+                    path="clients" if sender.startswith("lane") else f"{receiver[:-1]}s",
+                    api=_APIS.get(each.key, str(each.key)),
                     how=_HOW[each.action],
-                    sender=each.client.rpartition("-")[0] if sender.startswith("lane") else sender,
+                    sender=timeline.worker_of(each.link) or sender,
                     receiver=receiver,
                     producers=each.producers,
                     sent=each.at - self.start,

@@ -6,11 +6,14 @@ from functools import partial
 from operator import attrgetter
 
 from onceproof.harness.base.text import counted
+from onceproof.harness.model import fault_words
 from onceproof.report import sequence, timeline
 from onceproof.report.sequence import Diagram, Lifeline, Row
-from onceproof.suite.hunt import mechanisms
+from onceproof.suite.hunt import recogniser
 from onceproof.suite.hunt.evidence import LateRequest, RunEvidence
 from onceproof.suite.hunt.known import Sighting
+from onceproof.suite.hunt.node_errors import NodeError
+from onceproof.suite.hunt.symptom import Symptom
 
 NETWORK, KAFKA = "network", "Kafka"
 _REQUESTS_MAX, _TRANSACTIONS_MAX = 3, 5
@@ -37,13 +40,14 @@ class Step:
 
 def steps(run: RunEvidence, sighting: Sighting) -> list[Step]:
     """Return the steps that lead to a symptom, in the order of time."""
-    symptom = sighting.symptom
-    suspects = mechanisms.near(run, symptom) if symptom.transactions and not sighting.known else []
+    symptom = next((each for each in sighting.symptoms.values() if each.transactions), sighting.symptom)
+    suspects = recogniser.near(run, symptom) if symptom.transactions else []
 
     def distance(each: LateRequest) -> tuple[bool, float]:
         gaps = (max(0.0, one.begin - each.arrived, each.arrived - one.end) for one in symptom.transactions)
         return not each.overtaken, min(gaps, default=0.0)
 
+    suspects = [each for each in suspects if each.producers or not sighting.known]
     requests = sorted(sighting.requests or suspects, key=distance)
     requests = requests[: 1 if sighting.known else _REQUESTS_MAX]
     met = [
@@ -55,22 +59,42 @@ def steps(run: RunEvidence, sighting: Sighting) -> list[Step]:
     ]
     by_begin = partial(sorted, key=attrgetter("begin"))
     last = {each.source: each for each in by_begin(run.last_transactions.values()) if symptom.kind == "stall"}
-    shown = list(timeline.by_name([*symptom.transactions, *by_begin(met), *last.values()]).values())[:_TRANSACTIONS_MAX]
+    shown = list(
+        timeline.by_name(
+            [*(symptom.transactions or _at_its_time(run, symptom)), *by_begin(met), *last.values()]
+        ).values()
+    )[:_TRANSACTIONS_MAX]
     found = [step for each in shown for step in _of_transaction(each)]
     found += [step for each in requests for step in _of_request(each)]
+    decisions = [each for each in run.states if each.name.startswith("Prepare") and each.producer in symptom.producers]
+    told = {each for each in decisions for one in shown if one.begin < each.at < one.end + _MARKERS_S}
+    told |= {each for one in shown for each in [it for it in decisions if it.at > one.begin][:1]}  # however late
     found += [
-        Step(state.at, f"the coordinator records {state.name} of producer {state.producer}, epoch {state.epoch}")
-        for state in run.states
-        if state.name.startswith("Prepare")
-        and any(each.begin < state.at < each.end + _MARKERS_S and state.producer in symptom.producers for each in shown)
+        Step(it.at, f"the coordinator records {it.name} of producer {it.producer}, epoch {it.epoch}") for it in told
     ]
-    delaying = {each.id for each in run.plan.faults if each.traits.delays_requests}
-    for fault in (each for each in timeline.faults(run.events) if each.id not in delaying):
+    logged = [each.thrown for each in sighting.symptoms.values() if each.thrown]
+    found += [Step(each.at, f"{each.node} throws {each.exception} in {each.method}") for each in logged]
+    found += [Step(symptom.last_at, f"gives up: {each}", each.source, failed=True) for each in symptom.errors[-1:]]
+    words = {each.id: fault_words.of(each.spec) for each in run.plan.faults if not each.traits.delays_requests}
+    for fault in (each for each in run.faults if each.id in words):
         found += [
-            Step(fault.begin, f"fault {fault.id} begins: {fault.note}"),
+            Step(fault.begin, f"fault {fault.id} begins: {words[fault.id]}, on {fault.note}".removesuffix(", on ")),
             Step(fault.end, f"fault {fault.id} ends"),
         ]
     return sorted(found, key=lambda each: each.at)
+
+
+def _at_its_time(run: RunEvidence, symptom: Symptom) -> list[timeline.Transaction]:
+    """Return the transactions of a finding's producer between the markers around its records."""
+    during = (it for it in run.transactions() if symptom.first_at - _MARKERS_S < it.end and it.begin < symptom.last_at)
+    return [each for each in during if symptom.cls and symptom.concerns(run.producers_of(each.source, each))]
+
+
+def refusals(run: RunEvidence, sighting: Sighting) -> list[NodeError]:
+    """Return the first exception of each kind with which nodes refused a request while a result's client failed."""
+    failed = (each for each in sighting.symptoms.values() if each.kind == "client")
+    found = [each for symptom in failed for each in recogniser.logged(run, symptom) if each.expected]
+    return list({each.exception: each for each in reversed(found)}.values())
 
 
 def _of_transaction(each: timeline.Transaction) -> Iterator[Step]:
@@ -84,10 +108,10 @@ def _of_transaction(each: timeline.Transaction) -> Iterator[Step]:
 
 
 def _of_request(each: LateRequest) -> Iterator[Step]:
-    name = each.fault.api + "".join(f" of producer {one}" for one in each.producers[:1])
+    name = each.api + "".join(f" of producer {one}" for one in each.producers[:1])
     yield Step(each.sent, f"sends {name}", each.sender, NETWORK, _FATES[each.how], failed=True)
     state = f", in the state {each.state}" if each.state else ""
-    yield Step(each.arrived, f"delivers {each.fault.api} to {each.receiver}{state}", NETWORK, answer=each.answer)
+    yield Step(each.arrived, f"delivers {each.api} to {each.receiver}{state}", NETWORK, answer=each.answer)
 
 
 def diagram(history: list[Step]) -> Diagram:

@@ -12,6 +12,8 @@ requests that could race. Each round has all themes.
     outages      networks and machines fail
     operations   leaders, coordinators and replicas move
     ages         the cluster ages while a node is away
+    starts       requests and nodes fail while the workers start, and again while a node recovers
+    shares       the workers are members of a share group, from Kafka 4.2 on
     upgrade      the nodes are upgraded from the previous release
 """
 
@@ -22,7 +24,9 @@ from typing import Any
 from onceproof.harness.artifacts import clients, versions
 from onceproof.harness.cluster.described import INTERNAL_TOPICS
 from onceproof.harness.model import scenario
+from onceproof.harness.model.ageing import RETENTION
 from onceproof.harness.model.scenario import Scenario
+from onceproof.suite.hunt.evidence import LateRequest
 from onceproof.suite.hunt.state import Hunt
 from onceproof.suite.hunt.swarm import PROTOCOL, THEME, Swarm
 from onceproof.suite.preflight import why_no_consumer_protocol
@@ -32,6 +36,7 @@ _LASTS_S, _HELD_S, _RECORDS_PER_S = 24, 10, 300
 _SHARED = ("retries", "retries", "delays", "time-outs", "outages", "operations")  # one cluster serves all of these
 _ALONE = ("ages", "upgrade", "ages")
 _BESIDE = 0.15  # after the first round, the share of runs that also have a given other theme
+_SHARE_GROUPS = (4, 2, 0)
 _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
 _SETTINGS = {
     "min.insync.replicas": 2,  # or else Kafka promises nothing of `__consumer_offsets`
@@ -50,15 +55,19 @@ _MIX: Mapping[str, tuple[float, tuple[float, ...]]] = {  # the share of runs, an
 def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[Scenario, list[str]]:
     """Return the scenario of a hunt's run of this number, from 0, and its ingredients."""
     swarm = Swarm(hunt, hunt.seed + number, unjudged)
-    rounds, place = divmod(number, len(_SHARED + _ALONE))
-    theme = (*random.Random(f"round {hunt.seed} {rounds}").sample(_SHARED, len(_SHARED)), *_ALONE)[place]
+    shared = (*_SHARED, "starts", *["shares"] * (versions.numbers(hunt.kafka) >= _SHARE_GROUPS))
+    rounds, place = divmod(number, len(shared + _ALONE))
+    theme = (*random.Random(f"round {hunt.seed} {rounds}").sample(shared, len(shared)), *_ALONE)[place]
     theme = swarm.one(THEME, {theme: 1}) or swarm.one(THEME, {"ages": 1})
     themes = {theme, *(each for each in dict.fromkeys(_SHARED) if rounds and swarm.dice.random() < _BESIDE)}
+    themes |= {"retries", swarm.one("shares under", {"outages": 1, "operations": 1})} if theme == "shares" else set()
     cluster = _cluster(swarm, hunt, theme)
     work = _workload(swarm, hunt, cluster, themes)
     faults: list[Keys] = []
     if theme == "upgrade":
         faults += [{"name": "upgrade", "to": hunt.kafka, "at_s": 1}]
+    elif theme == "starts":
+        faults += _starts(swarm)
     else:
         faults += _outages(swarm, long=theme == "ages") if themes & {"outages", "ages"} else ()
         faults += _operations(swarm, work) if "operations" in themes else ()
@@ -78,11 +87,14 @@ def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[S
 def _cluster(swarm: Swarm, hunt: Hunt, theme: str) -> Keys:
     if theme == "upgrade":
         return {"version": hunt.previous}
+    if theme in ("starts", "shares"):
+        return {"version": hunt.kafka}
     if theme in _SHARED:
         ends_go_wrong = theme in ("time-outs", "operations")  # an epoch matters when a transaction ends
         return {"version": hunt.kafka, "aged": ["epochs"] * swarm.maybe("age", "epochs", 0.8 if ends_go_wrong else 0.2)}
-    kind = swarm.one("age", {"compaction": 6, "retention": 1.5, "expiry": 1})
-    aged = [kind, *(each for each in ("compaction", "retention", "epochs") if swarm.maybe("age", each, 0.25))]
+    kind = swarm.one("age", {"compaction": 6, "retention": 1.5, "expiry": 1, **dict.fromkeys(RETENTION, 2.5)})
+    beside = ("retention", "epochs") if kind in RETENTION else ("compaction", "retention", "epochs")
+    aged = [kind, *(each for each in beside if swarm.maybe("age", each, 0.25))]
     markers_ms = swarm.dice.choice((1_000, 3_000))
     return {"version": hunt.kafka, "aged": aged, "settings": {"log.cleaner.delete.retention.ms": markers_ms}}
 
@@ -90,12 +102,13 @@ def _cluster(swarm: Swarm, hunt: Hunt, theme: str) -> Keys:
 def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys:
     dice, aged, modern = swarm.dice, cluster.get("aged", ()), versions.numbers(cluster["version"]) >= (4, 0, 0)
     java = f"java=={hunt.previous if versions.is_local(hunt.kafka) else hunt.kafka}"
-    client = swarm.one("client", {_OLD_JAVA: 1.5 * modern, java: 6, "librdkafka": 3})
+    shares = "shares" in themes
+    client = swarm.one("client", {java: 1} if shares else {_OLD_JAVA: 1.5 * modern, java: 6, "librdkafka": 3})
     in_force = clients.transaction_version(client, {"transaction.version": 2 if modern else 0})
     swarm.add(PROTOCOL, str(in_force))
     idempotent = "epochs" not in aged and "time-outs" not in themes
     plain = {"scatter": 4, "copy": 3, "copy-per-partition": 2, "produce": 2 * idempotent}
-    name = swarm.one("workload", {"keyed": 1} if "compaction" in aged else plain)
+    name = swarm.one("workload", {"share": 1} if shares else {"keyed": 1} if "compaction" in aged else plain)
     # Each id passes its last epoch only once, and meets the beginning of a long outage only once.
     workers = 4 if "ages" in themes else dice.randint(2, 3) + ("epochs" in aged)
     work: Keys = {
@@ -112,6 +125,8 @@ def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys
         "request_timeout_ms": 1_500,
         "session_timeout_ms": 6_000,
     }
+    if shares:  # the time-out is that of a lock
+        return work | {"transaction_timeout_ms": 5_000, "message_timeout_ms": 5_000}
     if name == "produce":  # it promises nothing of a record that it has given up
         return work | {"transaction_timeout_ms": 60_000, "message_timeout_ms": 60_000}
     consumer = not why_no_consumer_protocol(cluster["version"], client)
@@ -163,6 +178,18 @@ def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float, *, power: flo
         at_s, lasts_s = at_s + lasts_s * dice.uniform(0.5, 0.95), dice.uniform(1, 5)
 
 
+def _starts(swarm: Swarm) -> Iterator[Keys]:
+    """Yield the failure of a node while the workers start, and one of the same or another node while that recovers."""
+    dice, failures = swarm.dice, {"kill": 2, "power-failure": 1, "pause": 1}
+    first, other = (f"broker-{each}" for each in dice.sample((1, 2, 3), 2))
+    keys = {"target": first, "from_start": True, "at_s": round(dice.uniform(0, 4), 1), "lasts_s": dice.randint(2, 8)}
+    yield keys | {"name": swarm.one("at the start", failures)}
+    targets = {"the same broker": first, "another broker": other, "the controller": "controller-leader"}
+    target = targets[swarm.one("in recovery", dict.fromkeys(targets, 1))]
+    keys = {"target": target, "after": 0, "at_s": round(dice.uniform(2, 12), 1), "lasts_s": dice.randint(1, 5)}
+    yield keys | {"name": dice.choice(("kill", "pause"))}
+
+
 def _operations(swarm: Swarm, work: Keys) -> Iterator[Keys]:
     """Yield what an operator does to a topic."""
     dice, transactional = swarm.dice, "mix" in work
@@ -176,7 +203,7 @@ def _operations(swarm: Swarm, work: Keys) -> Iterator[Keys]:
 
 
 def _of_workers(swarm: Swarm, work: Keys) -> Iterator[Keys]:
-    if "mix" not in work:
+    if work["name"] == "produce":
         return
     name, at_s = swarm.one("workers", {"": 4, "kill-worker": 1, "pause-worker": 1}), swarm.dice.randint(2, 10)
     if name:
@@ -191,7 +218,8 @@ def _late_requests(swarm: Swarm, work: Keys, faults: list[Keys], themes: set[str
     slots: list[tuple[str, Keys]] = [
         ("held", held | {"at_s": each * _HELD_S}) for each in range(4 * ("delays" in themes))
     ]
-    for _ in range(dice.randint(4, 5) if "retries" in themes else dice.randint(0, 2)):
+    reset |= {"from_start": True} if "starts" in themes else {}
+    for _ in range(dice.randint(4, 5) if themes & {"retries", "starts"} else dice.randint(0, 2)):
         slots.append(("reset", reset | {"delay_max_s": dice.choice((0.6, 1.2))}))
     for slot, keys in slots:
         if request := swarm.one(slot, sent):
@@ -201,9 +229,9 @@ def _late_requests(swarm: Swarm, work: Keys, faults: list[Keys], themes: set[str
     return drawn
 
 
-def request_ingredient(fault: Any) -> str:
-    """Return the ingredient of a fault `late-requests`."""
-    return f"{'held' if 'held' in fault.how else 'reset'}: {fault.api} of {fault.path}"
+def request_ingredient(request: LateRequest) -> str:
+    """Return the ingredient that leads to a late request."""
+    return f"{'held' if 'held' in request.how else 'reset'}: {request.api} of {request.path}"
 
 
 def _requests(swarm: Swarm, work: Keys, faults: set[str]) -> dict[str, float]:
@@ -212,16 +240,20 @@ def _requests(swarm: Swarm, work: Keys, faults: set[str]) -> dict[str, float]:
     adds = transactional and "transaction version: 2" not in swarm.chosen
     restarts = bool(faults & {"kill", "stop", "power-failure", "upgrade"})
     elects = restarts or bool(faults & {"partition", "pause", "reassign", "move-leaders"})
-    joins = bool(faults & {"kill-worker", "pause-worker", "add-partitions"})
+    joins = bool(faults & {"kill-worker", "pause-worker", "add-partitions"}) or f"{THEME}: starts" in swarm.chosen
+    shares = work["name"] == "share"
     of_paths: dict[str, dict[str, float]] = {
         "clients": {
             "Produce": _WRITES,
             **dict.fromkeys(("EndTxn", "TxnOffsetCommit"), _WRITES * transactional),
             **dict.fromkeys(("AddPartitionsToTxn", "AddOffsetsToTxn"), _WRITES / 2 * adds),
             "InitProducerId": _WRITES / 2 * (joins or "timeouts" in work.get("mix", ())),
-            "OffsetCommit": not transactional,
-            **dict.fromkeys(("Fetch", "Metadata", "OffsetFetch", "FindCoordinator"), _READS),
-            "OffsetForLeaderEpoch": _READS * elects,
+            "OffsetCommit": not (transactional or shares),
+            **dict.fromkeys(("ShareFetch", "ShareAcknowledge"), _WRITES * shares),
+            "ShareGroupHeartbeat": 2 * shares,
+            **dict.fromkeys(("Metadata", "FindCoordinator"), _READS),
+            **dict.fromkeys(("Fetch", "OffsetFetch"), _READS * (not shares)),
+            "OffsetForLeaderEpoch": _READS * (elects and not shares),
             **dict.fromkeys(("JoinGroup", "SyncGroup"), protocol == "classic" and joins),
             "Heartbeat": _READS * (protocol == "classic"),
             "ConsumerGroupHeartbeat": 2 * (protocol == "consumer"),

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from onceproof.harness.artifacts import jars, versions
 from onceproof.harness.base.errors import BadInput
-from onceproof.report import timeline
+from onceproof.harness.record.results import EXAMINED_MAX
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.hunt import ingredients, known
 from onceproof.suite.hunt.evidence import RunEvidence
@@ -20,8 +20,6 @@ from onceproof.suite.hunt.known import Sighting
 from onceproof.suite.hunt.state import Hunt, HuntResult, HuntRun
 from onceproof.suite.hunt.swarm import PROTOCOL
 from onceproof.suite.runner import Job, Runner
-
-_RECORDS_MAX = 200_000  # of a finding, that are listed and examined
 
 
 def new_hunt(kafka: str, previous: str | None, *, seed: int) -> Hunt:
@@ -47,7 +45,7 @@ def search(
 
     Returns False if a file `stop` has ended it before. Raises as `Runner.each` does.
     """
-    began, runner.samples_max = time.monotonic() - hunt.seconds, _RECORDS_MAX
+    began, runner.samples_max = time.monotonic() - hunt.seconds, EXAMINED_MAX
     drawn: dict[int, list[str]] = {}
 
     def jobs() -> Iterator[Job]:
@@ -61,7 +59,7 @@ def search(
 
     def done(finished: FinishedRun) -> None:
         hunt.seconds = round(time.monotonic() - began, 1)
-        run = add(hunt, RunEvidence.of(finished), drawn.pop(finished.results.seed))
+        run = add(hunt, RunEvidence.of(finished.run.folder, finished.results), drawn.pop(finished.results.seed))
         remove_folders(hunt, runner.folder)
         hunt.write(runner.folder)
         shown = "".join(f"; {hunt.results[each].kind}: {each}" for each in run.signatures)
@@ -74,14 +72,14 @@ def search(
 
 def add(hunt: Hunt, run: RunEvidence, chosen: list[str]) -> HuntRun:
     """Add a run that was made of these ingredients to the hunt's coverage and results, and return its entry."""
-    novel = {ingredients.request_ingredient(each.fault) for each in run.late if each.combination not in hunt.coverage}
+    novel = {ingredients.request_ingredient(each) for each in run.late if each.combination not in hunt.coverage}
     for each in run.late:
         hunt.coverage[each.combination] = hunt.coverage.get(each.combination, 0) + 1
     found = known.sightings(run)
     for sighting in found.values():
         _count(hunt, run, sighting)
         hunt.avoided += [each for each in _to_avoid(sighting, chosen) if each not in hunt.avoided]
-    healed = max((each.end for each in timeline.faults(run.events)), default=0.0)
+    healed = max((each.end for each in run.faults), default=0.0)
     entry = HuntRun(
         seed=run.plan.seed,
         ingredients=chosen,
@@ -103,6 +101,7 @@ def _count(hunt: Hunt, run: RunEvidence, sighting: Sighting) -> None:
             signature=sighting.signature,
             kind=sighting.kind,
             says=sighting.symptom.says,
+            symptoms=list(sighting.symptoms),
             minutes=result.minutes if result else round(hunt.seconds / 60, 1),
             runs=result.runs if result else 0,
             folder=run.folder.name,
@@ -115,7 +114,7 @@ def _count(hunt: Hunt, run: RunEvidence, sighting: Sighting) -> None:
 def _to_avoid(sighting: Sighting, chosen: list[str]) -> list[list[str]]:
     """Return the sets of ingredients that lead to a known bug. A request is still tried with the other protocol."""
     protocol = [each for each in chosen if each.startswith(PROTOCOL)]
-    requests = sorted({ingredients.request_ingredient(each.fault) for each in sighting.requests})
+    requests = sorted({ingredients.request_ingredient(each) for each in sighting.requests})
     stated = [list(sighting.known.avoid)] if sighting.known and sighting.known.avoid else []
     return stated + [[*protocol, each] for each in requests]
 

@@ -68,6 +68,7 @@ class HuntResult(_Model):
     - `signature`: the name of a known bug or limit, the class of a finding, or the codes of another symptom.
     - `kind`: what it is. `undecided` is a run that onceproof could not judge.
     - `says`: the symptom in its example.
+    - `symptoms`: the signatures of all that belongs to it there, such as an exception, a client's error and a stall.
     - `minutes`: how long the search had taken when it was first seen.
     - `runs`: how many runs of the search have shown it.
     - `folder`: the name of the folder of its example, which is the run with the fewest faults.
@@ -79,6 +80,7 @@ class HuntResult(_Model):
     signature: str
     kind: Kind
     says: str
+    symptoms: list[str] = []
     minutes: float
     runs: int
     folder: Name

@@ -9,7 +9,7 @@ from functools import partial
 
 from onceproof.harness.base.text import counted
 from onceproof.harness.model.scenario import Scenario
-from onceproof.harness.record.results import Finding, Results
+from onceproof.harness.record.results import EXAMINED_MAX, Finding, Results
 from onceproof.suite import certificate, lookup, replay
 from onceproof.suite.finished_run import FinishedRun
 from onceproof.suite.hunt import known
@@ -25,7 +25,7 @@ Say = Callable[[str], None]
 
 def triage(runner: Runner, hunt: Hunt, *, minutes: float, say: Say) -> None:
     """Triage the new results that have no triage yet. They share so many minutes, after which no run starts."""
-    end = time.monotonic() + minutes * 60
+    end, runner.samples_max = time.monotonic() + minutes * 60, EXAMINED_MAX
     waiting = [each for each in hunt.of_kind("new") if each.triage is None]
     for number, result in enumerate(waiting):
         if (seconds := (end - time.monotonic()) / (len(waiting) - number)) <= 0:
@@ -47,11 +47,13 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
     if play.last_failure is None:
         return found
     file = runner.folder / _file_name(result.signature)
-    sighting = known.sightings(RunEvidence(play.last_failure))[result.signature]
-    expect = {"commit_under_fault": False, **sighting.symptom.expect}
+    sighting = known.with_signature(RunEvidence(play.last_failure), result.signature)
+    assert sighting is not None  # `_by_signature` has seen it
+    expect = {"commit_under_fault": False, **sighting.expect}
     certificate.write(done, seed=seed, scenario_file=file, certificate_file=file.with_suffix(".json"), expect=expect)
     result.folder, result.faults = play.last_failure.name, len(done.smallest.scenario.faults)
     result.says, result.command = sighting.symptom.says, f"onceproof run {shlex.quote(str(file))} --seed {seed}"
+    result.symptoms = list(sighting.symptoms)
     ended = f", when the search ended after {done.cut_short}" if done.cut_short else ""
     found.shrinking = f"{result.faults} of {counted(len(planned.faults), 'fault')} left{ended}; {done.smallest.says}"
     found.scenario = file.name
@@ -80,8 +82,9 @@ def compare(found: Triage, trials: Trials, shown: Trials, play: replay.Play, end
 
 def _by_signature(finished: FinishedRun) -> Results:
     """Return the results of a run with a finding for each signature, so that stalls and errors are shrunk too."""
-    found = known.sightings(RunEvidence.of(finished))
-    findings = [Finding(cls=signature, count=1, says=each.symptom.says) for signature, each in found.items()]
+    found = known.sightings(RunEvidence.of(finished.run.folder, finished.results)).values()
+    unexplained = (symptom for each in found if not each.known for symptom in each.symptoms.values())
+    findings = [Finding(cls=each.signature, count=1, says=each.says) for each in unexplained]
     return replace(finished.results, findings=findings)
 
 

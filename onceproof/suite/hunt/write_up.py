@@ -14,13 +14,13 @@ from onceproof.report.sequence import Diagram
 from onceproof.report.table import Link, Row, Table
 from onceproof.suite.hunt import excerpt, known
 from onceproof.suite.hunt.evidence import RunEvidence
-from onceproof.suite.hunt.known import Known
+from onceproof.suite.hunt.kafka_ticket import KafkaTicket
+from onceproof.suite.hunt.recogniser import Known
 from onceproof.suite.hunt.state import Hunt, HuntResult, Kind
 
 PAGE = "hunt.html"
 HEADS = ("result", "what it is", "runs", "first seen after", "releases")
 _KNOWN = {each.name: each for each in known.KNOWN}
-_ERRORS_MAX = 5
 
 
 @dataclass(kw_only=True)
@@ -29,6 +29,8 @@ class _Section:
     known: Known | None
     releases: str
     client: str = ""
+    ticket: str = ""
+    others: list[str] = field(default_factory=list)
     history: list[excerpt.Step] = field(default_factory=list)
     diagram: Diagram | None = None
     errors: list[str] = field(default_factory=list)
@@ -43,7 +45,7 @@ def rows(hunt: Hunt) -> list[tuple[str, ...]]:
 
 
 def write(hunt: Hunt, folder: Path) -> Path:
-    """Write the page into the hunt's folder, and return its path."""
+    """Write the page and the tickets into the hunt's folder, and return its path."""
     summary = [Row([Link(name, f"#result-{number}"), *rest]) for number, (name, *rest) in enumerate(rows(hunt), 1)]
     slots: dict[str, list[str]] = {}
     for ingredient, count in sorted(Counter(each for run in hunt.runs for each in run.ingredients).items()):
@@ -61,7 +63,7 @@ def write(hunt: Hunt, folder: Path) -> Path:
         style=pages.text("style.css"),
         verdicts=Counter(each.verdict for each in hunt.runs),
         summary=Table(HEADS, summary).html(),
-        sections=[_section(hunt, each, folder) for each in _ordered(hunt)],
+        sections=[_section(hunt, number, each, folder) for number, each in enumerate(_ordered(hunt), 1)],
         ingredients=Table(("kind", "ingredients (runs)"), [(k, "; ".join(v)) for k, v in slots.items()]).html(),
         coverage=Table(("path", "API", "what happened", "state on arrival", "answer", "requests"), covered).html(),
         runs=Table(("seed", "verdict", "results"), runs).html(),
@@ -74,18 +76,20 @@ def _ordered(hunt: Hunt) -> list[HuntResult]:
     return [each for kind in get_args(Kind) for each in hunt.of_kind(kind)]
 
 
-def _section(hunt: Hunt, result: HuntResult, folder: Path) -> _Section:
+def _section(hunt: Hunt, number: int, result: HuntResult, folder: Path) -> _Section:
     section = _Section(result=result, known=_KNOWN.get(result.signature), releases=_releases(hunt, result))
     with suppress(BadInput):  # the page then says that the run's folder cannot be read
         run = RunEvidence(folder / result.folder)
         in_force = run.described.get("transaction.version", "not known")
         section.client = f"{run.plan.scenario.workload.client}, transaction version {in_force}"
-        if sighting := known.sightings(run).get(result.signature):
+        if sighting := known.with_signature(run, result.signature):
             section.history = excerpt.steps(run, sighting)
             section.diagram = excerpt.diagram(section.history)
-            # First those with a stack trace: the others are answers that Kafka means to give.
-            errors = sorted({each.exception: each for each in run.errors}.values(), key=lambda each: not each.frame)
-            section.errors = list(map(str, errors[:_ERRORS_MAX])) * (sighting.symptom.kind != "finding")
+            section.others = [each.says for each in sighting.symptoms.values()][1:]
+            section.errors = list(map(str, excerpt.refusals(run, sighting)))
+            if result.kind == "new" or (sighting.known and sighting.known.diagnosis):
+                repeats = (result.triage.repeats, section.releases) if result.triage else ()
+                section.ticket = KafkaTicket(number, run, sighting, repeats).write(folder)
     return section
 
 

@@ -1,0 +1,44 @@
+"""Fill a template of Markdown. Every value that it prints is escaped, so that no text becomes markup."""
+
+import re
+
+from onceproof.harness.base.text import counted, shown
+from onceproof.report import pages
+from onceproof.report.table import Link, Table
+
+# What is markup anywhere, an underscore that is not inside a word, and what is markup at the start of a line.
+_MARKUP = re.compile(r"[\\|*`<\[\]#&~]|(?<![^\W_])_|_(?![^\W_])|^[-+>=]")
+_NUMBERED = re.compile(r"^(\d+)([.)](?: |$))")
+
+
+class _Markdown(str):
+    """A text that is Markdown already."""
+
+    __slots__ = ()
+
+
+def rendered(template: str, **values: object) -> str:
+    """Return a template with these values, and with `counted`, `link` and `command`."""
+    environment = pages.environment(autoescape=False, trim_blocks=True, lstrip_blocks=True, finalize=_printed)
+    text = environment.get_template(template).render(counted=counted, link=Link, command=_command, **values)
+    return re.sub(r"\n{3,}", "\n\n", text).rstrip() + "\n"
+
+
+def _printed(value: object) -> str:
+    """Return a value of the template as Markdown."""
+    if isinstance(value, _Markdown):
+        return value
+    if isinstance(value, Table):
+        return value.markdown(text=_escaped)
+    if isinstance(value, Link):
+        return f"[{_escaped(value.text)}]({value.target})" if value.target else _escaped(value.text)
+    return _escaped(str(value))
+
+
+def _escaped(text: str) -> str:
+    return _NUMBERED.sub(r"\1\\\2", _MARKUP.sub(r"\\\g<0>", " ".join(shown(text).split())))
+
+
+def _command(text: str) -> _Markdown:
+    """Return a command as a block of code."""
+    return _Markdown("\n".join(f"    {each}" for each in shown(text).splitlines()))

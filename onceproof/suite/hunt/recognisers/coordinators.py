@@ -1,0 +1,100 @@
+"""Coordinators that fail a request, or cannot do their work."""
+
+from onceproof.harness.model.bug import FixedSpec
+from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.hunt.recogniser import Diagnosis, Known, Shown
+from onceproof.suite.hunt.symptom import Symptom
+
+
+def _commit_after_timeout(run: RunEvidence, symptom: Symptom) -> Shown:
+    timeout_s = run.plan.scenario.workload.transaction_timeout_ms / 1000
+    expired = any(each.asked and each.end - each.begin > timeout_s for each in symptom.transactions)
+    return expired and symptom.failed("commit", "INVALID_TXN_STATE")
+
+
+def _commit_during_fence(_: RunEvidence, symptom: Symptom) -> Shown:
+    words = "(?i)to prepare_?commit while it already a pending state prepare_?epoch_?fence"
+    return symptom.threw("IllegalStateException", words)
+
+
+def _abort_while_completing(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether an abort was fenced while the coordinator still had the state of the transaction before it."""
+    if not symptom.failed("abort", "PRODUCER_FENCED"):
+        return False
+    own = [each for each in run.states if each.producer in symptom.producers]
+    before = [each for each in own if each.at < symptom.first_at]
+    opened = any(symptom.first_at < it.at < symptom.last_at and not it.name.startswith("Complete") for it in own)
+    return not opened and any(each.name.startswith("Prepare") for each in before[-1:])
+
+
+def _unreadable_markers(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether it is the failure of a WriteTxnMarkers, or waits for a transaction whose markers are still due."""
+    failed = [
+        each for each in run.errors if each.unreadable and each.matches(each.exception, "(?i)write_?txn_?markers")
+    ]
+    if symptom.kind != "stall" or not failed:
+        return symptom.thrown in failed
+    last = {each.transactional_id: each for each in run.states}.values()
+    return symptom.concerns([each.producer for each in last if each.name.startswith("Prepare")])
+
+
+def _group_log_unloadable(_: RunEvidence, symptom: Symptom) -> Shown:
+    return symptom.threw("IllegalStateException", "Cannot (set|remove) the epoch")
+
+
+def _high_watermark_of_follower(_: RunEvidence, symptom: Symptom) -> Shown:
+    words = "Execution of HighWatermarkUpdate failed due to (New committed offset|No in-memory snapshot)"
+    return any(symptom.threw(each, words) for each in ("IllegalStateException", "RuntimeException"))
+
+
+KNOWN = (
+    Known(
+        name="KAFKA-20785",
+        about="A commit after the coordinator's time-out is fatal for the producer.",
+        scenario="late-commit",
+        shown=_commit_after_timeout,
+    ),
+    Known(
+        name="the commit during a fence",
+        about="A commit that arrives between the two steps of a time-out's abort fails with UNKNOWN_SERVER_ERROR.",
+        shown=_commit_during_fence,
+        diagnosis=Diagnosis(
+            expected="A commit that races the time-out succeeds, or is told to retry, or that it is fenced.",
+            source="In 4.3.1, TransactionCoordinator.abortTimedOutTransactions releases its lock between lines 1051 "
+            "and 1056. endTransaction (841; 565 for version 1) lets a commit pass the pending PrepareEpochFence, and "
+            "TransactionMetadata.prepareTransitionTo (319 to 321) throws.",
+        ),
+    ),
+    Known(
+        name="the fenced abort",
+        about="A coordinator that moves while it completes a transaction fences the abort of the next one.",
+        fixed=(FixedSpec(transaction_version=(0, 1)),),
+        shown=_abort_while_completing,
+        diagnosis=Diagnosis(
+            expected="The abort of a producer with the current epoch gets CONCURRENT_TRANSACTIONS or NOT_COORDINATOR.",
+            source="In 4.3.1, TransactionCoordinator.endTransaction (lines 802 and 841 to 849) accepts only the "
+            "previous epoch in PrepareCommit, unless a transition is pending. TransactionStateManager (756) clears "
+            "that when the write of CompleteCommit fails, which is probably how the state arises.",
+        ),
+    ),
+    Known(
+        name="KAFKA-20322",
+        about="An upgraded coordinator sends markers in a version that the other brokers cannot read.",
+        fixed=(FixedSpec(kafka="!=4.2.0"),),
+        shown=_unreadable_markers,
+        avoid=("theme: upgrade",),
+    ),
+    Known(
+        name="KAFKA-20634",
+        about="A group coordinator that has become a follower applies the high watermark of its successor.",
+        fixed=(FixedSpec(kafka=">=4.3.1"),),
+        shown=_high_watermark_of_follower,
+    ),
+    Known(
+        name="KAFKA-19862",
+        about="A group coordinator cannot load a log that was compacted meanwhile.",
+        scenario="group-log-compacted",
+        lasting=True,
+        shown=_group_log_unloadable,
+    ),
+)

@@ -1,0 +1,59 @@
+"""A coordinator that goes wrong at the last epoch of a producer id. That reaches that producer from then on."""
+
+from functools import partial
+
+from onceproof.harness.model.bug import FixedSpec
+from onceproof.suite.hunt.evidence import FENCING_EPOCH, RunEvidence
+from onceproof.suite.hunt.recogniser import Known, Shown
+from onceproof.suite.hunt.symptom import Symptom
+
+_OVERFLOWS = (
+    ("IllegalArgumentException", "Illegal new producer epoch -32768"),
+    ("IllegalStateException", "Cannot fence producer with epoch equal to Short.MaxValue"),
+)
+
+
+def _open_at(run: RunEvidence, symptom: Symptom, *, epoch: int) -> Shown:
+    """Return whether it is an overflow or a stall of a producer whose last state is Ongoing at this epoch."""
+    if symptom.kind != "stall" and not any(symptom.threw(*each) for each in _OVERFLOWS):
+        return False
+    last = {each.transactional_id: each for each in run.states if each.at < symptom.last_at}.values()
+    stuck = [each.producer for each in last if (each.name, each.epoch) == ("Ongoing", epoch)]
+    if symptom.kind == "stall":
+        return symptom.concerns(stuck) and any(error.matches(*each) for error in run.errors for each in _OVERFLOWS)
+    if symptom.producers:
+        return symptom.concerns(stuck)
+    # The task for time-outs names no id, and may be that of a former coordinator with an earlier state.
+    return any((each.name, each.epoch) == ("Ongoing", epoch) and each.at < symptom.first_at for each in run.states)
+
+
+def _next_id_forgotten(run: RunEvidence, symptom: Symptom) -> Shown:
+    """Return whether a producer's id is refused after its last epoch was completed without a new id."""
+    if not symptom.met("INVALID_PRODUCER_ID_MAPPING"):
+        return False
+    own = [each for each in run.states if each.producer in symptom.producers and each.at < symptom.last_at]
+    return any(each.name.startswith("Complete") and each.epoch == FENCING_EPOCH for each in own[-1:])
+
+
+KNOWN = (
+    Known(
+        name="KAFKA-20090",
+        about="After a time-out at the last epoch, a transaction can be neither ended nor fenced.",
+        scenario="last-epoch-time-out",
+        shown=partial(_open_at, epoch=FENCING_EPOCH),
+        avoid=("age: epochs", "transaction version: 2", "mix: timeouts"),
+    ),
+    Known(
+        name="KAFKA-19367",
+        about="A fence bumps the epoch twice. At the last epoch it overflows, and the transaction stays open.",
+        fixed=(FixedSpec(kafka="!=4.0.0"),),
+        shown=partial(_open_at, epoch=FENCING_EPOCH - 1),
+        avoid=("age: epochs",),
+    ),
+    Known(
+        name="KAFKA-20310",
+        about="A coordinator that moves while a producer id changes forgets the new one, which is fatal.",
+        fixed=(FixedSpec(kafka=">=4.3.0"), FixedSpec(transaction_version=(0, 1))),
+        shown=_next_id_forgotten,
+    ),
+)

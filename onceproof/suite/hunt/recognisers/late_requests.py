@@ -1,0 +1,102 @@
+"""Requests that take effect after their transaction. They reach the transactions in which they were sent or arrive."""
+
+from functools import partial
+
+from onceproof.harness.artifacts import versions
+from onceproof.harness.model.bug import FixedSpec
+from onceproof.harness.record.worker_transactions import Transaction
+from onceproof.suite.hunt.evidence import LateRequest, RunEvidence
+from onceproof.suite.hunt.recogniser import OF_TRANSACTIONS, WRONG_STATE, Known, Shown, near
+from onceproof.suite.hunt.symptom import Symptom
+
+_BETWEEN_S = 0.25  # a transaction stays open in a partition until its marker comes, after its worker has ended it
+_VERSION_2 = (FixedSpec(transaction_version=(2,)),)
+_VERIFIED_SINCE = {"Produce": (3, 6, 0), "TxnOffsetCommit": (3, 7, 0)}  # KIP-890
+
+
+def _accepted_late(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateRequest]:
+    """Return the requests that took effect after their transaction; for a finding, in one of its own."""
+    if symptom.node or not symptom.producers:  # a request leaves the same on all replicas
+        return []
+    found = [each for each in near(run, symptom, *apis) if each.overtaken and each.answer == "ok"]
+    if symptom.kind != "finding" or not symptom.transactions:
+        return found
+    return [each for each in found if any(_is_hit(run, one, each) for one in symptom.transactions)]
+
+
+def _is_hit(run: RunEvidence, transaction: Transaction, request: LateRequest) -> bool:
+    """Return whether a request was sent or has arrived during a transaction of its producer."""
+    own = run.producers_of(transaction.source, transaction)
+    begin, end = transaction.begin - _BETWEEN_S, transaction.end + _BETWEEN_S
+    during = begin < request.arrived < end or (request.path == "clients" and begin < request.sent < end)
+    return during and not own.isdisjoint(request.producers)
+
+
+def _ends_next(run: RunEvidence, symptom: Symptom, *, api: str) -> Shown:
+    """Return the requests of this API that ended a later transaction than their own."""
+    fits = symptom.cls in OF_TRANSACTIONS or (api == "EndTxn" and symptom.met(WRONG_STATE))
+    return fits and [each for each in _accepted_late(run, symptom, api) if not each.state.startswith("Complete")]
+
+
+def _marker_despite_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
+    return run.transaction_version == 2 and _ends_next(run, symptom, api="WriteTxnMarkers")
+
+
+def _opens(run: RunEvidence, write: LateRequest) -> bool:
+    """Return whether a late write found no transaction to join, on brokers that do not ask the coordinator."""
+    unverified = versions.numbers(run.plan.scenario.cluster.version) < _VERIFIED_SINCE[write.api]
+    return unverified and (write.state != "Ongoing" or write.outdated)
+
+
+def _opens_transaction(run: RunEvidence, symptom: Symptom, *, api: str) -> Shown:
+    fits = symptom.cls in (*OF_TRANSACTIONS, "hung-transaction")
+    return fits and [each for each in _accepted_late(run, symptom, api) if _opens(run, each)]
+
+
+def _joins_next(run: RunEvidence, symptom: Symptom) -> Shown:
+    fits = symptom.cls in OF_TRANSACTIONS
+    return fits and [each for each in _accepted_late(run, symptom, *_VERIFIED_SINCE) if not _opens(run, each)]
+
+
+KNOWN = (
+    Known(
+        name="KAFKA-17754",
+        about="An EndTxn that arrives late ends the next transaction.",
+        scenario="late-end-txn",
+        shown=partial(_ends_next, api="EndTxn"),
+    ),
+    Known(
+        name="a late marker ends the next transaction",
+        about="Without transaction version 2, a broker cannot tell to which transaction a marker belongs (KIP-1228).",
+        kind="documented limit",
+        fixed=_VERSION_2,
+        shown=partial(_ends_next, api="WriteTxnMarkers"),
+    ),
+    Known(
+        name="KAFKA-19446",
+        about="A marker that arrives late ends the next transaction, although that has an epoch of its own.",
+        scenario="late-marker",
+        shown=_marker_despite_epoch,
+    ),
+    Known(
+        name="KAFKA-14561",
+        about="A Produce that arrives late opens a transaction of which the coordinator knows nothing.",
+        scenario="late-produce",
+        lasting=True,
+        shown=partial(_opens_transaction, api="Produce"),
+    ),
+    Known(
+        name="KAFKA-15449",
+        about="A TxnOffsetCommit that arrives late opens a transaction of which the coordinator knows nothing.",
+        fixed=(FixedSpec(kafka=">=3.7.0"),),
+        lasting=True,
+        shown=partial(_opens_transaction, api="TxnOffsetCommit"),
+    ),
+    Known(
+        name="a late write joins the next transaction",
+        about="Without transaction version 2, a broker cannot tell to which transaction a write belongs (KIP-890).",
+        kind="documented limit",
+        fixed=_VERSION_2,
+        shown=_joins_next,
+    ),
+)
