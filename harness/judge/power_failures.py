@@ -2,7 +2,7 @@
 
 A power failure reaches, in each partition of which Kafka promises nothing:
 
-- the offsets that were lost, and of a topic that workers read also those before, since a consumer may be reset;
+- the offsets that were lost, the transactions that read them, and those that read earlier ones again after a reset;
 - the transactions that relied on that partition, from the first one that was not complete in what is left, until their
   worker has committed on the same partitions again, and at most until a transaction time-out after the brokers were
   back. All rely on the partitions of their coordinators.
@@ -20,7 +20,7 @@ from onceproof.harness.judge.record_owners import Owners, Place, partitions_of
 from onceproof.harness.model.pipeline import Pipeline
 from onceproof.harness.model.plan import Plan
 from onceproof.harness.record import snapshot
-from onceproof.harness.record.events import FaultHealed, PowerLost
+from onceproof.harness.record.events import FaultBegins, FaultHealed, PowerLost
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import DOCUMENTED_LIMIT, Cause, Finding
 from onceproof.harness.record.worker_transactions import COMMITTED, Transaction, each_transaction
@@ -31,11 +31,12 @@ _CARRIED_ON = ("wrong-aggregate",)  # a total that is wrong stays so
 
 @dataclass(frozen=True, kw_only=True)
 class Loss:
-    """The `offsets` that a failure took from a partition, and the seconds between which transactions relied on them."""
+    """The `offsets` that a failure took from a partition `at` a time, and from when until when it was relied on."""
 
     failure: PowerLost
     place: Place
     offsets: range
+    at: float
     since: float
     until: float
 
@@ -72,9 +73,10 @@ class PowerFailures:
                 lost = [each for each in failure.lost if f"{each.topic}/{each.partition}" == name]
                 if lost and self._is_used(place := (lost[0].topic, lost[0].partition)):
                     offsets = range(min(each.first for each in lost), max(each.last for each in lost) + 1)
-                    since = self._logs.complete_before(place, offsets.start)
+                    at = (events.first(FaultBegins, fault=failure.fault) or failure).at - events[0].at
+                    since = self._logs.complete_before(place, offsets.start) if self._has_outcomes(place) else at
                     until = back.at - events[0].at + timeout_s if back else inf
-                    found.append(Loss(failure=failure, place=place, offsets=offsets, since=since, until=until))
+                    found.append(Loss(failure=failure, place=place, offsets=offsets, at=at, since=since, until=until))
         return found
 
     def explained(self, finding: Finding) -> Finding | None:
@@ -95,15 +97,23 @@ class PowerFailures:
         """Return the losses that have reached a record of a finding."""
         losses = [replace(each, until=inf) for each in self.losses] if cls in _CARRIED_ON else self.losses
         transactions = self._owners.of(sample) if losses else []
+        if cls == "duplicate" and transactions and all(each.outcome == COMMITTED for each in transactions):
+            losses = [each for each in losses if any(each.at <= it.end for it in transactions)]  # or it was one before
         return [each for each in losses if self._reaches(each, sample, transactions)]
 
     def relies(self, transaction: Transaction, loss: Loss) -> bool:
         """Return whether a transaction may have relied on what was lost."""
         if loss.place in self._read:
-            for index, first, _ in transaction.sources:
+            again = loss.at <= transaction.end
+            for index, first, end in transaction.sources:
                 source, partition = self._pipeline.source_at(index)
-                if (source.location, partition) == loss.place and first < loss.offsets.stop:
+                reached = first < loss.offsets.stop and (again or loss.offsets.start < end)
+                if reached and (source.location, partition) == loss.place:
                     return True
+        for topic, partition, _, first, last in transaction.outputs:
+            reached = last < 0 or (first < loss.offsets.stop and loss.offsets.start <= last)  # -1 if it was not told
+            if reached and (self._pipeline.location(topic), partition) == loss.place:
+                return True
         used, commits = partitions_of(self._pipeline, transaction), self._first_commits[loss.failure.fault]
         if transaction.asked is None:  # it names its outputs only when it commits
             used |= {place for worker, place in commits if worker == transaction.source} - self._read
@@ -127,7 +137,7 @@ class PowerFailures:
         place, offset = (sample.get("topic", ""), sample.get("partition", -1)), sample.get("offset")
         if offset is None:
             return False
-        if place == loss.place and (offset in loss.offsets or (place in self._read and offset < loss.offsets.stop)):
+        if place == loss.place and offset in loss.offsets:
             return True
         if transactions:
             return any(self.relies(each, loss) for each in transactions)
@@ -135,6 +145,11 @@ class PowerFailures:
             return False
         earliest, latest = self._logs.between(place, offset, sample.get("marker") or offset)
         return place not in self._read and loss.since <= latest and earliest <= loss.until
+
+    def _has_outcomes(self, place: Place) -> bool:
+        """Return whether a partition has markers, states or offsets that decide on records of the workers."""
+        written = self._pipeline.name_of(place[0]) in self._pipeline.topics
+        return place[0].startswith("__") or (written and self._pipeline.claim.transactional)
 
     def _is_used(self, place: Place) -> bool:
         if place[0] != snapshot.OFFSETS or not (self._folder / snapshot.FILE).exists():

@@ -55,5 +55,8 @@ def show(recognised: Sequence[Recognition] | None) -> None:
         commands.say("no known bug, and nothing new")
     for each in recognised or ():
         counts = "; ".join(f"{name} × {count:,}" for name, count in each.symptoms.items())
-        seen = f": {each.says}" * (each.kind in ("new", "undecided"))
-        commands.say(commands.line(f"{each.kind}: {each.signature} ({counts}){seen}"))
+        if each.kind in ("new", "undecided"):
+            commands.say(commands.line(f"{each.kind}: {counts}"))
+            commands.say(f"  seen: {commands.line(each.says)}")
+        else:
+            commands.say(commands.line(f"{each.kind}: {each.signature} explains {counts}"))

@@ -1,10 +1,13 @@
 """One event is one result, on runs that were recorded on real clusters: what belongs to it, and what does not."""
 
+from argparse import Namespace
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
+from onceproof.cli import known_bugs
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import scenario
 from onceproof.harness.record.events import Died
 from onceproof.harness.record.history import Events
@@ -128,3 +131,23 @@ def test_each_bug_that_we_found_has_a_ticket_with_a_scenario_that_loads(hunted_r
         assert part in text
     assert "begins transaction" in text
     assert scenario.load(hunted_runs / "ticket-1.toml").faults == run.plan.scenario.faults
+
+
+def test_a_power_failure_does_not_excuse_what_a_worker_had_lost_before_it(hunted_runs):
+    """The worker did not seek back after an abort, ten seconds before all brokers lost power."""
+    run = RunEvidence(hunted_runs / "mistake-and-power")
+    outside = [each.cls for each in run.results.findings if not run.power_failures.explained(replace(each, cause=None))]
+    assert outside == ["lost"]
+    assert kinds(run) == {"the whole ISR loses power": "documented limit", "lost": "new"}
+
+
+def test_verify_divides_a_finding_between_a_known_bug_and_what_is_new(hunted_runs, capsys):
+    """The worker lost 50 inputs at each of its three aborts, and the late copy of one abort took 50 more."""
+    run = RunEvidence(hunted_runs / "mistake-and-late-end")
+    known_bugs.show(known_bugs.recognise(run.folder, run.results))
+    assert capsys.readouterr().out.splitlines()[:2] == ["known bug: KAFKA-17754 explains lost × 50", "new: lost × 150"]
+
+
+def test_verify_applies_no_recogniser_to_a_folder_without_a_plan(tmp_path):
+    with pytest.raises(BadInput, match="allowed with the run of a workload"):
+        known_bugs.samples_max(Namespace(known_bugs=True), tmp_path)

@@ -70,7 +70,7 @@ def judge(
 def _differences(batches: DataFrame, entries: DataFrame, ranges: Sequence[IndexedRange]) -> DataFrame:
     """Return the batches with records on which marker and index disagree, and what is `wrong`."""
     bounds = F.broadcast(small(batches.sparkSession, list(map(astuple, ranges)), _RANGE))
-    log = batches.where("transactional OR control IS NOT NULL").select(
+    log = batches.where("IF(control IS NULL, transactional, control IN ('commit', 'abort'))").select(
         *_PRODUCER, "first", "last", "records", "control"
     )
     aborting = log.where("control = 'abort'").select(*_PRODUCER).union(entries.select(*_PRODUCER))

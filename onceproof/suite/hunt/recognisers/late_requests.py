@@ -1,4 +1,4 @@
-"""Requests that take effect after their transaction. They reach the transactions in which they were sent or arrive."""
+"""Requests that take effect after their transaction. They reach that in which they arrive, and a write its own."""
 
 from functools import partial
 
@@ -25,10 +25,12 @@ def _accepted_late(run: RunEvidence, symptom: Symptom, *apis: str) -> list[LateR
 
 
 def _is_hit(run: RunEvidence, transaction: Transaction, request: LateRequest) -> bool:
-    """Return whether a request was sent or has arrived during a transaction of its producer."""
+    """Return whether a request has arrived during a transaction of its producer, or has records of that one."""
+    if request.api == "EndTxn" and transaction.begin < request.sent:  # a retry has ended that one
+        return False
     own = run.producers_of(transaction.source, transaction)
     begin, end = transaction.begin - _BETWEEN_S, transaction.end + _BETWEEN_S
-    during = begin < request.arrived < end or (request.path == "clients" and begin < request.sent < end)
+    during = begin < request.arrived < end or (request.api in _VERIFIED_SINCE and begin < request.sent < end)
     return during and not own.isdisjoint(request.producers)
 
 

@@ -26,7 +26,7 @@ def _lost(run: RunEvidence, symptom: Symptom, *, last_replica: bool) -> Shown:
 
 def _has_met(run: RunEvidence, symptom: Symptom, loss: Loss) -> bool:
     """Return whether a producer gave up after a loss, in a transaction that relied on it."""
-    after = loss.failure.at - run.start < symptom.last_at
+    after = loss.at < symptom.last_at
     return after and any(run.power_failures.relies(each, loss) for each in symptom.transactions)
 
 
