@@ -192,6 +192,27 @@ def snapshot_without_an_accept(run):
     return {"state-regression": last.places}
 
 
+def _taken_back_and_stored_again(run, after_ms):
+    last = Last(run)
+    batch = {name: last.states[0][name] for name in ("first", "last", "state")}
+    last.store(**batch | {"state": AVAILABLE}, deliveries=2, timestamp_ms=last.states[0]["timestamp_ms"] + after_ms)
+    last.store(**batch, deliveries=3, offset=last.states[0]["offset"] + 1001)
+    return last.places
+
+
+@mutant(SHARE)
+def end_taken_back_before_its_confirmed_accept(run):
+    """Harmless: a stored end is taken back before the accept is sent that a broker confirms."""
+    _taken_back_and_stored_again(run, -2000)
+    return {}
+
+
+@mutant(SHARE)
+def end_taken_back_after_its_confirmed_accept(run):
+    """The end of a confirmed accept is taken back, although it is stored again later."""
+    return {"state-regression": _taken_back_and_stored_again(run, 1000)}
+
+
 @mutant(SHARE)
 def accepted_without_outputs(run):
     """A member accepts records, and has written nothing for them."""

@@ -3,6 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from datetime import datetime
 
 from tests.oracle.case import Case
 from tests.rundata import Row
@@ -19,6 +20,7 @@ class _Record:
     answers: list[tuple[Row, int, bool]] = field(default_factory=list)
     stored: list[int] = field(default_factory=list)
     deliveries: int = 0
+    taken_back: list[float] = field(default_factory=list)
 
     def ends(self) -> Iterator[Row]:
         """The confirmed accepts and rejects of a member that certainly held it."""
@@ -49,6 +51,8 @@ def judge(case: Case) -> None:
             case.wonder("stalled", "unacknowledged", row["partition"])
             if any(record.ends()):
                 case.add("state-regression", "input", *place)
+        if any(end["at"] < at for end in record.ends() for at in record.taken_back):
+            case.add("state-regression", "input", *place)
         rejected = any(kind == _REJECT for _, kind, _ in record.answers)
         if state != _ACKNOWLEDGED and (rejected or record.deliveries >= group["delivery_limit"]):
             case.excused |= {(topic, row["number"]) for topic in case.pipeline.judged}
@@ -94,7 +98,12 @@ def _records(case: Case) -> dict[tuple[int, int], _Record]:
                 if partition == state["partition"] and offset >= state["start_offset"]:
                     record.stored.clear()
         for offset in range(state["first"], state["last"] + 1) if state["first"] is not None else ():
-            records[state["partition"], offset].stored.append(state["state"])
+            record = records[state["partition"], offset]
+            if record.stored[-1:] == [_ACKNOWLEDGED] and state["state"] != _ACKNOWLEDGED:
+                began = next(each for each in case.run.events if each["event"] == "history")
+                since_s = state["timestamp_ms"] / 1000 - datetime.fromisoformat(began["wall"]).timestamp()
+                record.taken_back.append(began["at"] + since_s)
+            record.stored.append(state["state"])
     return records
 
 

@@ -96,8 +96,8 @@ def _of_brokers(ledger: ShareLedger, conflicts: Conflicts, start: float) -> Iter
         if back.what == "start":
             yield "state-regression", back.offsets, stored | {"start_offset_before": back.before}
         else:
-            yield "state-regression", back.offsets[(conflicts.binding & ~again)[back.offsets]], stored
-    unstored = conflicts.binding & (ledger.ends == PENDING) & ~again
+            yield "state-regression", back.offsets[((conflicts.binding_at < back.at) & ~again)[back.offsets]], stored
+    unstored = np.isfinite(conflicts.binding_at) & (ledger.ends == PENDING) & ~again
     yield "state-regression", np.flatnonzero(unstored), {"stored_at": None}
 
 
@@ -173,7 +173,7 @@ def _limits(found: dict[ShareLedger, Conflicts]) -> Iterator[Limit]:
         says = "that had ended was|were delivered by a broker that may not have known of a newer leader"
         yield Limit(classes=["accepted-redelivery"], says=counted(stale, f"record|records {says}"))
     undone = (
-        it.offsets[~each.binding[it.offsets]]
+        it.offsets[each.binding_at[it.offsets] >= it.at]
         for one, each in found.items()
         for it in one.regressions
         if it.what == "end"

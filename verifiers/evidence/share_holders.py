@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from onceproof.harness.record.requests import Request
 from onceproof.harness.record.share_requests import ACCEPT, REJECT
-from onceproof.verifiers.evidence.share_ledger import Answer, Delivery, Mask, ShareLedger
+from onceproof.verifiers.evidence.share_ledger import Answer, Delivery, ShareLedger
 
 _NOBODY = -1
 _CLOCK_S = 0.5  # a stored state has the time of the broker's wall clock, and is written after its leader has begun
@@ -32,11 +32,11 @@ class Conflict(NamedTuple):
 class Conflicts:
     """What the requests about a partition show.
 
-    `stale` are redeliveries by a broker that may not have known that it led no longer. `binding` are the offsets with
-    a binding accept or reject since the state last began anew.
+    `stale` are redeliveries by a broker that may not have known that it led no longer. `binding_at` is when each
+    offset's first binding accept or reject since the state last began anew was sent; infinite if it has none.
     """
 
-    binding: Mask
+    binding_at: NDArray[np.float64]
     redeliveries: list[Conflict] = field(default_factory=list)
     stale: list[Conflict] = field(default_factory=list)
     overlaps: list[Conflict] = field(default_factory=list)
@@ -44,7 +44,7 @@ class Conflicts:
 
 def conflicts(ledger: ShareLedger, sessions: Mapping[Request, float]) -> Conflicts:
     """Return the conflicts of a partition. `sessions` says until when the session of each request has lasted."""
-    size, found = len(ledger.records), Conflicts(binding=np.zeros(len(ledger.records), bool))
+    size, found = len(ledger.records), Conflicts(binding_at=np.empty(0))
     holders, enders = np.full(size, _NOBODY), np.full(size, _NOBODY)  # numbers of deliveries, and of answers
     steps = [(each.at, 1, nth) for nth, each in enumerate(ledger.deliveries)]
     steps += [(each.request.at, 0, nth) for nth, each in enumerate(ledger.answers)]
@@ -65,7 +65,7 @@ def conflicts(ledger: ShareLedger, sessions: Mapping[Request, float]) -> Conflic
                 if (held := ledger.deliveries[number]).request.body["memberId"] == answer.request.body["memberId"]:
                     holders[offsets] = _NOBODY
                     enders[offsets[_is_binding(answer, held) & (enders[offsets] == _NOBODY)]] = nth
-    found.binding = enders != _NOBODY
+    found.binding_at = np.array([*(each.request.at for each in ledger.answers), np.inf])[enders]  # `_NOBODY` is last
     return found
 
 

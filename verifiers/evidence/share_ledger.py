@@ -66,6 +66,7 @@ class Regression(NamedTuple):
     """A stored state that has moved the start offset back from `before`, or has taken an offset out of its end."""
 
     state: ShareState
+    at: float
     what: Literal["start", "end"]
     offsets: NDArray[np.int64]
     before: int
@@ -123,14 +124,14 @@ class ShareLedger:
                 self.new_leaders += [] if leader_epoch is None else [at]
                 leader_epoch = each.leader_epoch
             if 0 <= each.start_offset < start:
-                self.regressions.append(Regression(each, "start", np.array([each.start_offset]), start))
+                self.regressions.append(Regression(each, at, "start", np.array([each.start_offset]), start))
             start = each.start_offset if each.start_offset >= 0 else start
-            self._apply(each, ranks, max(0, start))
+            self._apply(each, at, ranks, max(0, start))
         self.stored, self.start_offset = ranks % _STATES, max(0, start)
         self.unsettled = sorted([*self.unsettled, *self.new_leaders, *self.resets])
         self._decide(ranks // _STATES)
 
-    def _apply(self, state: ShareState, ranks: NDArray[np.int64], start: int) -> None:
+    def _apply(self, state: ShareState, at: float, ranks: NDArray[np.int64], start: int) -> None:
         """An update covers its batches, and a snapshot all offsets from the start offset on."""
         whole = state.state_epoch is not None
         first = start if whole else min((each.first for each in state.batches), default=0)
@@ -144,7 +145,7 @@ class ShareLedger:
         undone = (before == ACKNOWLEDGED) & (ranks[first:end] % _STATES != ACKNOWLEDGED)
         undone |= (before >= ARCHIVING) & (ranks[first:end] % _STATES < ARCHIVING)
         if undone.any():
-            self.regressions.append(Regression(state, "end", np.flatnonzero(undone) + first, start))
+            self.regressions.append(Regression(state, at, "end", np.flatnonzero(undone) + first, start))
 
     def _decide(self, deliveries: NDArray[np.int64]) -> None:
         """What a leader has ended may be stored only as a start offset beyond it, so the requests say how it ended."""
