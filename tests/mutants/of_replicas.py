@@ -154,10 +154,10 @@ def index_entry_shadowed(run):
 
 
 @mutant(ABORTS)
-def index_entry_of_a_commit(run):
-    """The transaction index of a follower has a committed transaction."""
+def index_entry_begins_early(run):
+    """An entry in the transaction index of a follower also covers the committed transaction before it."""
     entry, log = indexed(run)[0], written(run)
-    batches = transaction(log, log[-1])
-    span = {"first": batches[0].first, "found_from": batches[0].first, "marker": log[-1].first}
-    run.index_entries.append(entry | span | {"producer_id": log[-1].producer})
+    commits = [it for it in log if it.commits and it.producer == entry["producer_id"] and it.first < entry["first"]]
+    batches = transaction(log, commits[-1])
+    entry["first"] = entry["found_from"] = batches[0].first
     return {"lost": {("stock", 0, each.first) for each in batches}}

@@ -1,6 +1,7 @@
 """The transaction index of each replica against its markers, in copies of log directories."""
 
 import struct
+from dataclasses import replace
 
 import pytest
 
@@ -24,8 +25,10 @@ INDEXES = {
     "shadowed": [(1, 0, 2, 8), RIGHT[1]],
     "sparse": [(1, 0, 2, 8), RIGHT[1]],  # its offset index has no entry at which a response could end
     "__consumer_offsets": [(1, 0, 2, 8), RIGHT[1]],  # which no pipeline fetches
+    "padded": [*RIGHT, (0, 0, 0, 0)],
     "rebuilt": [],  # it has no offset index
 }
+STRAY = {"invented", "other-producer", "padded"}
 WRONG = [
     ("begins-early", "lost", 3, "wrong-transaction-index"),
     ("begins-late", "aborted-read", 5, "wrong-transaction-index"),
@@ -56,20 +59,38 @@ def written(path, *, clean):
 
 def places(done):
     samples = [(each, it) for each in done.findings if each.cause for it in each.samples]
-    assert {it["replica"] for _, it in samples} == {"broker 2"}
+    assert {it["replica"] for _, it in samples} <= {"broker 2"}
     return sorted((it["topic"], each.cls, it["offset"], each.cause.name) for each, it in samples)
+
+
+def undecided(done):
+    return [{it for it, _ in each.partitions} for each in done.reasons if each.code == "transaction-index-undecided"]
 
 
 def test_each_disagreement_is_found_on_its_replica_and_again_in_the_folder(tmp_path):
     logs = written(tmp_path / "logs", clean=True)
     assert main.main(["audit", str(logs), "--stopped", "--runs", str(tmp_path / "runs")]) == 1
     again = onceproof.verify(next((tmp_path / "runs").glob("audit-*")))
-    assert places(again) == WRONG
+    assert (places(again), undecided(again)) == (WRONG, [STRAY])
     assert again.checks[0].compared["transaction indexes"] == 2 * (len(INDEXES) - 1)
 
 
-def test_the_end_of_an_index_is_undecided_unless_its_broker_has_shut_down(tmp_path):
-    done = onceproof.audit(written(tmp_path, clean=False), stopped=True)
+def test_the_end_of_the_index_of_a_running_broker_is_undecided(tmp_path):
+    done = onceproof.audit(written(tmp_path, clean=False))
     assert places(done) == [each for each in WRONG if each[0] != "last-missing"]
-    [reason] = (each for each in done.reasons if each.code == "transaction-index-undecided")
-    assert reason.partitions == (("last-missing", 0),)
+    assert undecided(done) == [{"last-missing"}, STRAY]
+
+
+def test_the_index_of_the_active_segment_of_a_crashed_broker_is_undecided(tmp_path):
+    done = onceproof.audit(written(tmp_path, clean=False), stopped=True)
+    assert (places(done), undecided(done)) == ([], [{each[0] for each in WRONG}])
+
+
+def test_a_marker_that_the_cleaner_has_emptied_ends_no_transaction(tmp_path):
+    log = Log().abort(1, a="1").commit(1, b="2").abort(1, c="3")
+    [folder] = cleaned_logs.write(tmp_path, {"t": [[log[0], replace(log[1], records=()), *log[2:]]]})
+    (folder / ".kafka_cleanshutdown").touch()
+    (folder / "t-0" / f"{0:020}.index").touch()
+    (folder / "t-0" / f"{0:020}.txnindex").write_bytes(struct.pack(">hqqqq", 0, 1, 4, 5, 6))
+    done = onceproof.audit(tmp_path, stopped=True)
+    assert (places(done), undecided(done), done.compared["transaction indexes"]) == ([], [], 1)

@@ -40,6 +40,7 @@ def _ranges(copies: LogCopies, entries: DataFrame, held: _Held) -> Iterator[Inde
                 continue
             cleaned, final = noted.cleaned is not None, copies.stopped and noted.clean_shutdown
             end = log.last + 1 if log.damaged is None else log.damaged
+            written = 0 if copies.stopped else last_entries.get((place, broker), -1) + 1
             yield IndexedRange(
                 topic=place[0],
                 partition=place[1],
@@ -47,5 +48,5 @@ def _ranges(copies: LogCopies, entries: DataFrame, held: _Held) -> Iterator[Inde
                 start=max(noted.indexed_from, noted.start, 0 if cleaned else log.whole_from),
                 end=end,
                 settled_start=noted.base if cleaned and not final else 0,
-                settled_end=end if final else max(noted.base, last_entries.get((place, broker), -1) + 1),
+                settled_end=end if final else max(noted.base, written),
             )

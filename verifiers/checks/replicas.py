@@ -16,7 +16,6 @@ Each replica's `.txnindex` must list exactly the transactions that its markers a
 """
 
 from collections.abc import Mapping
-from dataclasses import replace
 
 from pyspark.sql import functions as F
 
@@ -42,7 +41,8 @@ def _judge(tables: Tables) -> Judged:
     judged = _of_batches(tables)
     if tables.snapshot.indexed is not None:
         compared = {**judged.compared, "transaction indexes": len(tables.snapshot.indexed)}
-        judged = replace(judged, compared=compared, findings=[*judged.findings, *indexed_aborts.findings(tables)])
+        findings, reasons = indexed_aborts.judge(tables)
+        judged = Judged(compared=compared, findings=[*judged.findings, *findings], reasons=[*judged.reasons, *reasons])
     if tables.snapshot.compacted is None:
         return judged
     findings, reasons, keys = served_records.judge(tables)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from onceproof.harness.record.results import Finding
+from onceproof.harness.record.results import Finding, Reason
 from onceproof.harness.record.tables import AT_REST, BATCHES, TRANSACTION_INDEX
 from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.evidence.tables import Tables
@@ -16,14 +16,14 @@ from onceproof.verifiers.spark.frames import among
 _FILE = "tables/transaction_index.parquet"
 
 
-def findings(tables: Tables) -> list[Finding]:
+def judge(tables: Tables) -> tuple[list[Finding], list[Reason]]:
     """Return where they disagree; nothing if the run could not read the brokers' files."""
     ranges = tables.snapshot.indexed or ()
     compacted = {each.name for each in tables.snapshot.compacted or ()}
     if not compacted and ranges:  # speed: what follows finds nothing in the other replicas
         ranges = _differing(tables, ranges)
     if not ranges:
-        return []
+        return [], []
     batches = tables.parquet("tables/batches.parquet", BATCHES.spark)
     if compacted:  # `batches` has these as they were written
         at_rest = tables.parquet("tables/at_rest.parquet", AT_REST.spark)
@@ -31,7 +31,7 @@ def findings(tables: Tables) -> list[Finding]:
             at_rest, allowMissingColumns=True
         )
     entries = tables.parquet(_FILE, TRANSACTION_INDEX.spark)
-    return indexes.judge(batches, entries, ranges, samples_max=tables.samples_max)[0]
+    return indexes.judge(batches, entries, ranges, samples_max=tables.samples_max)
 
 
 def _differing(tables: Tables, ranges: Sequence[IndexedRange]) -> list[IndexedRange]:

@@ -14,7 +14,6 @@ from dataclasses import astuple
 from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
-from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import Cause, Finding, Reason
 from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.markers.findings import first_of, unknown
@@ -42,6 +41,12 @@ _WRONG = {
         "has an entry whose last stable offset is too high, so the broker stops its search before the transaction",
     ),
 }
+_UNDECIDED = {
+    "undecided": "a .txnindex and its markers disagree ({places}), but the broker may have been writing, or will "
+    "rebuild it; --stopped with a copy after a clean shutdown decides that",
+    "stray": "a .txnindex has entries that end at no abort marker of their producer ({places}). Depending on where it "
+    "begins to fetch, a consumer then skips committed records; have the broker rebuild the index",
+}
 
 
 def judge(
@@ -64,11 +69,11 @@ def judge(
     for row in sorted(rows(first), key=lambda each: each["nth"]):
         found.setdefault(row["wrong"], []).append(row)
     findings = [_finding(each, found[each]) for each in _WRONG if each in found]
-    return findings, [_reason(found["undecided"])] if "undecided" in found else []
+    return findings, [_reason(says, found[each]) for each, says in _UNDECIDED.items() if each in found]
 
 
 def _differences(batches: DataFrame, entries: DataFrame, ranges: Sequence[IndexedRange]) -> DataFrame:
-    """Return the batches with records on which marker and index disagree, and what is `wrong`."""
+    """Return the batches with records on which marker and index disagree, the stray entries, and what is `wrong`."""
     bounds = F.broadcast(small(batches.sparkSession, list(map(astuple, ranges)), _RANGE))
     log = batches.where("IF(control IS NULL, transactional, control IN ('commit', 'abort'))").select(
         *_PRODUCER, "first", "last", "records", "control"
@@ -84,6 +89,9 @@ def _differences(batches: DataFrame, entries: DataFrame, ranges: Sequence[Indexe
         f"coalesce(min(listed_from) {later} <= last, false) AS listed",
         f"coalesce(min(found_from) {later} <= last, false) AS found",
     )
+    ends = log.where("control = 'abort'").selectExpr(*_PRODUCER, "first AS marker")
+    stray = entries.join(ends, [*_PRODUCER, "marker"], "left_anti").join(bounds, REPLICA)
+    stray = stray.where("marker >= greatest(start, settled_start) AND marker < least(end, settled_end)")
     wrong = """CASE
         WHEN first < settled_start OR marker >= settled_end THEN 'undecided'
         WHEN outcome = 'commit' THEN 'surplus' WHEN listed THEN 'shadowed' ELSE 'missing' END"""
@@ -92,6 +100,7 @@ def _differences(batches: DataFrame, entries: DataFrame, ranges: Sequence[Indexe
         .join(bounds, REPLICA)
         .where("last >= start AND marker < end")
         .withColumn("wrong", F.expr(wrong))
+        .unionByName(stray.selectExpr(*_PRODUCER, "marker AS first", "'stray' AS wrong"), allowMissingColumns=True)
     )
 
 
@@ -112,10 +121,7 @@ def _finding(wrong: str, found: Sequence[Row]) -> Finding:
     return Finding(cls=cls, count=one["count"], says=says, samples=samples, cause=Cause(name=cause, says=why))
 
 
-def _reason(found: Sequence[Row]) -> Reason:
+def _reason(says: str, found: Sequence[Row]) -> Reason:
     places = [f"{row['topic']}/{row['partition']} offset {row['first']} on {row['broker']}" for row in found]
-    says = (
-        f"a .txnindex and its markers disagree on {counted(found[0]['count'], 'record')} ({first_of(places)}), but "
-        "the broker may have been writing; --stopped with a copy after a clean shutdown decides that"
-    )
+    says = says.format(places=first_of(places))
     return unknown(says, "transaction-index-undecided", ((row["topic"], row["partition"]) for row in found))
