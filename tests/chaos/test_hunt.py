@@ -3,6 +3,7 @@
 import pytest
 
 from onceproof.harness.model import scenario
+from onceproof.suite import lookup
 from onceproof.suite.hunt import known, search, triage, write_up
 from onceproof.suite.hunt.evidence import RunEvidence
 from onceproof.suite.runner import Runner
@@ -51,3 +52,18 @@ def test_a_bug_that_is_not_known_is_shrunk_and_tried_on_the_previous_release(tmp
     assert [each.name for each in smallest.faults] == ["hold-request"]
     assert smallest.expect.client_error.code == "OUT_OF_ORDER_SEQUENCE_NUMBER"
     assert "4.3.1 and 4.2.1: an old bug" in write_up.write(hunt, tmp_path).read_text()
+
+
+def test_a_bug_that_the_previous_release_lacks_is_a_regression(tmp_path, monkeypatch):
+    """Kafka 3.7.0 began to verify offsets, and so brought KAFKA-16386 to them."""
+    monkeypatch.setattr(known, "KNOWN", [each for each in known.KNOWN if each.name != "KAFKA-16386"])
+    hunt = search.new_hunt("3.7.0", None, seed=1)
+    work = {"name": "copy", "client": "java==3.7.0", "workers": 1, "observer": False}
+    planned = lookup.on_release(drawn([late("brokers", "AddPartitionsToTxn", "answer-lost")], **work), hunt.kafka)
+    with Runner(folder=tmp_path) as runner:
+        search.add(hunt, RunEvidence(runner.run(planned, 1).run.folder), [])
+        triage.triage(runner, hunt, minutes=5, say=print)
+    [result] = hunt.of_kind("new")
+    assert result.triage.age == "regression", result
+    assert "3.7.0, and not 3.6.2: a regression" in write_up.write(hunt, tmp_path).read_text()
+    assert "TxnOffsetCommitResponse" in (tmp_path / "ticket-1.md").read_text()

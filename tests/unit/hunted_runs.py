@@ -49,7 +49,10 @@ def files(folder):
     pq.write_table(pq.read_table(path, columns=BATCH, filters=OF_ONE_REPLICA), plain, compression="none")
     yield path, plain.getvalue()
     for path in folder.glob("cluster/[bc]*.log"):
-        errors = "".join(ERROR.findall(path.read_text()) + COORDINATED.findall(path.read_text()))
+        errors = "".join(
+            [each for each in ERROR.findall(path.read_text()) if "fetchData=" not in each]
+            + COORDINATED.findall(path.read_text())
+        )
         errors = LATER_FRAMES.sub(r"\1", errors)
         yield path, re.sub(r"/\S+/data/", "data/", errors).encode()
 

@@ -129,7 +129,7 @@ def test_each_bug_that_we_found_has_a_ticket_with_a_scenario_that_loads(hunted_r
     text = (hunted_runs / KafkaTicket(1, run, known.sightings(run)[bug.name]).write(hunted_runs)).read_text()
     for part in (f"Kafka {run.plan.scenario.cluster.version}", bug.diagnosis.expected, bug.diagnosis.source):
         assert part in text
-    assert "begins transaction" in text
+    assert "begins transaction" in text or "throws" in text
     assert scenario.load(hunted_runs / "ticket-1.toml").faults == run.plan.scenario.faults
 
 

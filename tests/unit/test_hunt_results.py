@@ -48,6 +48,16 @@ SHOWN = {
     "fence-race": {"the commit during a fence": "known bug"},  # although a power failure has hit that run too
     "stale-commit": {"the stale commit": "known bug"},
     "shadowed-abort": {"the shadowed abort": "known bug"},
+    "shutdown": {"the shadowed abort": "known bug", "the request during a shutdown": "known bug"},
+    "reported-late": {
+        "a late marker ends the next transaction": "documented limit",
+        **dict.fromkeys(("KAFKA-17754", "the stale sequence", "librdkafka#4849"), "known bug"),
+    },
+    "ended-after-death": {
+        "a late marker ends the next transaction": "documented limit",
+        "a late write joins the next transaction": "documented limit",
+        **dict.fromkeys(("KAFKA-17754", "the stale sequence", "librdkafka#4849"), "known bug"),
+    },
     # Of Kafka 4.0.0 with seed 77, as onceproof 0.3.0 has recorded them.
     "follower-watermark": {"KAFKA-20634": "known bug"},
     "overflow-retried": dict.fromkeys(("KAFKA-19367", "the stale sequence", "librdkafka#4849"), "known bug"),
@@ -175,8 +185,9 @@ def test_a_power_failure_explains_what_relied_on_its_partitions_and_no_failure_o
         "offset": earlier.sources[0][1],
     }
     run.results = replace(run.results, reasons=[Reason(kind="harness-error", code="check-failed", says="no Spark")])
-    found = planted(run, "duplicate", sample)
-    assert "duplicate" not in found and found["harness-error: check-failed"] == "undecided"
+    found = planted(run, "torn-transaction", sample)
+    assert "torn-transaction" not in found and found["harness-error: check-failed"] == "undecided"
+    assert planted(run, "duplicate", sample)["duplicate"] == "new"  # nothing has read that input after the failure
 
 
 def test_a_known_bug_is_new_where_it_is_fixed(runs):

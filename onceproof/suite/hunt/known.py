@@ -11,6 +11,7 @@ from onceproof.suite.hunt import consequences, symptoms
 from onceproof.suite.hunt.evidence import LateRequest, RunEvidence
 from onceproof.suite.hunt.recogniser import Known
 from onceproof.suite.hunt.recognisers import (
+    controllers,
     coordinators,
     last_epochs,
     late_requests,
@@ -23,7 +24,17 @@ from onceproof.suite.hunt.recognisers import (
 from onceproof.suite.hunt.state import Kind
 from onceproof.suite.hunt.symptom import Symptom
 
-_MODULES = (late_requests, verification, coordinators, stale_coordinator, last_epochs, producers, replicas, power_loss)
+_MODULES = (
+    late_requests,
+    verification,
+    coordinators,
+    stale_coordinator,
+    last_epochs,
+    producers,
+    replicas,
+    controllers,
+    power_loss,
+)
 KNOWN: tuple[Known, ...] = tuple(each for module in _MODULES for each in module.KNOWN)
 
 

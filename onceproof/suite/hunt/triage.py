@@ -19,7 +19,7 @@ from onceproof.suite.replay import Replayer, Trials
 from onceproof.suite.runner import Runner
 from onceproof.suite.shrink import Bounds, shrink
 
-_SHRINKING = 0.75  # the share of a result's time; the rest is for the previous release
+_SHRINKING = 0.6  # the share of a result's time; the rest is for the previous release
 Say = Callable[[str], None]
 
 
@@ -57,10 +57,12 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
     ended = f", when the search ended after {done.cut_short}" if done.cut_short else ""
     found.shrinking = f"{result.faults} of {counted(len(planned.faults), 'fault')} left{ended}; {done.smallest.says}"
     found.scenario = file.name
-    if before := _on_previous(done.smallest.scenario, hunt):
-        _, found.previous = runner.refusals([done.smallest.scenario, before])
+    # A search that was cut short may have seen its smallest plan fail only once.
+    surest = min(done.smallest, done.original, key=lambda each: each.passes_needed)
+    if before := _on_previous(surest.scenario, hunt):
+        _, found.previous = runner.refusals([surest.scenario, before])
         if not found.previous:
-            compare(found, Trials(scenario=before, cls=result.signature), done.smallest, player(), end)
+            compare(found, Trials(scenario=before, cls=result.signature), surest, player(), end)
     else:
         found.previous = "its plan upgrades from that release"
     return found

@@ -1,5 +1,6 @@
 """Requests that take effect after their transaction. They reach that in which they arrive, and a write its own."""
 
+from collections.abc import Collection
 from functools import partial
 
 from onceproof.harness.artifacts import versions
@@ -10,6 +11,7 @@ from onceproof.suite.hunt.recogniser import OF_TRANSACTIONS, WRONG_STATE, Known,
 from onceproof.suite.hunt.symptom import Symptom
 
 _BETWEEN_S = 0.25  # a transaction stays open in a partition until its marker comes, after its worker has ended it
+_REPORTED_S = 0.1  # on a busy machine, the history has a delivery so much later than its effect
 _VERSION_2 = (FixedSpec(transaction_version=(2,)),)
 _VERIFIED_SINCE = {"Produce": (3, 6, 0), "TxnOffsetCommit": (3, 7, 0)}  # KIP-890
 
@@ -29,15 +31,35 @@ def _is_hit(run: RunEvidence, transaction: Transaction, request: LateRequest) ->
     if request.api == "EndTxn" and transaction.begin < request.sent:  # a retry has ended that one
         return False
     own = run.producers_of(transaction.source, transaction)
-    begin, end = transaction.begin - _BETWEEN_S, transaction.end + _BETWEEN_S
+    begin, end = transaction.begin - _BETWEEN_S, max(transaction.end + _BETWEEN_S, _completed(run, transaction, own))
     during = begin < request.arrived < end or (request.api in _VERIFIED_SINCE and begin < request.sent < end)
     return during and not own.isdisjoint(request.producers)
+
+
+def _completed(run: RunEvidence, transaction: Transaction, producers: Collection[int]) -> float:
+    """Return when a coordinator completed a transaction that was still open at its worker's end of it, or that end."""
+    own = [each for each in run.states if each.producer in producers]
+    if not any(each.is_open for each in [each for each in own if each.at <= transaction.end][-1:]):
+        return transaction.end
+    return next((each.at for each in own if each.at > transaction.end and not each.is_open), transaction.end)
 
 
 def _ends_next(run: RunEvidence, symptom: Symptom, *, api: str) -> Shown:
     """Return the requests of this API that ended a later transaction than their own."""
     fits = symptom.cls in OF_TRANSACTIONS or (api == "EndTxn" and symptom.met(WRONG_STATE))
-    return fits and [each for each in _accepted_late(run, symptom, api) if not each.state.startswith("Complete")]
+    late = _accepted_late(run, symptom, api) if fits else []
+    return [each for each in late if not each.state.startswith("Complete") or _ended_unasked(run, symptom, each)]
+
+
+def _ended_unasked(run: RunEvidence, symptom: Symptom, request: LateRequest) -> bool:
+    """Return whether a transaction was decided just before an EndTxn was reported, and its worker had not asked."""
+    own = [it for it in run.states if it.producer in request.producers and 0 < request.arrived - it.at < _REPORTED_S]
+    if request.api != "EndTxn" or not own or own[-1].is_open:
+        return False
+    recent = [each.at for each in own if each.name.startswith("Prepare")]
+    return any(
+        request.sent < each.begin < at < (each.asked or each.end) for each in symptom.transactions for at in recent
+    )
 
 
 def _marker_despite_epoch(run: RunEvidence, symptom: Symptom) -> Shown:
