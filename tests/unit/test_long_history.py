@@ -6,7 +6,7 @@ import pytest
 
 from onceproof.bench import made_run
 from onceproof.harness.base.errors import BadInput, DeadlineError
-from onceproof.harness.record import history, long_history
+from onceproof.harness.record import history, long_history, worker_transactions
 from onceproof.harness.record.events import Assigned, Began, Event, OfTransaction, Outcome, ProcessEvent
 from onceproof.harness.record.results import Finding
 from onceproof.report import curves, selection, timeline
@@ -65,7 +65,7 @@ def test_a_run_finds_the_events_that_it_has_left_to_the_file(path, monkeypatch):
 def test_a_report_draws_what_matters_and_counts_all(path, monkeypatch):
     events = long_history.read(path)
     every, totals = timeline.transactions(events), curves.Totals(events)
-    monkeypatch.setattr(timeline, "_RECENT", 1)
+    monkeypatch.setattr(worker_transactions, "_RECENT", 1)
     monkeypatch.setattr(selection, "TRANSACTIONS_MAX", 3)
     finding = Finding(cls="lost", count=1, says="", samples=[{"worker": 1, "incarnation": 1, "transaction": 5}])
     fault = timeline.FaultSpan(id="0-kill", begin=3.0, end=3.1, note="")

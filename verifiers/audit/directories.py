@@ -35,7 +35,7 @@ class Found:
     noted: Mapping[tuple[Place, str], Checkpoints]
     size: int
     made_again: Sequence[str]
-    index_entries: pa.Table | None
+    index_entries: pa.Table | None = None
 
 
 def read(paths: Sequence[Path], topics: Sequence[str]) -> Found:

@@ -163,7 +163,8 @@ def _known_bug(run: Run, evidence: Evidence) -> tuple[str, list[BugSpec]]:
     scenario = run.plan.scenario
     if scenario.bug and run.results.result == "proved":
         return scenario.bug.issue, [scenario.bug]
-    if scenario.app is None and any(each.traits.delays_requests for each in run.plan.faults):
+    of_replica = any("replica" in each for finding in run.results.findings for each in finding.samples)
+    if scenario.app is None and (of_replica or any(each.traits.delays_requests for each in run.plan.faults)):
         with suppress(BadInput):
             kind = "finding" if run.results.findings else "stall"
             results = known.sightings(RunEvidence(run.folder)).values()

@@ -7,10 +7,10 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import get_args
 
 from onceproof.suite.hunt.evidence import RunEvidence
+from onceproof.suite.hunt.recogniser import SERVER_ERROR
 from onceproof.suite.hunt.symptom import Symptom, SymptomKind
 
 _CLOCKS_S = 0.3
-_SERVER_ERROR = r"UNKNOWN(_SERVER_ERROR)?\b|unexpected error when processing|Unknown broker error"
 
 
 def is_answer(cause: Symptom, effect: Symptom) -> bool:
@@ -20,7 +20,7 @@ def is_answer(cause: Symptom, effect: Symptom) -> bool:
         not effect.transactions or effect.first_at < cause.last_at + _CLOCKS_S
     )
     retried = cause.client == effect.client and any("TIMED_OUT" in each.code for each in effect.errors[-1:])
-    return cause.thrown is not None and own and during and (retried or effect.met(_SERVER_ERROR))
+    return cause.thrown is not None and own and during and (retried or effect.met(SERVER_ERROR))
 
 
 def holds_up(run: RunEvidence, cause: Symptom, effect: Symptom) -> bool:

@@ -18,6 +18,7 @@ from onceproof.suite.hunt.symptom import Symptom
 
 Shown = bool | list[LateRequest]  # whether the mechanism is there, or the requests that show it
 NEAR_S = 1.0
+SERVER_ERROR = r"UNKNOWN(_SERVER_ERROR)?\b|unexpected error when processing|Unknown broker error"
 WRONG_STATE = "INVALID_TXN_STATE|in an invalid state"
 # The classes that follow when records end up in another transaction, or with another outcome.
 OF_TRANSACTIONS = (

@@ -4,7 +4,7 @@ from functools import partial
 
 from onceproof.harness.model.bug import FixedSpec
 from onceproof.suite.hunt.evidence import FENCING_EPOCH, RunEvidence
-from onceproof.suite.hunt.recogniser import Known, Shown
+from onceproof.suite.hunt.recogniser import SERVER_ERROR, Known, Shown
 from onceproof.suite.hunt.symptom import Symptom
 
 _OVERFLOWS = (
@@ -14,13 +14,15 @@ _OVERFLOWS = (
 
 
 def _open_at(run: RunEvidence, symptom: Symptom, *, epoch: int) -> Shown:
-    """Return whether it is an overflow or a stall of a producer whose last state is Ongoing at this epoch."""
-    if symptom.kind != "stall" and not any(symptom.threw(*each) for each in _OVERFLOWS):
+    """Return whether it is an overflow, a failed request or a stall of a producer that is open at this epoch."""
+    follows = symptom.kind == "stall" or symptom.met(SERVER_ERROR)
+    if not follows and not any(symptom.threw(*each) for each in _OVERFLOWS):
         return False
     last = {each.transactional_id: each for each in run.states if each.at < symptom.last_at}.values()
     stuck = [each.producer for each in last if (each.name, each.epoch) == ("Ongoing", epoch)]
-    if symptom.kind == "stall":
-        return symptom.concerns(stuck) and any(error.matches(*each) for error in run.errors for each in _OVERFLOWS)
+    if follows:  # no transaction may be open at the fencing epoch, and at another one it takes an overflow
+        wrong = epoch == FENCING_EPOCH or any(error.matches(*each) for error in run.errors for each in _OVERFLOWS)
+        return wrong and symptom.concerns(stuck)
     if symptom.producers:
         return symptom.concerns(stuck)
     # The task for time-outs names no id, and may be that of a former coordinator with an earlier state.
