@@ -11,6 +11,7 @@ from typing import Any
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
+from onceproof.harness.cluster.described import OPEN_STATES
 from onceproof.harness.record.events import HistoryBegins
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.snapshot import COORDINATORS, FILE
@@ -34,7 +35,7 @@ class State:
     @property
     def is_open(self) -> bool:
         """Whether a transaction has begun, and is not complete."""
-        return self.name == "Ongoing" or self.name.startswith("Prepare")
+        return self.name in OPEN_STATES
 
 
 class LogTimes:

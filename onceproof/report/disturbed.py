@@ -9,7 +9,6 @@ from onceproof.harness.record.history import Events
 from onceproof.harness.record.refusals import error_name
 from onceproof.report import timeline
 
-_APIS = {key: str(name) for name, key in apis.ALL_KEYS.items()}
 _LATE = ("hold", "withhold", "delay", "late")
 # What the request proxy does, by its action.
 _FATES = {
@@ -68,7 +67,7 @@ def requests(events: Events) -> Iterator[DisturbedRequest]:
         sender, _, receiver = each.link.partition("->")
         yield DisturbedRequest(
             fault=each.fault,
-            api=_APIS.get(each.key, f"the request with API key {each.key}"),
+            api=apis.ALL_NAMES.get(each.key, f"the request with API key {each.key}"),
             sender=timeline.worker_of(each.link) or sender,
             receiver=receiver,
             producers=each.producers,

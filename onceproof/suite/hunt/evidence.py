@@ -37,7 +37,6 @@ from onceproof.suite.hunt.node_errors import NodeError
 
 FENCING_EPOCH = 32_767
 _HOW: dict[str, str] = {action: how for how, action in ACTIONS.items()}
-_APIS = {key: str(name) for name, key in apis.ALL_KEYS.items()}
 _ENDS = ("PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort")
 _COORDINATED = re.compile(r"\[TransactionCoordinator id=\d+\] .*?[Tt]ransactionalId:? ([\w.-]+)")
 _OWN_EFFECT_S = 0.005  # the proxy may report a delivery after the coordinator has recorded its effect
@@ -151,7 +150,11 @@ class RunEvidence:
         """The one in force: the lower of the client's and the brokers'."""
         return int(self.described.get("transaction.version", 0))
 
-    def has_completed(self, producers: Collection[int], since: float, until: float = inf) -> bool:
+    def last_states(self, before: float = inf) -> list[State]:
+        """Return the last state of each transactional id before a time."""
+        return list({each.transactional_id: each for each in self.states if each.at < before}.values())
+
+    def has_completed(self, producers: Collection[int], since: float, until: float) -> bool:
         """Return whether a coordinator has completed a commit of one of these producers between two times."""
         commits = (each for each in self.states if each.name == "CompleteCommit")
         return any(each.producer in producers and since < each.at < until for each in commits)
@@ -178,7 +181,7 @@ class RunEvidence:
                 LateRequest(
                     fault=specs[each.fault],
                     path="clients" if sender.startswith("lane") else f"{receiver[:-1]}s",
-                    api=_APIS.get(each.key, str(each.key)),
+                    api=apis.ALL_NAMES.get(each.key, str(each.key)),
                     how=_HOW[each.action],
                     sender=timeline.worker_of(each.link) or sender,
                     receiver=receiver,

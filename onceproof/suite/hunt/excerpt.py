@@ -78,11 +78,7 @@ def steps(run: RunEvidence, sighting: Sighting) -> list[Step]:
     words = {each.id: fault_words.of(each.spec) for each in run.plan.faults if not each.traits.delays_requests}
     for fault in (each for each in run.faults if each.id in words):
         found += [
-            Step(
-                fault.begin,
-                f"fault {fault.id} begins: {words[fault.id]}"
-                + f", on {fault.note}" * (fault.note not in words[fault.id]),
-            ),
+            Step(fault.begin, f"fault {fault.id} begins: {words[fault.id]}" + f" ({fault.note})" * bool(fault.note)),
             Step(fault.end, f"fault {fault.id} ends"),
         ]
     return sorted(found, key=lambda each: each.at)

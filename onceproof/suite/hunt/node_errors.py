@@ -17,11 +17,11 @@ _TRANSACTIONAL_ID = re.compile(r"[Tt]ransactional ?[Ii]d[=: ]+'?([\w.-]+)")
 _TASK = re.compile(r"in scheduled task '([^']+)'")
 _REQUEST = re.compile(r"RequestHeader\(apiKey=(\w+), apiVersion=\d+, clientId=([^,]*),")
 # After these, a broker leaves a partition alone until it is restarted, or the partition gets a new leader epoch.
-_ABANDONED = {
-    "the cleaner": re.compile("as uncleanable"),
-    "a fetcher": re.compile("Unexpected error occurred (while processing data|during truncation) for"),
-    "a coordinator": re.compile("Failed to load metadata from|Error loading (offsets|transactions) from"),
-}
+_ABANDONED = re.compile(
+    "as uncleanable"
+    "|Unexpected error occurred (while processing data|during truncation) for"
+    "|Failed to load metadata from|Error loading (offsets|transactions) from"
+)
 # Error codes of the protocol are exceptions too, and faults of links and nodes lead to those of sockets and threads.
 _EXPECTED_PACKAGES = ("org.apache.kafka.common.errors", "java.net", "java.nio.channels", "java.util.concurrent")
 _EXPECTED = ("IOException", "EOFException", "InterruptedException")
@@ -63,9 +63,9 @@ class NodeError:
         return next(iter(_TASK.findall(self.message)), "")
 
     @property
-    def abandoned_by(self) -> str:
-        """Which part of the broker has given up its partition; empty if none has."""
-        return next((who for who, words in _ABANDONED.items() if words.search(self.message)), "")
+    def abandons_partition(self) -> bool:
+        """Whether the cleaner, a fetcher or a coordinator has given up its partition."""
+        return bool(_ABANDONED.search(self.message))
 
     @property
     def unreadable(self) -> bool:

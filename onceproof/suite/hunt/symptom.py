@@ -32,7 +32,6 @@ class Symptom:
     - `first_at`, `last_at`: when it began and was last seen, in seconds since the run's start; infinite if not known.
     - `samples`: the records of a finding.
     - `cause`: the name of the cause that the verdict gives it.
-    - `of_harness`: whether onceproof itself has failed.
     - `errors`: what a client has met, up to the error with which it gave up.
     - `thrown`: what a node has logged.
     - `expect`: the keys of `[expect]` for its scenario.
@@ -51,7 +50,6 @@ class Symptom:
     last_at: float = inf
     samples: Sequence[Mapping[str, Any]] = ()
     cause: str = ""
-    of_harness: bool = False
     errors: Sequence[ClientFailed | Died] = ()
     thrown: NodeError | None = None
     expect: Mapping[str, Any] = field(default_factory=dict)

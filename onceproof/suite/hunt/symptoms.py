@@ -77,7 +77,7 @@ def _exceptions(run: RunEvidence) -> Iterator[Symptom]:
     """Yield what the nodes have logged and Kafka does not expect. What a node repeats is one symptom."""
     alike: dict[tuple[object, ...], list[NodeError]] = {}
     for each in run.errors:
-        if each.at >= 0 and (each.abandoned_by or each.unreadable or not each.expected):
+        if each.at >= 0 and (each.abandons_partition or each.unreadable or not each.expected):
             alike.setdefault((_signature(each), each.node, each.client, each.producers, each.partitions), []).append(
                 each
             )
@@ -101,7 +101,7 @@ def _exceptions(run: RunEvidence) -> Iterator[Symptom]:
 def _signature(error: NodeError) -> tuple[str, str]:
     if error.unreadable:
         return "unreadable-request", f"{error.node[:-1]} {error.exception}"
-    code = "abandoned-partition" if error.abandoned_by else "request-failed" if error.api else "node-exception"
+    code = "abandoned-partition" if error.abandons_partition else "request-failed" if error.api else "node-exception"
     return code, f"{error.exception} {error.method}"
 
 
@@ -129,7 +129,6 @@ def _of_reason(run: RunEvidence, reason: Reason) -> Symptom:
         signature=": ".join(filter(None, (reason.kind, reason.code))),
         says=reason.line,
         partitions=reason.partitions,
-        of_harness=reason.kind == "harness-error",
         first_at=-inf if reason.first_at is None else reason.first_at - run.start,
         last_at=inf if reason.last_at is None else reason.last_at - run.start,
     )
@@ -144,9 +143,8 @@ def _stalls(run: RunEvidence) -> Iterator[Symptom]:
     for reason in (*recorded_failures.reasons(run.events, Stalled), *filter(_is_stall, run.results.reasons)):
         stall = replace(_of_reason(run, replace(reason, kind="stalled")), kind="stall", expect={"verdict": "stalled"})
         for place in tuple(reason.partitions) or (None,):
-            places, producers = _awaited(run, place)
-            if reason.code in _OF_NODES:
-                places, producers = places[: place is not None], set()
+            of_nodes = reason.code in _OF_NODES
+            places, producers = ([place] if place else [], set()) if of_nodes else _awaited(run, place)
             yield replace(stall, says=reason.says, partitions=places, producers=producers)
 
 
@@ -159,7 +157,7 @@ def _awaited(run: RunEvidence, place: Place | None) -> tuple[list[Place], set[in
     of_group = [each.place for each in run.snapshot.of_internal(OFFSETS)] if run.snapshot else []
     still_open = (run.snapshot.open_transactions or ()) if run.snapshot else ()
     if place is None:
-        last = {each.transactional_id: each for each in run.states}.values()
+        last = run.last_states()
         return of_group, {each.producer for each in last if each.is_open} | {each.producer_id for each in still_open}
     places, producers = [place], set()
     if place in run.pipeline.partitions(*run.pipeline.read_topics):

@@ -34,8 +34,7 @@ def _unreadable_markers(run: RunEvidence, symptom: Symptom) -> Shown:
     ]
     if symptom.kind != "stall" or not failed:
         return symptom.thrown in failed
-    last = {each.transactional_id: each for each in run.states}.values()
-    return symptom.concerns([each.producer for each in last if each.name.startswith("Prepare")])
+    return symptom.concerns([each.producer for each in run.last_states() if each.name.startswith("Prepare")])
 
 
 def _group_log_unloadable(_: RunEvidence, symptom: Symptom) -> Shown:

@@ -18,7 +18,7 @@ def _open_at(run: RunEvidence, symptom: Symptom, *, epoch: int) -> Shown:
     follows = symptom.kind == "stall" or symptom.met(SERVER_ERROR)
     if not follows and not any(symptom.threw(*each) for each in _OVERFLOWS):
         return False
-    last = {each.transactional_id: each for each in run.states if each.at < symptom.last_at}.values()
+    last = run.last_states(before=symptom.last_at)
     stuck = [each.producer for each in last if (each.name, each.epoch) == ("Ongoing", epoch)]
     if follows:  # no transaction may be open at the fencing epoch, and at another one it takes an overflow
         wrong = epoch == FENCING_EPOCH or any(error.matches(*each) for error in run.errors for each in _OVERFLOWS)
