@@ -37,6 +37,8 @@ export TMPDIR=$work UV_CACHE_DIR=${UV_CACHE_DIR:-$home/uv}
 if .venv/bin/uv --version >/dev/null 2>&1; then
   uv=.venv/bin/uv
 elif "$any" -m venv "$work/pip" >/dev/null 2>&1; then
+  [ -z "${UV_DEFAULT_INDEX:-}" ] || export PIP_INDEX_URL=${PIP_INDEX_URL:-$UV_DEFAULT_INDEX}
+  [ -z "${SSL_CERT_FILE:-}" ] || export PIP_CERT=${PIP_CERT:-$SSL_CERT_FILE}
   "$work/pip/bin/python" -m pip --disable-pip-version-check --no-cache-dir --quiet install --require-hashes --no-deps \
     -r "$ci/uv.lock"
   uv=$work/pip/bin/uv

@@ -74,7 +74,12 @@ def program(tool: Tool) -> Path:
     """Return a tool's program in the cache, downloaded if it is missing. Raises HarnessError when that fails."""
     name = _folder_name(tool)
     prefix = tool_cache.folder(name)
-    return tool_cache.kept(name, tool.program, lambda content, scratch: install(tool, content, prefix, scratch))
+    found = tool_cache.kept(name, tool.program, lambda content, scratch: install(tool, content, prefix, scratch))
+    try:
+        conda_format.relocate(prefix, prefix)
+    except (OSError, ValueError) as error:
+        raise HarnessError(f"{tool.title}: cannot be adapted to {prefix}: {in_a_line(error)}") from None
+    return found
 
 
 def install(tool: Tool, folder: Path, prefix: Path, scratch: Path) -> None:
@@ -119,7 +124,8 @@ def solve(tool: Tool, for_platform: str, scratch: Path) -> list[Package]:
     try:
         records = asyncio.run(asyncio.wait_for(solving, _SOLVE_DEADLINE_S))
     except Exception as error:  # its errors have no common class
-        raise Unavailable(f"{tool.title} for {for_platform} from conda-forge: {in_a_line(error)}") from None
+        said = transfer.without_credentials(in_a_line(error))
+        raise Unavailable(f"{tool.title} for {for_platform} from conda-forge: {said}") from None
     return [
         Package(path=f"{each.subdir}/{each.file_name}", sha256=(each.sha256 or b"").hex(), bytes=each.size or 0)
         for each in sorted(records, key=lambda each: each.file_name)
@@ -143,6 +149,7 @@ def _pinned(tool: Tool) -> list[Package]:
 def _folder_name(tool: Tool) -> str:
     """Return a name that changes with the pins, so that a newer onceproof fetches its own."""
     content = " ".join([tool.spec, _platform(), *(package["sha256"] for package in _pinned(tool))])
+    content += " movable" * (tool is POSTGRESQL)  # what 0.3.0 unpacked finds its time zones only in that place
     return f"{tool.name}-{hashlib.sha256(content.encode()).hexdigest()[:8]}"
 
 

@@ -1,7 +1,7 @@
 """Unpacks a conda package into a folder, without running any script of the package.
 
 Files of a package may contain the path of the folder in which it was built. `info/paths.json` lists them, and that path
-is replaced with the one at which the folder will be.
+is replaced with the one at which the folder will be. The originals are kept, so that the folder can be moved.
 
 `ci/bootstrap.py` runs this module before there is an environment: it needs only the standard library of Python 3.8.
 """
@@ -12,12 +12,14 @@ import json
 import os
 import re
 import tarfile
+import tempfile
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
 from typing import IO, Any
 
 _PATHS = "info/paths.json"
+_ORIGINALS, _NOTE = ".originals", ".prefix.json"
 
 
 def unpack(package: Path, folder: Path, prefix: Path, unzstd: Callable[[IO[bytes]], IO[bytes]]) -> None:
@@ -35,15 +37,46 @@ def unpack(package: Path, folder: Path, prefix: Path, unzstd: Callable[[IO[bytes
     else:
         with tarfile.open(package, mode="r|bz2") as tar:
             listed += _extract(tar, folder)
-    for entry in listed:
-        path = folder / entry["_path"]
-        if "prefix_placeholder" in entry and not path.is_symlink():
-            old, new = entry["prefix_placeholder"].encode(), os.fsencode(prefix)
-            content, mode = path.read_bytes(), path.stat().st_mode
-            content = _padded(content, old, new) if entry.get("file_mode") == "binary" else content.replace(old, new)
-            path.unlink()  # it may be read-only
-            path.write_bytes(content)
-            path.chmod(mode)
+    placed = [each for each in listed if "prefix_placeholder" in each and not (folder / each["_path"]).is_symlink()]
+    for entry in placed:
+        original = folder / _ORIGINALS / entry["_path"]
+        original.parent.mkdir(parents=True, exist_ok=True)
+        (folder / entry["_path"]).replace(original)
+        _place(folder, entry, prefix)
+    if placed:
+        _note(folder, prefix, [*_noted(folder).get("files", ()), *placed])
+
+
+def relocate(folder: Path, prefix: Path) -> None:
+    """Adapt the files of a folder for use at `prefix`, unless they are. Raises OSError, and as `unpack` does."""
+    noted = _noted(folder)
+    if noted and noted["prefix"] != str(prefix):
+        for entry in noted["files"]:
+            _place(folder, entry, prefix)
+        _note(folder, prefix, noted["files"])
+
+
+def _place(folder: Path, entry: dict[str, Any], prefix: Path) -> None:
+    original = folder / _ORIGINALS / entry["_path"]
+    content, old, new = original.read_bytes(), entry["prefix_placeholder"].encode(), os.fsencode(prefix)
+    content = _padded(content, old, new) if entry.get("file_mode") == "binary" else content.replace(old, new)
+    _replace(folder / entry["_path"], content, original.stat().st_mode)
+
+
+def _noted(folder: Path) -> dict[str, Any]:
+    return dict(json.loads((folder / _NOTE).read_bytes())) if (folder / _NOTE).exists() else {}
+
+
+def _note(folder: Path, prefix: Path, files: list[dict[str, Any]]) -> None:
+    _replace(folder / _NOTE, json.dumps({"prefix": str(prefix), "files": files}).encode(), 0o644)
+
+
+def _replace(path: Path, content: bytes, mode: int) -> None:
+    """Replace a file in one step: it may be running, and another process may be doing the same."""
+    with tempfile.NamedTemporaryFile(dir=path.parent, delete=False) as file:
+        file.write(content)
+    Path(file.name).chmod(mode)
+    Path(file.name).replace(path)
 
 
 def _extract(tar: tarfile.TarFile, folder: Path) -> list[dict[str, Any]]:

@@ -3,7 +3,8 @@
     interpreter(["quixstreams==3.28.1"])    → ~/.cache/onceproof/environments/quixstreams-<hash>/bin/python
 
 The environment has the Python of onceproof, and none of its packages. uv resolves the requirements once, with the
-package index that it is configured for; later runs use what it installed then.
+package index that it is configured for; later runs use what it installed then, also on a machine to which the cache
+was copied.
 """
 
 import hashlib
@@ -12,13 +13,14 @@ import logging
 import shutil
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Sequence
 from pathlib import Path
 
 from filelock import FileLock, Timeout
 from packaging.requirements import Requirement
 
-from onceproof.harness.artifacts import uv
+from onceproof.harness.artifacts import transfer, uv
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 
@@ -52,18 +54,28 @@ def version(python: Path, package: str) -> str | None:
 
 
 def _install(requirements: Sequence[str], target: Path) -> None:
-    """Make the environment in its final place, since its scripts contain its path."""
+    """Make the environment, with the packages of one that another Python of this minor version has made, if any."""
+    content = "\n".join((str(sysconfig.get_config_var("SOABI")), *sorted(requirements)))
+    notes = (each for each in target.parent.glob(f"*/{_COMPLETE}") if each.read_text(encoding="utf-8") == content)
+    alike = min((each.parent for each in notes), key=lambda each: each != target, default=None)
     logging.getLogger(__name__).info("installing %s", ", ".join(requirements))
-    shutil.rmtree(target, ignore_errors=True)
     try:
-        _uv("venv", "--no-project", "--python", sys.executable, str(target))
-        # PySpark is published as a source distribution only, whose build compiles nothing.
-        wheels = ("--only-binary", ":all:", "--no-binary", "pyspark")
-        _uv("pip", "install", "--python", str(target / "bin" / "python"), *wheels, "--", *requirements)
+        if alike != target:
+            shutil.rmtree(target, ignore_errors=True)
+            if alike:
+                shutil.copytree(alike, target, symlinks=True, ignore=shutil.ignore_patterns(_COMPLETE))
+        for link in filter(Path.is_symlink, target.glob("bin/python*")):
+            link.unlink()
+        _uv("venv", "--no-project", "--relocatable", "--allow-existing", "--python", sys.executable, str(target))
+        if not alike:
+            # PySpark is published as a source distribution only, whose build compiles nothing.
+            wheels = ("--only-binary", ":all:", "--no-binary", "pyspark")
+            _uv("pip", "install", "--python", str(target / "bin" / "python"), *wheels, "--", *requirements)
     except BaseException:
-        shutil.rmtree(target, ignore_errors=True)
+        if alike != target:
+            shutil.rmtree(target, ignore_errors=True)
         raise
-    (target / _COMPLETE).touch()
+    (target / _COMPLETE).write_text(content, encoding="utf-8")
 
 
 def _uv(*arguments: str) -> None:
@@ -82,7 +94,7 @@ def _uv(*arguments: str) -> None:
         raise HarnessError(f"{_KEY}: uv did not end within {_DEADLINE_S} s") from None
     if done.returncode == 0:
         return
-    said = " ".join(done.stderr.split())
+    said = transfer.without_credentials(" ".join(done.stderr.split()))
     if "No solution found" in said and "network was disabled" not in said:
         allowed = "releases that fit together and have wheels for this Python and this machine"
         raise BadInput(f"{_KEY}: {said[max(0, said.find('Because')) :][:_SAID_MAX].rstrip('.')}; allowed: {allowed}")

@@ -3,9 +3,9 @@
     kafka("4.3.1")         → ~/.cache/onceproof/jars/kafka-4.3.1         (brokers, tools, the Java client)
     compiled("source", …)  → ~/.cache/onceproof/jars/source-<hash>.jar   (from Java sources, by Eclipse's compiler)
 
-Apache Ivy, which PySpark contains, resolves the dependencies, so that Maven is not needed. Its settings name Maven
-Central only, so that other repositories that are configured on the machine are not used. The jars are compared with the
-hashes of known releases (`pins`) before they are used.
+Apache Ivy, which PySpark contains, resolves the dependencies, so that Maven is not needed. Its settings name only
+Maven Central or its mirror (`maven_repository`), so that other repositories that are configured on the machine are not
+used. The jars are compared with the hashes of known releases (`pins`) before they are used.
 """
 
 import hashlib
@@ -22,14 +22,23 @@ from xml.sax.saxutils import quoteattr
 
 from filelock import FileLock
 
-from onceproof.harness.artifacts import jar_cache, java, java_network, java_options, local_builds, pins, versions
+from onceproof.harness.artifacts import (
+    jar_cache,
+    java,
+    java_network,
+    java_options,
+    local_builds,
+    maven_repository,
+    pins,
+    versions,
+)
 from onceproof.harness.base import work
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.paths import home, jars_dir, made
 
 # Two processes may fetch different sets that have a jar in common.
 _SETTINGS = """<ivysettings><settings defaultResolver="central"/><caches lockStrategy="artifact-lock-nio"/>
-<resolvers><ibiblio name="central" m2compatible="true" usepoms="true"/></resolvers></ivysettings>
+<resolvers><ibiblio name="central" m2compatible="true" usepoms="true" root={root}/></resolvers></ivysettings>
 """
 _FETCH_DEADLINE_S = 600
 _COMPILE_DEADLINE_S = 120
@@ -38,7 +47,6 @@ _NO_ANSWER = re.compile(
     r"Host \S+ not found\.|Server access error .*|SERVER ERROR: .*|Your proxy requires authentication"
 )
 _UNTRUSTED = re.compile(r"PKIX path|trustAnchors")
-_CENTRAL = "repo1.maven.org"
 _REASON_MAX, _SAID_MAX = 200, 800
 _ECJ = "3.37.0"
 _COMPILE = ("-source", "17", "-target", "17", "-proc:none", "-nowarn")
@@ -169,7 +177,7 @@ def _fetch(name: str, coordinates: Sequence[str], *, whole: bool = True, deadlin
         return target
     with FileLock(made(jars_dir()) / f".{name}.lock", timeout=_FETCH_DEADLINE_S):
         if not fetched(name):
-            _log.info("downloading the jars %s from Maven Central", name)
+            _log.info("downloading the jars %s from %s", name, maven_repository.title())
             _retrieve(name, coordinates, target, whole=whole, deadline_s=deadline_s)
     return target
 
@@ -253,12 +261,23 @@ def _resolve(
         f'<dependencies defaultconfmapping="default->{"default" if whole else "master"}">{dependencies}</dependencies>'
         f"</ivy-module>"
     )
-    (work / "settings.xml").write_text(_SETTINGS)
     (work / "ivy.xml").write_text(module)
     arguments: list[str | Path] = ["-settings", work / "settings.xml", "-ivy", work / "ivy.xml"]
     arguments += ["-cache", jars_dir() / ".ivy", "-types", "jar", "bundle"]
     arguments += ["-retrieve", work / "libs" / f"[artifact]-[revision]{classifier}.[ext]"]
-    options = [f"-Divy.default.ivy.user.dir={work}", *java_network.proxy_options(_CENTRAL)]
+    with maven_repository.opened() as repository:
+        (work / "settings.xml").write_text(_SETTINGS.format(root=quoteattr(repository.root)))
+        done = _run_ivy(name, work, arguments, deadline_s)
+    if repository.failures:  # Ivy may have succeeded without a checksum that it could not get
+        raise HarnessError(f"{name}: {maven_repository.title()} did not deliver {repository.failures[0]}")
+    if done.returncode != 0:
+        raise _failure(name, done.stdout + done.stderr)
+
+
+def _run_ivy(
+    name: str, work: Path, arguments: Sequence[str | Path], deadline_s: float
+) -> subprocess.CompletedProcess[str]:
+    options = [f"-Divy.default.ivy.user.dir={work}", *java_network.proxy_options(maven_repository.CENTRAL_HOST)]
     # A Java of the machine may have been given certificates that the system lacks, so its own are tried first.
     done = None
     if not java.program().is_relative_to(home().resolve()):
@@ -266,8 +285,7 @@ def _resolve(
     if done is None or (done.returncode != 0 and _UNTRUSTED.search(done.stdout + done.stderr)):
         options += java_network.trust_options(work)
         done = _java(f"{name}: Ivy", deadline_s, _ivy(), *arguments, options=options)
-    if done.returncode != 0:
-        raise _failure(name, done.stdout + done.stderr)
+    return done
 
 
 def _dependency(group: str, name: str, version: str, classifier: str = "", *, whole: bool) -> str:
@@ -283,9 +301,10 @@ def _failure(name: str, said: str) -> BadInput | HarnessError:
     Ivy says of each module that it is not found, also if the server could not be asked.
     """
     if reason := _NO_ANSWER.search(said):
-        return HarnessError(f"{name}: Maven Central did not answer: {' '.join(reason[0].split())[:_REASON_MAX]}")
+        why = " ".join(reason[0].split())[:_REASON_MAX]
+        return HarnessError(f"{name}: Maven Central did not answer: {why} ({maven_repository.VARIABLE} names a mirror)")
     if absent := _ABSENT.search(said):
-        return BadInput(f"{name}: Maven Central does not have {absent[1]}")
+        return BadInput(f"{name}: {maven_repository.title()} does not have {absent[1]}")
     return HarnessError(f"{name}: Ivy could not download the jars: {' '.join(said.split())[-_SAID_MAX:]}")
 
 

@@ -30,9 +30,12 @@ def trust_options(folder: Path) -> list[str]:
 
 
 def proxy_options(host: str) -> list[str]:
-    """Return the options for reaching a host through HTTPS_PROXY; none without it, or if NO_PROXY names the host."""
+    """Return the options for reaching a host through HTTPS_PROXY; none if NO_PROXY names the host.
+
+    There are none for a proxy with a password either, which `maven_repository` uses in Java's place.
+    """
     proxy = urllib.request.getproxies().get("https")
-    if not proxy or urllib.request.proxy_bypass(host):
+    if not proxy or "@" in proxy or urllib.request.proxy_bypass(host):
         return []
     try:
         address = urllib.parse.urlsplit(proxy if "://" in proxy else f"http://{proxy}")

@@ -5,14 +5,30 @@ import re
 import shutil
 from pathlib import Path
 
-from onceproof.harness.artifacts import conda_forge
+from onceproof.harness.artifacts import conda_forge, conda_format, tool_cache
 
+PUBLIC = Path("/var/cache/onceproof-postgresql")
 _DEBIAN = Path("/usr/lib/postgresql")
 
 
 def programs() -> Path:
     """Return a folder with `postgres` and `initdb`. Raises HarnessError when they are missing and not downloaded."""
     return of_machine() or conda_forge.program(conda_forge.POSTGRESQL).parent
+
+
+def public_copy() -> Path:
+    """Return such a folder that every user can read, as they cannot read root's cache. Raises HarnessError."""
+    tool = conda_forge.POSTGRESQL
+    original = conda_forge.program(tool).parents[1]
+
+    def fill(content: Path, _scratch: Path) -> None:
+        shutil.copytree(original, content, symlinks=True, dirs_exist_ok=True)
+        conda_format.relocate(content, PUBLIC / original.name)
+        for each in (PUBLIC, content, *content.rglob("*")):
+            if not each.is_symlink():
+                each.chmod(0o755 if each.stat().st_mode & 0o100 else 0o644)
+
+    return tool_cache.kept(original.name, tool.program, fill, PUBLIC).parent
 
 
 def of_machine() -> Path | None:

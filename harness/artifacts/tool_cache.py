@@ -23,13 +23,14 @@ def folder(name: str) -> Path:
     return paths.home() / "tools" / name
 
 
-def kept(name: str, program: str, fill: Callable[[Path, Path], None]) -> Path:
+def kept(name: str, program: str, fill: Callable[[Path, Path], None], parent: Path | None = None) -> Path:
     """Return the path of a tool's `program`, which is given relative to its folder; make the folder if it lacks it.
 
     `fill(content, scratch)` gets two empty folders: the first becomes the tool's, and the second is thrown away.
+    With `parent`, the tool is kept there, and not in the cache.
     Raises HarnessError when the cache cannot be written, or another process takes too long for the same tool.
     """
-    target = folder(name)
+    target = parent / name if parent else folder(name)
     if (target / program).exists():
         return target / program
     hidden = paths.made(target.parent) / f".{name}"

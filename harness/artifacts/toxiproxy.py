@@ -14,7 +14,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from onceproof.harness.artifacts import conda_forge, pins, tool_cache
+from onceproof.harness.artifacts import conda_forge, pins, tool_cache, transfer
 from onceproof.harness.base.errors import HarnessError
 
 VERSION = "2.12.0"
@@ -45,22 +45,14 @@ def _build(content: Path, scratch: Path) -> None:
         conda_forge.install(conda_forge.GO, scratch / "conda", scratch / "conda", scratch)
         go = str(scratch / "conda" / conda_forge.GO.program)
     logging.getLogger(__name__).info("building Toxiproxy %s from its Go module", VERSION)
-    # Go compares the modules that this one needs with its checksum database.
     found = json.loads(_output([go, "mod", "download", "-json", MODULE], environment, scratch, _BUILD_DEADLINE_S))
     if found["Sum"] != pins.kept()["modules"][MODULE]:
         raise HarnessError(f"Toxiproxy: {MODULE} has the wrong sum, so it is not used")
     flags = f"-s -w -X {_PACKAGE}.Version={VERSION}"
-    command = [
-        go,
-        "install",
-        "-trimpath",
-        "-gcflags=all=-dwarf=false",
-        "-ldflags",
-        flags,
-        f"{_PACKAGE}/cmd/server@v{VERSION}",
-    ]
-    _output(command, environment, scratch, _BUILD_DEADLINE_S)
-    (scratch / "bin" / "server").rename(content / _PROGRAM)
+    # Inside the module, Go compares the modules that it needs with its go.sum, and asks no checksum database.
+    options = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-ldflags", flags]
+    command = [go, "build", *options, "-o", str(content / _PROGRAM), "./cmd/server"]
+    _output(command, environment, Path(found["Dir"]), _BUILD_DEADLINE_S)
 
 
 def _environment(scratch: Path) -> dict[str, str]:
@@ -76,7 +68,7 @@ def _environment(scratch: Path) -> dict[str, str]:
         "GOPATH": str(scratch / "path"),
         "GOMODCACHE": str(scratch / "modules"),
         "GOCACHE": str(scratch / "cache"),
-        "GOBIN": str(scratch / "bin"),
+        "GOSUMDB": "off",
         "GOTMPDIR": str(scratch),
         "GOFLAGS": "-modcacherw",
         "GOTOOLCHAIN": "local",
@@ -97,13 +89,13 @@ def _go_of_machine(environment: dict[str, str], scratch: Path) -> str | None:
     return go if found and (int(found[1]), int(found[2])) >= _GO_OLDEST else None
 
 
-def _output(command: list[str], environment: dict[str, str], scratch: Path, deadline_s: float) -> str:
+def _output(command: list[str], environment: dict[str, str], place: Path, deadline_s: float) -> str:
     what = f"Toxiproxy: `go {command[1]}`"
     try:
         done = subprocess.run(
             command,
             env=environment,
-            cwd=scratch,
+            cwd=place,
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -117,5 +109,6 @@ def _output(command: list[str], environment: dict[str, str], scratch: Path, dead
         raise HarnessError(f"{what} cannot be started: {error.strerror}") from None
     if done.returncode != 0:
         in_json = re.search(r'"Error": "(.*)"', done.stdout)
-        raise HarnessError(f"{what} failed: {' '.join((in_json[1] if in_json else done.stderr).split())[-_SAID_MAX:]}")
+        said = transfer.without_credentials(" ".join((in_json[1] if in_json else done.stderr).split()))
+        raise HarnessError(f"{what} failed: {said[-_SAID_MAX:]} (GOPROXY names a mirror)")
     return done.stdout

@@ -1,25 +1,34 @@
-"""Downloads a file over HTTPS with the machine's certificates and proxy, and compares it with its SHA-256.
+"""Downloads a file with the machine's certificates, proxy and credentials, and compares it with its SHA-256.
+
+Credentials stand in the URL, or for its host in the netrc file, which uv, pip and Go read too. No message has a URL.
 
 `ci/bootstrap.py` runs this module before there is an environment: it needs only the standard library of Python 3.8.
 """
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import http.client
+import netrc
 import os
+import re
 import ssl
 import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
+from urllib.parse import unquote_to_bytes, urlsplit
 
+FAILURES = (OSError, ValueError, http.client.HTTPException)
 # Debian, Red Hat and SUSE. A Python that is not the distribution's own does not look there.
 _BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem")
 _SILENCE_S, _DEADLINE_S = 60, 1500
 _ATTEMPTS = 3
 _CHUNK_BYTES = 1 << 20
+_OF_SERVER = "give its user and password in the mirror's URL or in ~/.netrc"
+_HINTS = {401: _OF_SERVER, 403: _OF_SERVER, 407: "give the proxy's user and password in its URL"}
 
 
 class TransferError(Exception):
@@ -36,24 +45,89 @@ def tls_context() -> ssl.SSLContext:
     return context
 
 
-def download(url: str, target: Path, sha256: str | None, advance: Callable[[int], None] = lambda _: None) -> None:
+class Origin(urllib.request.BaseHandler):
+    """The server of a URL. It gets the URL's credentials, and a server to which it redirects does not."""
+
+    def __init__(self, url: str) -> None:
+        """Raise ValueError for a URL that cannot be parsed."""
+        parts = urlsplit(url)
+        credentials, _, host = parts.netloc.rpartition("@")
+        self.url = parts._replace(netloc=host).geturl()
+        self._origin = (parts.scheme, parts.hostname, parts.port)
+        user, _, password = credentials.partition(":")
+        self._credentials = unquote_to_bytes(f"{user}:{password}") if credentials else _of_netrc(parts.hostname or "")
+        self._opener = urllib.request.build_opener(self, urllib.request.HTTPSHandler(context=tls_context()))
+
+    def request(self, url: str, method: str = "GET") -> http.client.HTTPResponse:
+        """Return the response to a request, whose body is still to be read. Raises one of FAILURES."""
+        request = urllib.request.Request(url, headers={"User-Agent": "onceproof"}, method=method)
+        response: http.client.HTTPResponse = self._opener.open(request, timeout=_SILENCE_S)
+        return response
+
+    def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
+        """Add the credentials without waiting for a 401, since a repository may hide its files behind a 404."""
+        parts = urlsplit(request.full_url)
+        request.remove_header("Proxy-authorization")  # a redirect copies it, also to a host of NO_PROXY
+        if self._credentials and (parts.scheme, parts.hostname, parts.port) == self._origin:
+            request.add_unredirected_header("Authorization", f"Basic {base64.b64encode(self._credentials).decode()}")
+        return request
+
+    https_request = http_request
+
+
+def _of_netrc(host: str) -> bytes:
+    try:
+        entry = netrc.netrc(os.environ.get("NETRC") or str(Path.home() / ".netrc")).hosts.get(host)
+    except (OSError, RuntimeError, ValueError, netrc.NetrcParseError):  # its errors quote the file
+        return b""
+    return f"{entry[0]}:{entry[2] or ''}".encode() if entry else b""
+
+
+def reason(error: BaseException) -> str:
+    """Return why a request has failed, and what to set against it."""
+    cause = error.reason if type(error) is urllib.error.URLError else error
+    if isinstance(cause, ssl.SSLCertVerificationError):
+        return f"its certificate is refused: {cause.verify_message}; SSL_CERT_FILE names the certificates to trust"
+    if isinstance(cause, (ValueError, http.client.InvalidURL, str)):
+        return "the address is not valid, or that of the proxy"
+    return "; ".join(filter(None, (str(cause), _HINTS.get(_status(error)))))
+
+
+def is_final(error: BaseException) -> bool:
+    """Return whether a request would fail in the same way again."""
+    return isinstance(error, ValueError) or 0 < _status(error) < 500
+
+
+def _status(error: BaseException) -> int:
+    """Return the HTTP status of a failure, or 0. urllib tells that of a proxy only in words."""
+    of_proxy = re.search(r"Tunnel connection failed: (\d+)", str(error))
+    return error.code if isinstance(error, urllib.error.HTTPError) else int(of_proxy[1]) if of_proxy else 0
+
+
+def without_credentials(text: str) -> str:
+    """Return what another program has said, with `***` for the user and the password of each URL."""
+    return re.sub(r"://(?:[^/\s]*|[^/\s:]*:(?!\d+/)\S*?)@", "://***@", text)
+
+
+def download(
+    url: str, target: Path, sha256: str | None, advance: Callable[[int], None] = lambda _: None, linked_from: str = ""
+) -> None:
     """Write a file, and call `advance` with each number of bytes that arrive. Raises TransferError.
 
-    Without `sha256`, the content is not compared. Messages name the file and not the address, which may have a token.
+    Without `sha256`, the content is not compared. On the server of `linked_from`, the credentials of that URL are used.
     """
     deadline = time.monotonic() + _DEADLINE_S
     for attempt in range(1, _ATTEMPTS + 1):
         try:
-            found = _copy(url, target, advance, deadline)
+            origin = Origin(url)
+            with (Origin(linked_from) if linked_from else origin).request(origin.url) as response:
+                found = _copy(response, target, advance, deadline)
             break
-        except (OSError, ValueError, http.client.HTTPException) as error:
-            final = isinstance(error, ValueError)
+        except FAILURES as error:
             if isinstance(error, urllib.error.HTTPError):
-                final = error.code < 500
                 error.close()
-            if final or attempt == _ATTEMPTS:
-                why = "the address is not valid" if type(error) in (ValueError, http.client.InvalidURL) else error
-                raise TransferError(f"{target.name} was not downloaded: {why}") from None
+            if is_final(error) or attempt == _ATTEMPTS:
+                raise TransferError(f"{target.name} was not downloaded: {reason(error)}") from None
             if target.exists():
                 advance(-target.stat().st_size)
                 target.unlink()
@@ -61,11 +135,9 @@ def download(url: str, target: Path, sha256: str | None, advance: Callable[[int]
         raise TransferError(f"{target.name} has the wrong SHA-256, so it is not used")
 
 
-def _copy(url: str, target: Path, advance: Callable[[int], None], deadline: float) -> str:
+def _copy(response: http.client.HTTPResponse, target: Path, advance: Callable[[int], None], deadline: float) -> str:
     digest = hashlib.sha256()
-    request = urllib.request.Request(url, headers={"User-Agent": "onceproof"})
-    context = tls_context() if url.startswith("https:") else None
-    with urllib.request.urlopen(request, timeout=_SILENCE_S, context=context) as response, target.open("wb") as file:
+    with target.open("wb") as file:
         while chunk := response.read1(_CHUNK_BYTES):
             file.write(chunk)
             digest.update(chunk)

@@ -126,6 +126,13 @@ def parser() -> argparse.ArgumentParser:
         "--images", nargs="?", const=DEFAULT_KAFKA, metavar="VERSION", help="only build the images of a Kafka release"
     )
     only.add_argument("--servers", action="store_true", help="only fetch the S3 server and the Iceberg catalog")
+    only.add_argument(
+        "--for-offline",
+        nargs="*",
+        type=Path,
+        metavar="SCENARIO",
+        help="fill the cache for a machine without a network: the runtime local, and what these scenarios need",
+    )
     only.add_argument("--completion", choices=completion.SHELLS, help="only print a script that completes commands")
     setup.set_defaults(command=partial(_setup, parser))
     doctor = subcommands.add_parser("doctor", help="say what is missing and how to get it")
@@ -151,6 +158,12 @@ def _setup(parser: argparse.ArgumentParser, options: argparse.Namespace) -> int:
         return completion.run(parser, argparse.Namespace(shell=options.completion))
     if options.servers:
         return commands.servers(options)
+    if options.for_offline is not None:
+        from onceproof.cli import setup_offline
+
+        if options.dry_run or options.no_install or options.runtime == "docker":
+            raise BadInput("--for-offline: not with --dry-run, --no-install or --runtime docker; it fetches for local")
+        return setup_offline.fill(options.for_offline)
     if options.images is None:
         return commands.setup(options)
     if options.dry_run or options.no_install:

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import psutil
 
+from onceproof.harness.artifacts import postgresql
 from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
@@ -28,7 +29,7 @@ _ENGINE_DEADLINE_S = 60
 _OWN_IMAGES = "onceproof/*"
 _OWN_FILES = (
     *("builds", "clients", "environments", "formatted", "jars", "matplotlib", "tools", "uv"),
-    *("clusters", "failed", "spark", "starting.lock", "verdicts"),
+    *("clusters", "failed", "servers", "spark", "starting.lock", "verdicts"),
     *("engine.log", "installed", "setup-images", "setup-jars", "setup-no-archive"),
 )
 
@@ -93,6 +94,9 @@ def steps(installed: Installed, own_images: str = _OWN_IMAGES) -> Iterator[Step]
         yield from _packages(installed.packages)
         for file in installed.files:
             yield Step(what=str(file), remove=partial(file.unlink, missing_ok=True))
+    copies = (postgresql.PUBLIC / each.name for each in paths.home().glob("tools/postgresql-*"))
+    if not os.geteuid() and any(map(Path.is_dir, copies)):
+        yield Step(what=str(postgresql.PUBLIC), remove=partial(shutil.rmtree, postgresql.PUBLIC))
     yield from _home()
 
 

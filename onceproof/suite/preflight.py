@@ -81,6 +81,15 @@ def check(scenario: Scenario, where: str, master: str = "local[*]") -> None:
         _clients,
         partial(_reached, master),
     )
+    _take(steps, scenario, where)
+
+
+def download(scenario: Scenario, where: str) -> None:
+    """Fetch the jars and wheels of a scenario that is to run elsewhere. Raises as `check` does."""
+    _take((_releases, _stores, _program), scenario, where)
+
+
+def _take(steps: Sequence[Callable[[Scenario], str]], scenario: Scenario, where: str) -> None:
     for step in steps:
         try:
             problem = step(scenario)

@@ -64,8 +64,19 @@ def test_packages_are_unpacked_for_their_final_place(mirror: Path) -> None:
     assert program.read_bytes() == b"ELF\0" + f"{prefix}/share".encode().ljust(len(_PLACEHOLDER) + 6, b"\0") + b"\0end"
     assert os.access(program, os.X_OK)
     assert (prefix / "etc" / "a.conf").read_text() == f"dir={prefix}\n"
-    assert sorted(each.name for each in prefix.rglob("*")) == ["a.conf", "bin", "etc", "initdb", "postgres"]
+    assert sorted(each.name for each in prefix.glob("[!.]*/*")) == ["a.conf", "initdb", "postgres"]
     assert kept() == [prefix.name]
+
+
+def test_a_cache_is_moved_and_a_program_copied_without_a_download(mirror, tmp_path, monkeypatch):
+    conda_forge.program(_TOOL)
+    mirror.rename(tmp_path / "gone")
+    monkeypatch.setenv("ONCEPROOF_HOME", str(paths.home().rename(tmp_path / "a longer home")))
+    monkeypatch.setattr(postgresql, "PUBLIC", tmp_path / "public")
+    for prefix in (conda_forge.program(_TOOL).parents[1], postgresql.public_copy().parent):
+        assert f"\0{prefix}/share\0".encode() in (prefix / "bin/postgres").read_bytes()
+        assert (prefix / "etc/a.conf").read_text() == f"dir={prefix}\n"
+    assert prefix.parent == tmp_path / "public" and (prefix / "bin/postgres").stat().st_mode & 0o777 == 0o755
 
 
 def test_a_package_with_a_wrong_hash_is_refused_and_nothing_is_kept(mirror: Path) -> None:
@@ -119,8 +130,8 @@ def test_postgresql_is_downloaded_only_if_the_machine_has_none(
 def go(version: str, module_sum: str) -> str:
     return f"""case "$1" in
         version) echo go version go{version} linux/amd64 ;;
-        mod) echo '{{"Sum": "{module_sum}"}}' ;;
-        install) mkdir "$GOBIN" "$GOCACHE" && echo "CGO_ENABLED=$CGO_ENABLED" >"$GOBIN/server" ;;
+        mod) echo '{{"Sum": "{module_sum}", "Dir": "/"}}' ;;
+        build) until [ "$1" = -o ]; do shift; done; mkdir "$GOCACHE" && echo "CGO_ENABLED=$CGO_ENABLED" >"$2" ;;
     esac"""
 
 

@@ -81,7 +81,7 @@ hint: Packages were unavailable because the network was disabled.
 def test_a_server_that_does_not_answer_is_no_bad_input(said: str, reason: str) -> None:
     error = jars._failure("kafka-3.8.1", said)
     assert isinstance(error, HarnessError)
-    assert str(error) == f"kafka-3.8.1: Maven Central did not answer: {reason}"
+    assert str(error) == f"kafka-3.8.1: Maven Central did not answer: {reason} (ONCEPROOF_MAVEN_CENTRAL names a mirror)"
 
 
 def test_a_release_that_maven_central_does_not_have_is_bad_input() -> None:

@@ -14,14 +14,9 @@ from onceproof.harness.artifacts import clients, images, jars, pins, toxiproxy
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
+from tests.mirror import publish
 
 _ROOT = Path(__file__).parents[2]
-_SETTINGS = """<ivysettings><settings defaultResolver="central"/>
-<resolvers><ibiblio name="central" m2compatible="true" usepoms="true" root="{root}"/></resolvers></ivysettings>
-"""
-_POM = """<project><modelVersion>4.0.0</modelVersion><groupId>{0}</groupId><artifactId>{1}</artifactId>
-<version>{2}</version></project>
-"""
 _ECJ = f"{jars.COMPILER}.jar"
 
 
@@ -30,16 +25,9 @@ def central(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A repository in a folder, which Ivy uses in place of Maven Central, and an empty cache."""
     repository = tmp_path / "central"
     repository.mkdir()
-    monkeypatch.setattr(jars, "_SETTINGS", _SETTINGS.format(root=repository.as_uri() + "/"))
+    monkeypatch.setenv("ONCEPROOF_MAVEN_CENTRAL", repository.as_uri())
     monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path / "home"))
     return repository
-
-
-def publish(central: Path, group: str, artifact: str, version: str, content: bytes = b"a jar") -> None:
-    folder = central.joinpath(*group.split("."), artifact, version)
-    folder.mkdir(parents=True)
-    (folder / f"{artifact}-{version}.jar").write_bytes(content)
-    (folder / f"{artifact}-{version}.pom").write_text(_POM.format(group, artifact, version))
 
 
 def keep(monkeypatch: pytest.MonkeyPatch, **parts: Any) -> None:

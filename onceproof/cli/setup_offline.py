@@ -1,0 +1,28 @@
+"""Fill the cache for a machine without a network (`onceproof setup --for-offline`)."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from onceproof.cli import commands, setup
+from onceproof.harness.artifacts import conda_forge
+from onceproof.harness.base import paths
+from onceproof.harness.cluster import server_processes
+from onceproof.harness.model import scenario
+from onceproof.suite import lookup, preflight
+
+
+def fill(scenarios: Sequence[Path]) -> int:
+    """Fetch what the runtime `local` and these scenarios may need, also the programs that this machine has.
+
+    Returns the exit status. Raises BadInput for a scenario that is refused, and HarnessError when a download fails.
+    """
+    loaded = {str(file): scenario.load(file) for path in scenarios for file in lookup.find(path)}
+    if status := setup.setup(dry_run=False, no_install=False, runtime="local"):
+        return status
+    for where, each in loaded.items():
+        preflight.download(lookup.on_release(each, None), where)
+    conda_forge.program(conda_forge.JAVA)
+    conda_forge.program(conda_forge.POSTGRESQL)
+    server_processes.fetch(("s3", "catalog"))
+    commands.say(f"setup: copy {paths.home()} to the other machine, and name the copy in ONCEPROOF_HOME")
+    return commands.AS_EXPECTED
