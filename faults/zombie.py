@@ -40,6 +40,7 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.described import Member
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Undo
+from onceproof.harness.model.databases import OF_THE_RUN, SQLITE
 from onceproof.harness.model.plan import PlannedFault
 from onceproof.harness.model.random_faults import Chance
 from onceproof.harness.model.spec import OPEN_PHASES, FaultSpec, When
@@ -175,6 +176,9 @@ class Zombie:
         period decide whether that is by generation or by epoch. If workers have no transactional id of their own, it is
         fenced past its session, in whichever way. If no group assigns the partitions, only the transaction's time-out
         counts.
+
+        A zombie that has written to SQLite holds its only lock, so no successor could commit. A worker is stopped
+        before it writes. When an application writes is not known, so it gets no zombie.
         """
         if chance.workload.share_stages or (not chance.grouped and not (chance.epochs and chance.expires)):
             return None  # nothing fences it
@@ -191,8 +195,14 @@ class Zombie:
         else:
             ways = [(["session"], "any")]
         past, fenced = chance.dice.choice(ways)
-        when = chance.at(worker, "produced")
-        return {"when": when, "past": past, "fenced": fenced}
+        app, phase = chance.scenario.app, "produced"
+        if chance.scenario.workload.database == SQLITE:
+            if app is not None and app.names(OF_THE_RUN):
+                return None
+            if app is None and chance.workload.outside_kafka:
+                # Only a position in the database fences it. With one in the group, it commits what it has deduplicated.
+                phase, fenced = "begun", None if chance.workload.claim.position == "group" else fenced
+        return {"when": chance.at(worker, phase), "past": past, "fenced": fenced}
 
     def missing(self, fault: PlannedFault[ZombieSpec], events: Events) -> str | None:
         """Return a message unless the worker was given up and then fenced, or not fenced, as claimed."""

@@ -53,3 +53,17 @@ def test_what_is_no_plan_is_refused(tmp_path: Path, text: str) -> None:
     path.write_text(text)
     with pytest.raises(BadInput, match=r"plan\.json"):
         plan.read(path)
+
+
+@pytest.mark.parametrize(
+    ("name", "database", "drawn"),
+    [
+        ("deduplicated", "sqlite", ("begun", None)),
+        ("database", "sqlite", ("begun", "any")),
+        ("database", "postgresql", ("produced", "any")),
+    ],
+)
+def test_no_drawn_zombie_holds_the_lock_of_sqlite(name, database, drawn):
+    tables = {"name": "a", "about": "b", "workload": {"name": name, "database": database}, "random": {"periods": 4}}
+    faults = (each.spec for seed in range(20) for each in plan.make(parse(tables, where="test"), seed).faults)
+    assert {(each.when.phase, each.fenced) for each in faults if each.name == "zombie"} == {drawn}
