@@ -4,11 +4,9 @@ import re
 
 from onceproof.harness.base.text import counted, shown
 from onceproof.report import pages
-from onceproof.report.table import Link, Table
+from onceproof.report.table import Link, Table, markdown_text
 
-# What is markup anywhere, an underscore that is not inside a word, and what is markup at the start of a line.
-_MARKUP = re.compile(r"[\\|*`<\[\]#&~]|(?<![^\W_])_|_(?![^\W_])|^[-+>=]")
-_NUMBERED = re.compile(r"^(\d+)([.)](?: |$))")
+_AT_THE_START = re.compile(r"^(?=[-+>=])|^\d+(?=[.)](?: |$))")  # what is markup only at the start of a line
 
 
 class _Markdown(str):
@@ -36,7 +34,7 @@ def _printed(value: object) -> str:
 
 
 def _escaped(text: str) -> str:
-    return _NUMBERED.sub(r"\1\\\2", _MARKUP.sub(r"\\\g<0>", " ".join(shown(text).split())))
+    return _AT_THE_START.sub(r"\g<0>\\", markdown_text(text))
 
 
 def _command(text: str) -> _Markdown:

@@ -4,6 +4,7 @@ table = Table(("plan", "report"), [("kill", Link("report", "kill-1/report.html")
 table.markdown()        | kill | [report](kill-1/report.html) |
 """
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from html import escape
@@ -14,6 +15,8 @@ from rich.table import Table as TerminalTable
 
 from onceproof.harness.base.text import shown
 from onceproof.report.junit import Case, junit
+
+_MARKUP = re.compile(r"[\\|*`\[\]#~]|(?<![^\W_])_|_(?![^\W_])")  # an underscore inside a word is none
 
 
 @dataclass(frozen=True)
@@ -44,8 +47,8 @@ class Row:
 
 
 def markdown_text(text: str) -> str:
-    """Return a text that neither ends its cell in Markdown nor is read as HTML."""
-    return " ".join(text.split()).replace("&", "&amp;").replace("<", "&lt;").replace("|", "\\|")
+    """Return a text of which nothing is markup inside a line of Markdown: no image, link, code, HTML or cell's end."""
+    return _MARKUP.sub(r"\\\g<0>", " ".join(shown(text).split())).replace("&", "&amp;").replace("<", "&lt;")
 
 
 class Table:

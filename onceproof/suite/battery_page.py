@@ -1,6 +1,5 @@
 """What came of the plans of a battery, and its page."""
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -168,15 +167,9 @@ def _lints(tried: Sequence[PlanResult], found: Sequence[Lint]) -> list[str]:
     unjudged = [each.plan for each in tried if each.lints is None]
     if len(unjudged) == len(tried):
         return ["Not known: no run got far enough for its requests to be judged."]
-    rows = [(each.name, each.kip, markdown_text(each.says) + _waived(each)) for each in found]
-    lines = [Table(("lint", "source", "what can go wrong"), rows).markdown(text=str).rstrip() if rows else "Nothing."]
+    rows = [(each.name, each.kip, each.says + f" (waived: {each.waived})" * bool(each.waived)) for each in found]
+    lines = [Table(("lint", "source", "what can go wrong"), rows).markdown().rstrip() if rows else "Nothing."]
     if unjudged:
         lines = [*(lines if rows else ["Nothing in the runs that were judged."]), ""]
         lines.append(f"The requests of these runs were not judged: {', '.join(unjudged)}.")
     return lines
-
-
-def _waived(lint: Lint) -> str:
-    """Return the user's reason for a waiver in Markdown, in which none of its characters is markup."""
-    reason = re.sub(r"([\\`*_\[\]<>|&])", r"\\\1", " ".join(lint.waived.split()))
-    return f" (waived: {reason})" if lint.waived else ""

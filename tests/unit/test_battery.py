@@ -91,7 +91,7 @@ def test_the_page_of_a_battery_that_did_not_hold() -> None:
 def test_a_waived_lint_holds_and_is_shown():
     done = Battery(name="orders", tried=[tried("no-faults", lints=(replace(ACKS, waived="a | <b>\nc"),))])
     assert done.held
-    assert r"a new leader may lack records (waived: a \| \<b\> c) |" in done.page()
+    assert r"a new leader may lack records (waived: a \| &lt;b> c) |" in done.page()
 
 
 def test_requests_that_were_not_judged_break_not_nothing():

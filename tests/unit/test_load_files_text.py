@@ -296,3 +296,23 @@ def test_a_field_is_found_in_another_case_unless_several_fit(read):
 
 def test_a_column_of_values_beside_one_without_a_name_is_no_title(read):
     assert pairs(read("a.csv", "Value,\na,1\nb,2\n")) == [(None, b"a"), (None, b"b")]
+
+
+@pytest.mark.parametrize(
+    ("content", "says"),
+    [
+        ("# exported\n# by us\n# today\nid,n\n1,2\n", "line 1: '# exported' seems to be a comment"),
+        ("# exported\nid;n\n1;2\n", "line 1: '# exported' seems to be a comment"),
+        ("// Monday, May\nid,n,m\n1,2,3\n", "line 1: '// Monday' seems to be a comment"),
+        ("id,n\n1,2\n# the rest\n3,4\n", "line 3: '# the rest' seems to be a comment"),
+        ("Order,,Price,\nid,name,net,tax\n1,a,2,3\n", "line 1: this row and the next seem to be two header rows"),
+        (",price,price\nid,net,tax\n1,2,3\n", "line 1: this row and the next seem to be two header rows"),
+    ],
+)
+def test_comments_and_a_second_header_are_named(read, content, says):
+    with pytest.raises(BadInput, match=says):
+        read("a.csv", content)
+
+
+def test_a_name_and_a_field_may_begin_like_a_comment(read):
+    assert [each.value for each in read("a.csv", "#,n\n#1,a\n--,b\n")] == [b'{"#":"#1","n":"a"}', b'{"#":"--","n":"b"}']

@@ -1,7 +1,9 @@
 """A table shows its texts as texts in each of its formats."""
 
+import html
 from xml.etree import ElementTree
 
+from markdown_it import MarkdownIt
 from rich.console import Console
 
 from onceproof.report.junit import Case
@@ -21,8 +23,8 @@ def test_markdown():
     assert TABLE.markdown().splitlines() == [
         "| &lt;what> | result |",
         "|---|---|",
-        r"| a \| &lt;b>&amp; [red]c | not &lt;run> |",
-        r"| [a \| &lt;b>&amp; [red]c](run-1/report.html) | **&lt;lost>** |",
+        r"| a \| &lt;b>&amp; \[red\]c | not &lt;run> |",
+        r"| [a \| &lt;b>&amp; \[red\]c](run-1/report.html) | **&lt;lost>** |",
     ]
 
 
@@ -48,3 +50,9 @@ def test_text(capsys):
 def test_junit_has_the_rows_that_are_cases():
     [case] = ElementTree.fromstring(TABLE.junit("suite"))
     assert (case.get("name"), case[0].get("message")) == (HOSTILE, "<lost>")
+
+
+def test_a_cell_is_rendered_as_its_text():
+    text = r"![a](http://127.0.0.1/a.png) `b` <i> *c* __d__ \| &amp; e_f"
+    page = MarkdownIt("commonmark").enable("table").render(Table(("key",), [(text,)]).markdown())
+    assert f"<td>{html.escape(text)}</td>" in page

@@ -14,6 +14,7 @@ from onceproof.workloads.load_files.text_file import ROW_CHARACTERS_MAX, TOO_LON
 
 _DELIMITERS = ",;|"
 _EXCEL_DELIMITER = re.compile(r"sep=([^\"\r\n])[\r\n]*")
+_COMMENTS = ("#", "//", "--")
 _QUOTED = re.compile(r'"[^"]*"')
 
 
@@ -27,15 +28,16 @@ def of_file(path: Path, *, default_delimiter: str) -> Generator[Row, None, None]
         rows = _split(file, default_delimiter)
         where, header = next(rows, ("", []))
         names = [name.strip() for name in header]
+        first = list(itertools.islice(rows, 2))
+        if says := _no_header(names, [cells for _, cells in first]):
+            raise BadInput(f"{where}: {says}; allowed: a file that begins with its header row")
         for name, times in Counter(filter(None, names)).items():
             if times > 1:
                 allowed = "a header row with a different name for each column"
                 raise BadInput(f"{where}: {times} columns are named {fields.shortened(name)!r}; allowed: {allowed}")
-        first = list(itertools.islice(rows, 2))
-        if _is_title(names, [cells for _, cells in first]):
-            says = f"{fields.shortened(names[0])!r} seems to be a title, since the rows below have more fields"
-            raise BadInput(f"{where}: {says}; allowed: a file that begins with its header row")
         for where, cells in itertools.chain(first, rows):
+            if len(cells) != len(names) and cells[0].lstrip().startswith(_COMMENTS):
+                raise BadInput(f"{where}: {_comment(cells[0])}; allowed: a header row and records, without comments")
             if len(cells) != len(names):
                 raise BadInput(
                     f"{where}: {len(cells)} fields, but the header row ({fields.shortened(', '.join(names))}) has "
@@ -43,6 +45,28 @@ def of_file(path: Path, *, default_delimiter: str) -> Generator[Row, None, None]
                 )
             # A delimiter at the end of each line makes a column with neither name nor content.
             yield Row(where, tuple((name, cell) for name, cell in zip(names, cells, strict=True) if name or cell))
+
+
+def _comment(text: str) -> str:
+    return f"{fields.shortened(text)!r} seems to be a comment"
+
+
+def _no_header(names: list[str], below: list[list[str]]) -> str:
+    """Return what the first row is if it cannot name the columns of the rows below; otherwise an empty string."""
+    if not below:
+        return ""
+    second, named = [each.strip() for each in below[0]], list(filter(None, names))
+    # A header may begin with # too. A comment of one field hides the delimiter, so the rows below have one as well.
+    alone = len(names) == 1 and (second[0].startswith(_COMMENTS) or set(second[0]) & set(f"{_DELIMITERS}\t"))
+    if names[0].startswith(_COMMENTS) and (alone or any(len(each) != len(names) for each in below)):
+        return _comment(names[0])
+    if _is_title(names, below):
+        return f"{fields.shortened(names[0])!r} seems to be a title, since the rows below have more fields"
+    has_gaps = len(named) < len(list(filter(None, second))) and not {"value", "payload"} & {*map(str.lower, named)}
+    are_names = len(second) == len(names) and all(re.fullmatch(r"|[^\W\d][\w .()/%-]*", each) for each in second)
+    if len(below) > 1 and are_names and (has_gaps or len(set(named)) < len(named)):
+        return "this row and the next seem to be two header rows, since this one does not give each column its own name"
+    return ""
 
 
 def _is_title(names: list[str], below: list[list[str]]) -> bool:
