@@ -91,6 +91,7 @@ services:
     <<: *confined
     user: postgres
     entrypoint: [bash, /start.sh]
+    environment: {PASSWORD: "${ONCEPROOF_DATABASE_PASSWORD:-}"}
     tmpfs: [/tmp]
     shm_size: 256m
     stop_signal: SIGINT  # PostgreSQL's fast shutdown: it does not wait for clients to leave

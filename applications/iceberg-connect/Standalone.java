@@ -3,6 +3,7 @@ import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.file.Path;
 import java.time.Duration;
 
 import org.apache.kafka.common.utils.Utils;
@@ -17,9 +18,10 @@ public final class Standalone {
     private static void restartFailedTasks(String connector) {
         var client = HttpClient.newBuilder()
             .version(HttpClient.Version.HTTP_1_1).proxy(HttpClient.Builder.NO_PROXY).build();
-        var status = HttpRequest.newBuilder(URI.create(connector + "/status")).timeout(Duration.ofSeconds(30)).build();
-        var restart = HttpRequest.newBuilder(URI.create(connector + "/restart?includeTasks=true&onlyFailed=true"))
-            .timeout(Duration.ofSeconds(30)).POST(HttpRequest.BodyPublishers.noBody()).build();
+        var request = HttpRequest.newBuilder().header("Authorization", RestLogin.AUTHORIZATION).timeout(Duration.ofSeconds(30));
+        var status = request.uri(URI.create(connector + "/status")).build();
+        var restart = request.uri(URI.create(connector + "/restart?includeTasks=true&onlyFailed=true"))
+            .POST(HttpRequest.BodyPublishers.noBody()).build();
         var text = HttpResponse.BodyHandlers.ofString();
         while (true) {
             Utils.sleep(2_000);
@@ -36,6 +38,7 @@ public final class Standalone {
     }
 
     public static void main(String[] arguments) throws Exception {
+        RestLogin.require(Path.of(arguments[0]));
         String connector = Utils.loadProps(arguments[0]).getProperty("listeners") + "/connectors/"
             + Utils.loadProps(arguments[1]).getProperty("name");
         var operator = new Thread(() -> restartFailedTasks(connector), "operator");

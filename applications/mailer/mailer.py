@@ -20,7 +20,8 @@ COMMIT_EVERY_S = 0.2
 PAUSE_S = 0.2
 log = logging.getLogger("mailer")
 stopping = threading.Event()
-service = http.client.HTTPConnection(urlsplit(os.environ["MAIL_URL"]).netloc, timeout=5)
+url = urlsplit(os.environ["MAIL_URL"])
+service = http.client.HTTPConnection(url.netloc, timeout=5)
 
 
 def order_of(value: bytes | None) -> dict[str, object] | None:
@@ -41,7 +42,7 @@ def send(order: dict[str, object]) -> bool:
     while True:
         pause_s = PAUSE_S
         try:
-            service.request("POST", "/mails", mail, headers)
+            service.request("POST", f"{url.path}/mails", mail, headers)
             answer = service.getresponse()
             answer.read()
             if 200 <= answer.status < 300:

@@ -23,6 +23,7 @@ public final class Worker {
         .version(HttpClient.Version.HTTP_1_1).proxy(HttpClient.Builder.NO_PROXY).build();
 
     private static HttpResponse<String> send(HttpRequest.Builder request) throws IOException, InterruptedException {
+        request.header("Authorization", RestLogin.AUTHORIZATION);
         request.header("Content-Type", "application/json").timeout(Duration.ofSeconds(30));
         return CLIENT.send(request.build(), HttpResponse.BodyHandlers.ofString());
     }
@@ -60,6 +61,7 @@ public final class Worker {
     }
 
     public static void main(String[] arguments) throws Exception {
+        RestLogin.require(Path.of(arguments[0]));
         String url = Utils.loadProps(arguments[0]).getProperty("listeners") + "/connectors";
         var connectors = new LinkedHashMap<String, String>();
         for (int index = 1; index < arguments.length; index++) {

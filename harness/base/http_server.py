@@ -15,7 +15,8 @@ from http.client import responses
 
 import h11
 
-BODY_BYTES_MAX = 64 << 20
+from onceproof.harness.base import limits
+
 _CHUNK_BYTES = 1 << 16
 _HEAD_BYTES_MAX = 1 << 20
 _BACKLOG = 1024
@@ -56,7 +57,7 @@ class Client:
     """A connection. It is closed after a request that gets no answer."""
 
     def __init__(self, connection: socket.socket, body_bytes_max: int = 0) -> None:
-        self._body_bytes_max = body_bytes_max or BODY_BYTES_MAX
+        self._body_bytes_max = body_bytes_max or limits.BYTES_MAX
         self._socket, self._http = connection, h11.Connection(h11.SERVER, max_incomplete_event_size=_HEAD_BYTES_MAX)
         self._head_only = False
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -111,14 +112,19 @@ class Client:
         if head.method == b"PRI":
             raise Unreadable("it is HTTP/2; allowed: HTTP/1.1")
         self._head_only = head.method == b"HEAD"
+        self._check_size(int(dict(head.headers).get(b"content-length", 0)))
         if self._http.they_are_waiting_for_100_continue:
             self._send(h11.InformationalResponse(status_code=100, headers=[], reason="Continue"))
         while isinstance(event := self._event(), h11.Data):
             body += event.data
-            if len(body) > self._body_bytes_max:
-                raise Unreadable(f"its body is too large; allowed: {self._body_bytes_max:,} bytes")
+            self._check_size(len(body))
         method, target = head.method.decode(), head.target.decode(errors="replace")
         return Request(method=method, target=target, headers=list(head.headers), body=bytes(body))
+
+    def _check_size(self, body_bytes: int) -> None:
+        if body_bytes > self._body_bytes_max:
+            self.answer(Answer(status=413, headers=[(b"Connection", b"close")]))
+            raise Unreadable(f"its body {limits.too_large(self._body_bytes_max)}")
 
     def _event(self) -> object:
         while (event := self._http.next_event()) is h11.NEED_DATA:

@@ -59,8 +59,9 @@ class ComposeServices(Services):
         reached = all(f"{subnet}.{each + 1}" in mine for each in networks)
         return [f"{subnet}.{each + 14}:9220" for each in networks] if reached else []
 
-    def start_database(self) -> None:
+    def start_database(self, password: str) -> None:
         images.postgresql()
+        composed.set_variable(self._folder, "ONCEPROOF_DATABASE_PASSWORD", password)
         self.create(topology.DATABASE, profile=topology.DATABASE, healthy=True)
 
     def replace(self, node: str, version: str) -> None:

@@ -65,8 +65,13 @@ def up(file: Path, environment_file: Path, *arguments: str, profile: str | None 
 
 def set_image(folder: Path, service: str, image: str) -> None:
     """Set the image with which a service of the cluster whose folder this is starts from now on."""
+    set_variable(folder, f"ONCEPROOF_{service.upper()}_IMAGE", image)
+
+
+def set_variable(folder: Path, name: str, value: str) -> None:
+    """Set a variable of the Compose file for the services that start from now on."""
     with (folder / ENVIRONMENT).open("a") as variables:
-        variables.write(f"ONCEPROOF_{service.upper()}_IMAGE={image}\n")
+        variables.write(f"{name}={value}\n")
 
 
 def write_environment(folder: Path, variables: Mapping[str, str]) -> Path:

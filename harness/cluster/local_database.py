@@ -1,8 +1,11 @@
 """PostgreSQL as a service of the runtime `local`. As in a container, commits wait for the disk.
 
-Whoever reaches its port is trusted. A superuser could run programs as the user of this machine, so none can log in: the
-role `postgres` owns the database `postgres`, and may create others and decode the log. It may publish its own tables,
-but not FOR ALL TABLES.
+Without a password, whoever reaches its port is trusted. A superuser could run programs as the user of this machine, so
+none can log in: the role `postgres` owns the database `postgres`, and may create others and decode the log. It may
+publish its own tables, but not FOR ALL TABLES.
+
+PostgreSQL refuses to run as root, so root starts it as nobody, without capabilities. It cannot get into the cluster's
+folder then, and finds its data through a descriptor that root has opened.
 """
 
 import os
@@ -18,17 +21,18 @@ from onceproof.harness.cluster.topology import DATABASE
 
 _DEADLINE_S = 60
 _SUPERUSER = "onceproof"
-_ROLES = """CREATE ROLE postgres LOGIN CREATEDB REPLICATION
+_ROLES = """SET password_encryption = 'scram-sha-256'
+CREATE ROLE postgres LOGIN CREATEDB REPLICATION PASSWORD '{password}'
 ALTER DATABASE postgres OWNER TO postgres
 ALTER SCHEMA public OWNER TO postgres
 """
-_ACCESS = f"host all {_SUPERUSER} all reject\nhost all all 127.0.0.0/8 trust\n"
+_ACCESS = f"host all {_SUPERUSER} all reject\nhost all all 127.0.0.0/8 {{method}}\n"
 _NOBODY = 65534
-# PostgreSQL refuses to run as root. As nobody, it needs this capability to get into root's cache.
 _AS_NOBODY = (
-    *("setpriv", f"--reuid={_NOBODY}", f"--regid={_NOBODY}", "--clear-groups", "--securebits=+no_setuid_fixup"),
-    *("--inh-caps=+dac_override", "--ambient-caps=+dac_override"),
+    *("setpriv", f"--reuid={_NOBODY}", f"--regid={_NOBODY}", "--clear-groups"),
+    *("--inh-caps=-all", "--no-new-privs"),
 )
+_OPENING, _OPENED = ("sh", "-c", 'exec 9<"$0" && cd / && exec "$@"'), "/proc/self/fd/9/data"
 
 
 def prepare() -> Path:
@@ -36,26 +40,39 @@ def prepare() -> Path:
 
     Raises Unavailable when they cannot be, or when this is root and cannot become another user.
     """
-    if _as_user():
-        try:
-            _run([*_as_user(), "true"])
-        except HarnessError as error:
-            raise Unavailable(f"PostgreSQL does not run as root: {error}; allowed: any other user") from None
-    return postgresql.programs()
+    if os.geteuid():
+        return postgresql.programs()
+    try:
+        _run([*_AS_NOBODY, "true"])
+    except HarnessError as error:
+        raise Unavailable(f"PostgreSQL does not run as root: {error}; allowed: any other user") from None
+    programs = postgresql.programs()
+    try:
+        _run([*_AS_NOBODY, "test", "-x", programs / "postgres"])
+    except HarnessError:
+        return postgresql.public_copy()
+    return programs
 
 
-def start(daemons: Daemons, data: Path, host: str, port: int) -> None:
-    """Make an empty database in `data`, start PostgreSQL, and wait until it accepts connections.
+def start(daemons: Daemons, folder: Path, host: str, port: int, password: str = "") -> None:
+    """Make an empty database in `folder`, start PostgreSQL, and wait until it accepts connections.
 
     Raises HarnessError or DeadlineError when it does not.
     """
-    programs = prepare()
-    shutil.rmtree(data, ignore_errors=True)
+    programs, data = prepare(), folder.absolute() / "data"
+    shutil.rmtree(folder, ignore_errors=True)
+    data.mkdir(mode=0o700, parents=True)
+    as_user, named = list[str | Path](), str(data)
+    if not os.geteuid():
+        folder.chmod(0o711)
+        os.chown(data, _NOBODY, _NOBODY)
+        as_user, named = [*_OPENING, data.parent, *_AS_NOBODY], _OPENED
     options = (f"--username={_SUPERUSER}", "--auth=reject", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync")
-    _run([*_as_user(), programs / "initdb", f"--pgdata={data}", *options])
-    (data / "pg_hba.conf").write_text(_ACCESS)
-    server: list[str | Path] = [*_as_user(), programs / "postgres"]
-    _run([*server, "--single", "-D", data, "-c", "exit_on_error=on", "postgres"], _ROLES)
+    _run([*as_user, programs / "initdb", f"--pgdata={named}", *options])
+    (data / "pg_hba.conf").write_text(_ACCESS.format(method="scram-sha-256" if password else "trust"))
+    server: list[str | Path] = [*as_user, programs / "postgres"]
+    roles = _ROLES.format(password=password.replace("'", "''"))
+    _run([*server, "--single", "-D", named, "-c", "exit_on_error=on", "postgres"], roles)
     settings = {
         "listen_addresses": host,
         "port": port,
@@ -67,7 +84,7 @@ def start(daemons: Daemons, data: Path, host: str, port: int) -> None:
         "max_wal_senders": 10,
         "dynamic_shared_memory_type": "mmap",  # a kill leaves nothing in /dev/shm
     }
-    daemons.launch(DATABASE, [*server, "-D", data, *(f"--{name}={value}" for name, value in settings.items())])
+    daemons.launch(DATABASE, [*server, "-D", named, *(f"--{name}={value}" for name, value in settings.items())])
 
     def check_running() -> None:
         if daemons.state(DATABASE) == "exited":
@@ -77,10 +94,6 @@ def start(daemons: Daemons, data: Path, host: str, port: int) -> None:
         return "ready" in map(str.strip, (data / "postmaster.pid").read_text().splitlines())
 
     until("PostgreSQL to accept connections", ready, deadline_s=_DEADLINE_S, every_s=0.05, abort=check_running)
-
-
-def _as_user() -> tuple[str, ...]:
-    return () if os.geteuid() else _AS_NOBODY
 
 
 def _run(command: list[str | Path], given: str = "") -> None:

@@ -93,9 +93,9 @@ class LocalServices(Services):
     def direct(self) -> list[str]:
         return [loopback.direct(self._address, topology.broker(each)) for each in topology.BROKERS]
 
-    def start_database(self) -> None:
+    def start_database(self, password: str) -> None:
         host, port = loopback.listens(self._address, topology.DATABASE)
-        local_database.start(self._daemons, self._data(topology.DATABASE), host, port)
+        local_database.start(self._daemons, self._data(topology.DATABASE), host, port, password)
 
     def replace(self, node: str, version: str) -> None:
         self._launch(node, version)

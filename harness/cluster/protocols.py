@@ -147,7 +147,7 @@ class Nodes(Protocol):
 class Database(Protocol):
     """The capability `database`."""
 
-    def put_database(self) -> None:
+    def put_database(self, password: str = "") -> None:
         """Start PostgreSQL, empty, and wait until it accepts connections. Raises HarnessError or DeadlineError."""
 
     def take_database_out(self) -> None:
@@ -184,7 +184,7 @@ class Services(Protocol):
     def direct(self) -> list[str]:
         """Return the addresses of the brokers' listeners DIRECT; none if this machine has no route to them."""
 
-    def start_database(self) -> None:
+    def start_database(self, password: str) -> None:
         """Do as `Database.put_database` does."""
 
     def replace(self, node: str, version: str) -> None:

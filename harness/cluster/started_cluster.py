@@ -220,8 +220,8 @@ class StartedCluster(Cluster, Nodes, Database):
             self.wire = None
         self.proxies.lead_directly()
 
-    def put_database(self) -> None:
-        self._services.start_database()
+    def put_database(self, password: str = "") -> None:
+        self._services.start_database(password)
         self.nodes = (*topology.NODES, topology.DATABASE)
 
     def take_database_out(self) -> None:

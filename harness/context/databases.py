@@ -9,6 +9,7 @@ from pathlib import Path
 
 from onceproof.harness.cluster import topology
 from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.context import run_secret
 from onceproof.harness.model.databases import POSTGRESQL, SQLITE, SQLITE_URL
 from onceproof.harness.model.plan import Plan
 
@@ -21,7 +22,8 @@ def url(plan: Plan, cluster: Cluster, folder: Path, lane: int = topology.OBSERVE
     if database == SQLITE:
         return f"{SQLITE_URL}{folder.absolute() / _FILE}"
     if database == POSTGRESQL:
-        return topology.database(cluster.address.ports, lane)
+        password = run_secret.required(plan, folder)
+        return topology.database(cluster.address.ports, lane) + (f"&password={password}" if password else "")
     return database
 
 

@@ -27,7 +27,7 @@ from onceproof.harness.cluster.admin import AdminError
 from onceproof.harness.cluster.described import Member, Partition
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.cluster.request_proxy import Wire
-from onceproof.harness.context import databases
+from onceproof.harness.context import databases, run_secret
 from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.context.incarnations import Incarnations
 from onceproof.harness.context.journal import TopicNames
@@ -259,6 +259,7 @@ class Instances(WorkerSet):
             schema_registry=self.processes.schema_registry,
             addresses={name: each.address(worker) for name, each in self._provided.items()},
             of_servers=self.servers.placeholders(worker),
+            secret=run_secret.of(self._folder),
         )
         of_s3 = self.servers.environment(worker)
         about: dict[str, Any] = {
@@ -266,11 +267,12 @@ class Instances(WorkerSet):
             "env": {**of_s3, **env},
             "folder": str(app.place),
             "stop_s": app.stop_s,
+            "secrets": {"of the run": run_secret.of(self._folder)},
         }
         if of_s3:
             about["unset"] = [s3.VARIABLES]
         if self._app.users_s3:
-            about["secrets"] = {name: of_s3[name] for name in s3.SECRETS if name in of_s3}
+            about["secrets"] |= {name: of_s3[name] for name in s3.SECRETS if name in of_s3}
         config = {**about, "container": self._container(app, worker, incarnation, state), "client_config": {}}
         self._spawned.pop(worker, None)
         self._wire().settle()  # what an earlier process sent is no request of this one

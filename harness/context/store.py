@@ -44,6 +44,7 @@ class RunSite:
     `spark`     gives the run's session, and starts it if need be
     `failed`    ends the run with an error, from any thread
     `servers`   the run's S3 server and Iceberg catalog, which it ends
+    `secret`    what a server that the store starts asks for; empty unless the application `authenticates`
     """
 
     folder: Path
@@ -59,6 +60,7 @@ class RunSite:
     cluster: Cluster | None = None
     history: History | None = None
     servers: StoreServers = field(default_factory=StoreServers)
+    secret: str = field(default="", repr=False)
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -57,6 +57,7 @@ PLAIN = (
     "prefix",
     "python",
     "schema_registry",
+    "secret",
     "state",
     "transactional_id",
     *store_servers.PLACEHOLDERS,
@@ -248,7 +249,7 @@ class AppSpec(Strict):
       URL of an output that is a service, `{store:NAME}`, where an output in any store is, `{schema_registry}`, and
       `{python}`, the interpreter of `python`, or else that of the `onceproof` command. For `{s3_endpoint}`,
       `{s3_bucket}`, `{s3_prefix}`, `{s3_region}`, `{s3_access_key}` and `{s3_secret_key}` the run starts an S3 server,
-      and for `{iceberg_catalog}` a REST catalog too.
+      and for `{iceberg_catalog}` a REST catalog too. `{secret}` is a random word that only this run has.
       `{{word}}` is the text `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.
     - `files`: configuration files, each a name and the file of its template, relative to `folder`. A template has the
       placeholders of `env`, and is filled for each instance; `{file:NAME}` is the path of the result.
@@ -261,6 +262,8 @@ class AppSpec(Strict):
     - `port`: a port on 127.0.0.1 at which a single instance finds the brokers, such as 9092.
     - `schema_registry`: the URL of a Schema Registry, which may name environment variables as `{env:NAME}`. By default
       the run starts an empty one if it needs one.
+    - `authenticates`: whether the run's PostgreSQL and services ask for `{secret}`, which keeps other users of the
+      machine out. It is the password in `{database}`, and the path with which `{service:NAME}` ends.
     - `s3`: a test server in the place of the run's S3 server, or the bucket and the keys of that.
     - `iceberg_catalog`: a test catalog in the place of the run's.
     - `stages`: the programs of an application that has several.
@@ -300,6 +303,7 @@ class AppSpec(Strict):
     transactional_id: Id = ""
     port: Annotated[int, Field(ge=1024, le=65_535)] | None = None
     schema_registry: Annotated[str, Field(max_length=1_000)] = ""
+    authenticates: bool = False
     s3: S3ServerSpec | None = None
     iceberg_catalog: CatalogSpec | None = None
     stages: dict[Name, StageSpec] = Field(default={}, max_length=_WORKERS_MAX)
@@ -333,7 +337,7 @@ class AppSpec(Strict):
     @model_serializer(mode="wrap")
     def _without_unused(self, serialize: SerializerFunctionWrapHandler) -> dict[str, Any]:
         """Leave out newer keys unless they are set, since explorations are resumed by a digest of plans."""
-        later = ("s3", "iceberg_catalog", "group_config", "next", "archived")
+        later = ("s3", "iceberg_catalog", "group_config", "next", "archived", "authenticates")
         return {key: each for key, each in serialize(self).items() if each or key not in later}
 
     @model_validator(mode="after")
@@ -507,6 +511,7 @@ class AppSpec(Strict):
         schema_registry: str = "",
         addresses: Mapping[str, str] | None = None,
         of_servers: Mapping[str, str] | None = None,
+        secret: str = "",
     ) -> tuple[list[str], Mapping[str, str]]:
         """Return command and environment of an instance, and write its configuration files next to its folder `state`.
 
@@ -529,6 +534,7 @@ class AppSpec(Strict):
             "prefix": names.prefix,
             "python": str(environments.interpreter(self.python.requirements)) if self.python else sys.executable,
             "schema_registry": schema_registry,
+            "secret": secret,
             "state": str(state),
             "transactional_id": names.transactional_id(instance),
             **(of_servers or {}),

@@ -20,7 +20,8 @@ OF_THE_RUN = "{database}"  # the database of a run, in the description of an app
 SQLITE_URL = "jdbc:sqlite:"
 OTHER_DATABASE = 'an output in another database is store = { name = "jdbc", url = "…", driver = "GROUP:NAME:VERSION" }'
 _TIMEOUT_S = 30
-_OF_A_CLUSTER = re.compile(r"jdbc:postgresql://127\.0\.0\.1:\d{4}5/postgres\?user=postgres")  # `topology.database`
+# As `context.databases.url` gives it.
+_OF_A_CLUSTER = re.compile(r"jdbc:postgresql://127\.0\.0\.1:\d{4}5/postgres\?user=postgres(&password=[0-9a-f]{32})?")
 _LOOPBACK = "127.0.0.1"
 _LIBPQ_DEFAULTS = {
     "sslmode": "prefer",

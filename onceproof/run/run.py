@@ -27,7 +27,7 @@ from onceproof.harness.cluster import pool, protocols, topology
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
-from onceproof.harness.context import databases, groups, prepared_transactions, stores, subjects
+from onceproof.harness.context import databases, groups, prepared_transactions, run_secret, stores, subjects
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.load_settings import Replay
@@ -165,6 +165,7 @@ class Run:
                 cluster=self.cluster,
                 history=self.history,
                 servers=self._servers,
+                secret=run_secret.required(self.plan, self.folder),
             )
             selectors = scenario.outputs[sink.name].selectors.values() if scenario.outputs else ()
             found[sink.name] = stores.opened(sink, site, tuple(selectors))
@@ -285,7 +286,7 @@ class Run:
         self._exits = self.cluster.watch_exits(self._on_exit, self._on_blind)
         ready.prepare_faults(self.context)
         if databases.of_cluster(self.plan):
-            protocols.database(self.cluster).put_database()
+            protocols.database(self.cluster).put_database(run_secret.required(self.plan, self.folder))
         wire.start(self.context)
         self._ageing.prepare()
         ready.make_topics(self.context)

@@ -14,12 +14,11 @@ from decimal import Decimal
 from pathlib import Path
 from typing import IO, Any
 
-from onceproof.harness.base import host
+from onceproof.harness.base import host, limits
 from onceproof.harness.base.errors import HarnessError, UnreadableStore
 from onceproof.harness.base.redaction import Redaction, without_passwords
 
 _CHUNK_BYTES = 1 << 16
-_LINE_BYTES_MAX = 64 << 20
 _SAID_BYTES, _SAID_MAX = 1 << 16, 300
 _VARIABLE = re.compile(r"\{env:(\w+)\}")
 
@@ -105,7 +104,9 @@ class Program:
     def objects(self, printed: IO[bytes]) -> Iterator[tuple[bytes, dict[str, Any]]]:
         """Yield each line that is not empty, with its fields. Raises UnreadableStore for one that is no JSON object."""
         printed.seek(0)
-        for number, line in enumerate(iter(lambda: printed.readline(_LINE_BYTES_MAX), b""), 1):
+        for number, line in enumerate(limits.lines(printed), 1):
+            if exceeded := limits.exceeded(line):
+                raise UnreadableStore(f"line {number:,} of {self.what} {exceeded}")
             if not (text := line.removeprefix(b"\xef\xbb\xbf").strip()):
                 continue
             try:
@@ -113,6 +114,6 @@ class Program:
             except (ValueError, RecursionError):
                 fields = None
             if not isinstance(fields, dict):
-                allowed = f"one for each row, on a line of up to {_LINE_BYTES_MAX >> 20} MiB, and messages on stderr"
+                allowed = f"one for each row, on a line of up to {limits.BYTES_MAX >> 20} MiB, and messages on stderr"
                 raise UnreadableStore(f"line {number:,} of {self.what} is no whole JSON object; allowed: {allowed}")
             yield text, fields

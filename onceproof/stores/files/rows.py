@@ -19,6 +19,7 @@ from urllib.parse import unquote
 import pyarrow as pa
 import pyarrow.parquet as pq
 
+from onceproof.harness.base import limits
 from onceproof.harness.base.errors import UnreadableStore
 from onceproof.harness.context.store import StoreChanged
 from onceproof.harness.model.outputs import FileFormat
@@ -63,7 +64,7 @@ def _of_content(
         if other := contents.other_than(form, content.peek(), name):
             raise UnreadableStore(f"{name}: {other}")
         if form == "jsonl":
-            yield from _of_lines(content, name, partition, live=live)
+            yield from _of_lines(limits.lines(content), name, partition, live=live)
         elif form == "avro":
             yield from _of_records(avro_rows.records(content), name, partition)
         else:
@@ -75,6 +76,8 @@ def _of_content(
 def _of_lines(lines: Iterable[bytes], name: str, partition: Mapping[str, str], *, live: bool) -> Iterator[Row]:
     for number, line in enumerate(lines, 1):
         value, at = line.removeprefix(b"\xef\xbb\xbf").strip(), f"{name}, line {number}"
+        if exceeded := limits.exceeded(line):
+            raise UnreadableStore(f"{at} {exceeded}")
         if not value:
             continue
         try:

@@ -7,7 +7,8 @@ import re
 import zlib
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from onceproof.harness.base.http_server import BODY_BYTES_MAX, Answer, Request, Unreadable
+from onceproof.harness.base import limits
+from onceproof.harness.base.http_server import Answer, Request, Unreadable
 from onceproof.harness.model.services import Part
 
 _FORM = "application/x-www-form-urlencoded"
@@ -22,9 +23,10 @@ def path(request: Request) -> str:
 def body(request: Request) -> bytes:
     """Return the body, decompressed. A form becomes a JSON object, with an array for a field that is repeated.
 
-    Raises ValueError when it is not compressed as it says, and Unreadable for an unknown compression.
+    Raises ValueError when it is not compressed as it says, and Unreadable for an unknown compression and beyond
+    the `limits`.
     """
-    data = _decoded(request.body, request.header("content-encoding") or "")
+    data = _decoded(request.body, request.header("content-encoding") or "", "its body")
     media_type = (request.header("content-type") or "").partition(";")[0].strip().lower()
     # urllib and curl call every body a form unless they are told its type.
     if media_type != _FORM or not re.match(rb'[^={"]+=', data):
@@ -36,12 +38,14 @@ def body(request: Request) -> bytes:
 def of_answer(answer: Answer) -> bytes:
     """Return the body of an answer, decompressed. Raises as `body` does."""
     codings = (value.decode("latin-1") for name, value in answer.headers if name.lower() == b"content-encoding")
-    return _decoded(answer.body, " ".join(codings))
+    return _decoded(answer.body, " ".join(codings), "the upstream's answer")
 
 
-def _decoded(data: bytes, codings: str) -> bytes:
+def _decoded(data: bytes, codings: str, what: str) -> bytes:
     for coding in reversed(codings.lower().replace(",", " ").split()):
-        data = _decompressed(data, coding)
+        data = _decompressed(data, coding) if len(data) <= limits.BYTES_MAX else data
+    if exceeded := limits.exceeded(data):
+        raise Unreadable(f"{what} {exceeded}")
     return data
 
 
@@ -50,18 +54,16 @@ def _decompressed(data: bytes, coding: str) -> bytes:
         return data
     try:
         if coding in ("gzip", "x-gzip"):
-            plain = gzip.GzipFile(fileobj=io.BytesIO(data)).read(BODY_BYTES_MAX + 1)
+            plain = gzip.GzipFile(fileobj=io.BytesIO(data)).read(limits.BYTES_MAX + 1)
         elif coding == "deflate":
             stream = zlib.decompressobj()
-            plain = stream.decompress(data, BODY_BYTES_MAX + 1)
-            if not stream.eof and len(plain) <= BODY_BYTES_MAX:
+            plain = stream.decompress(data, limits.BYTES_MAX + 1)
+            if not stream.eof and len(plain) <= limits.BYTES_MAX:
                 raise EOFError
         else:
             raise Unreadable(f"its Content-Encoding is {coding!r:.40}; allowed: gzip, deflate")
     except (OSError, EOFError, zlib.error):
         raise ValueError(f"the body is not {coding}") from None
-    if len(plain) > BODY_BYTES_MAX:
-        raise Unreadable(f"its body is too large; allowed: {BODY_BYTES_MAX:,} bytes")
     return plain
 
 

@@ -8,8 +8,12 @@ A record keeps its bytes, so that no number loses a digit.
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Any
+
+from onceproof.harness.base import limits
+from onceproof.harness.base.http_server import Unreadable
 
 _SPACE = re.compile(r"[ \t\r\n]*")
 _FIELD = re.compile(r"\.([^.\[]+)|\['([^']*)'\]")
@@ -19,14 +23,14 @@ _DECODER = json.JSONDecoder()
 def split(body: bytes, form: str) -> list[bytes]:
     """Return the records of a body, whose `form` is a value of the key `records`.
 
-    Raises ValueError, without a part of the body, when it has another form.
+    Raises ValueError, without a part of the body, when it has another form, and Unreadable for too many records.
     """
     try:
         if form == "lines":
-            return lines(body)
+            return _limited(lines(body))
         text = body.decode("utf-8-sig").strip()
         if form == "ndjson":
-            return [each.encode() for _, each in _sequence(text)]
+            return _limited(each.encode() for _, each in _sequence(text))
         if not text:
             return []
         json.loads(text)
@@ -35,10 +39,16 @@ def split(body: bytes, form: str) -> list[bytes]:
         if text[0] == "{":  # a client may send a single record without the array
             return [text.encode()]
         if text[0] == "[":
-            return [each.encode() for each in _values(text)]
+            return _limited(each.encode() for each in _values(text))
     except (ValueError, LookupError, RecursionError):
         pass
     raise ValueError(f'its body is not as records = "{form}" says')
+
+
+def _limited(records: Iterable[bytes]) -> list[bytes]:
+    if len(found := list(islice(records, limits.RECORDS_MAX + 1))) > limits.RECORDS_MAX:
+        raise Unreadable(f"its body has too many records; allowed: {limits.RECORDS_MAX:,}")
+    return found
 
 
 def lines(body: bytes) -> list[bytes]:

@@ -15,7 +15,9 @@
 Only calls that would take effect are disturbed: no look-up, and no repeat of an idempotency key that has taken effect.
 """
 
+import hmac
 import json
+import re
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -39,6 +41,7 @@ _REFUSALS = {
     "429": Answer(status=429, headers=[_JSON, (b"Retry-After", b"1")], body=b'{"error":"too many requests"}'),
     "500": Answer(status=500, headers=[_JSON], body=b'{"error":"internal server error"}'),
 }
+_FORBIDDEN = Answer(status=403, headers=[_JSON], body=b'{"error":"the URL lacks the secret of the run"}')
 
 
 @dataclass(kw_only=True, eq=False)
@@ -64,12 +67,19 @@ class Disturbance:
 class Service:
     """The service of the output `name`.
 
-    `selectors` are those of the output, and `failed` is told when a call cannot be judged.
+    `selectors` are those of the output, and `failed` is told when a call cannot be judged. With a `secret`, its URL
+    ends with that. Selectors, records and the upstream get the path that follows.
     """
 
     def __init__(
-        self, name: str, spec: ServiceSpec, selectors: Iterable[str], failed: Callable[[HarnessError], None]
+        self,
+        name: str,
+        spec: ServiceSpec,
+        selectors: Iterable[str],
+        failed: Callable[[HarnessError], None],
+        secret: str = "",
     ) -> None:
+        self._prefix = f"/{secret}" if secret else ""
         self._name, self._failed, self._methods, self._splits = name, failed, spec.methods, spec.splits
         self._upstream_url = spec.upstream
         self._upstream: upstream.Upstream | None = None
@@ -102,8 +112,8 @@ class Service:
         """Return the base URL for a worker, which stays the same over its restarts."""
         with self._lock:
             if worker not in self._servers:
-                self._servers[worker] = HttpServer(partial(self._on_request, worker), self._on_error)
-            return self._servers[worker].url
+                self._servers[worker] = HttpServer(partial(self._admit, worker), self._on_error)
+            return self._servers[worker].url + self._prefix
 
     def disturb(self, mode: str, *, worker: int | None = None, calls: int = 0, delay_s: float = 0.0) -> Disturbance:
         """Disturb so many calls of one worker or of all; with 0, every call until the disturbance is ended.
@@ -153,6 +163,18 @@ class Service:
         self._failure = self._failure or HarnessError(f"outputs.{self._name}: a call cannot be judged: {says}")
         self._failed(self._failure)
 
+    def _admit(self, worker: int, request: Request, client: Client) -> None:
+        given, rest = request.target[: len(self._prefix)], request.target[len(self._prefix) :]
+        if not self._prefix:
+            self._on_request(worker, request, client)
+        elif hmac.compare_digest(given.encode(), self._prefix.encode()) and rest[:1] in ("", "/", "?"):
+            self._on_request(worker, replace(request, target="/" + rest.removeprefix("/")), client)
+        else:
+            if request.method in self._methods:  # if it is the application's, its refusal would look like a loss
+                allowed = f"paths below {{service:{self._name}}}, or an application without `authenticates`"
+                self._on_error(Unreadable(f"its URL lacks the run's secret; allowed: {allowed}"))
+            client.answer(_FORBIDDEN)
+
     def _on_request(self, worker: int, request: Request, client: Client) -> None:
         path = call_contents.path(request)
         with self._lock:
@@ -182,7 +204,14 @@ class Service:
             return Answer(status=502)
 
     def _answer(self, request: Request) -> Answer:
-        return self._upstream.answer(request) if self._upstream else self._canned
+        if self._upstream is None:
+            return self._canned
+        answer, prefix = self._upstream.answer(request), self._prefix.encode()
+        headers = [
+            (name, prefix + value if name.lower() == b"location" and re.match(rb"/(?!/)", value) else value)
+            for name, value in answer.headers
+        ]
+        return replace(answer, headers=headers)
 
     def _serve(self, calls: list[Call], request: Request, client: Client) -> Answer | None:
         """Let a request take effect unless it is disturbed or a repeat, and return its answer if it gets one.

@@ -38,7 +38,7 @@ class ServiceOutput:
 
     def __init__(self, params: ServiceSpec, place: Place) -> None:
         assert place.run is not None  # `ServiceSpec.problem`
-        self.server = Service(place.name, params, place.selectors, place.run.failed)
+        self.server = Service(place.name, params, place.selectors, place.run.failed, place.run.secret)
 
     def create(self) -> None:
         self.server.connect()

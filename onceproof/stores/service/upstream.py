@@ -6,14 +6,17 @@ proxy of the environment is used, and no redirect is followed. Messages have no 
 
 import http.client
 import ssl
+import time
 from collections.abc import Iterable
 from contextlib import closing
 from urllib.parse import urlsplit
 
+from onceproof.harness.base import limits
 from onceproof.harness.base.errors import HarnessError
-from onceproof.harness.base.http_server import Answer, Request
+from onceproof.harness.base.http_server import Answer, Request, Unreadable
 
 TIMEOUT_S = 60.0
+_PIECE_BYTES = 1 << 20
 _OF_A_CONNECTION = {
     *(b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"),
     *(b"http2-settings", b"expect", b"content-length", b"host"),
@@ -38,7 +41,7 @@ class Upstream:
     def answer(self, request: Request) -> Answer:
         """Return the server's answer; 502 if it takes no connection.
 
-        Raises HarnessError when it may have got the request, and has not answered.
+        Raises HarnessError when it may have got the request, and has not answered; Unreadable for too large an answer.
         """
         try:
             connection = self._connect()
@@ -57,7 +60,7 @@ class Upstream:
                 headers = [
                     (name.encode(), " ".join(each.split()).encode("latin-1")) for name, each in response.getheaders()
                 ]
-                return Answer(status=response.status, headers=_end_to_end(headers), body=response.read())
+                return Answer(status=response.status, headers=_end_to_end(headers), body=_body(response))
             except (OSError, ValueError, http.client.HTTPException) as error:
                 says = f"the upstream gave no answer ({type(error).__name__})"
                 raise HarnessError(f"{says}, so it is not known whether the call took effect") from None
@@ -74,6 +77,19 @@ class Upstream:
             connection.close()
             raise
         return connection
+
+
+def _body(response: http.client.HTTPResponse) -> bytes:
+    body, deadline = bytearray(), time.monotonic() + TIMEOUT_S
+    while len(body) + (response.length or 0) <= limits.BYTES_MAX:
+        if time.monotonic() > deadline:
+            raise TimeoutError
+        if not (piece := response.read1(_PIECE_BYTES)):
+            if response.length:
+                raise http.client.IncompleteRead(b"")
+            return bytes(body)
+        body += piece
+    raise Unreadable(f"the upstream's answer {limits.too_large()}")
 
 
 def _end_to_end(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
