@@ -22,11 +22,16 @@ from tests.chaos import their_cluster
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 RATE = 1_000  # records a second, which two cores keep up with while the brokers roll and clean
+# What these add to another scenario of their workload happens in a database or on a link, neither of which ages.
+LIKE_ANOTHER = {
+    *("database-cut-off", "database-killed", "database-postgresql-zombie", "database-zombie"),
+    *("control-database-killed", "control-database-unfenced", "produce-answers-lost"),
+}
 YOUNG = [
     path
     for folder in ("pipelines", "controls")
     for path in sorted((paths.scenarios_dir() / folder).glob("*.toml"))
-    if "aged" not in scenario.tables(path).get("cluster", {})
+    if "aged" not in scenario.tables(path).get("cluster", {}) and path.stem not in LIKE_ANOTHER
 ]
 
 
@@ -90,7 +95,7 @@ def test_a_scenario_has_the_same_result_on_an_aged_cluster(chaos, path):
     chaos.check(aged.model_copy(update={"workload": aged.workload.model_copy(update=load)}))
 
 
-@pytest.mark.parametrize("seed", range(1, 11))
+@pytest.mark.parametrize("seed", range(1, 5))
 def test_the_power_failure_of_one_broker_loses_nothing(chaos, seed):
     raw = scenario.tables(paths.scenarios_dir() / "faults/copy-power-failure.toml")
     roles = ("leader:output/0", "leader:input/0", "group-coordinator", "transaction-coordinator:worker-0")

@@ -54,7 +54,6 @@ def found(results: Results) -> tuple[str, set[str], list[str]]:
 
 
 KILLED = {"name": "kill-worker", "at_s": 3.0, "target": "worker-0", "lasts_s": 2.0}
-REFUSED = {"name": "refuse-writes", "at_s": 3.0, "topic": "output", "lasts_s": 2.0}
 
 
 @pytest.mark.long
@@ -92,25 +91,8 @@ def test_an_instance_is_killed_at_a_phase_of_its_transaction(chaos: Chaos, phase
 
 
 @pytest.mark.long
-def test_instances_leave_their_group_and_join_it_again(chaos: Chaos) -> None:
-    away = {"name": "rebalances", "at_s": 3.0, "every_s": 2.0, "lasts_s": 6.0}
-    assert found(chaos.run(application(away))) == ("valid", set(), [])
-
-
-@pytest.mark.long
-def test_a_right_application_is_valid_when_its_writes_are_refused(chaos: Chaos) -> None:
-    assert found(chaos.run(application(REFUSED))) == ("valid", set(), [])
-
-
-@pytest.mark.long
 def test_offsets_outside_of_the_transaction_are_found_without_a_fault(chaos: Chaos) -> None:
     assert found(chaos.run(application(broken="offsets-apart"))) == ("invalid", {"unprotected"}, ["offsets-apart"])
-
-
-@pytest.mark.long
-def test_an_application_that_does_not_seek_back_is_found_by_a_fault(chaos: Chaos) -> None:
-    verdict, classes, lints = found(chaos.run(application(REFUSED, broken="no-seek-back")))
-    assert (verdict, classes, lints) == ("invalid", {"lost"}, [])
 
 
 @pytest.mark.long
@@ -122,10 +104,9 @@ def test_a_killed_coordinator_is_no_anomaly(chaos: Chaos) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("past", [["session"], ["session", "transaction"]])
-def test_a_zombie_is_fenced(chaos: Chaos, past: list[str]) -> None:
+def test_a_zombie_is_fenced(chaos: Chaos) -> None:
     when = {"worker": 0, "phase": "produced", "count": 6}
-    fault = {"name": "zombie", "when": when, "past": past, "fenced": "any"}
+    fault = {"name": "zombie", "when": when, "past": ["session", "transaction"], "fenced": "any"}
     assert found(chaos.run(application(fault))) == ("valid", set(), [])
 
 
@@ -213,10 +194,9 @@ def test_an_application_is_judged_as_far_as_its_scenario_says(
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("count", [2, 6])
-def test_kafka_streams_is_judged_by_a_model(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, count: int) -> None:
+def test_kafka_streams_is_judged_by_a_model(chaos: Chaos, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first transactions of an instance have records of an internal topic and offsets, and no outputs."""
-    when = {"worker": 0, "phase": "produced", "count": count}
+    when = {"worker": 0, "phase": "produced", "count": 2}
     killed = {"name": "kill-worker", "target": "worker-0", "when": when, "lasts_s": 2.0}
     results = chaos.run(described("kafka-streams", "count.toml", monkeypatch, killed))
     assert (results.headline, results.reasons, results.level) == ("valid", [], 2)

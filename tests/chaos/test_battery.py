@@ -43,6 +43,7 @@ def test_a_quick_battery_holds_in_few_runs(chaos, tmp_path, monkeypatch):
     example(tmp_path, monkeypatch)
     done = chaos.battery(quick=True)
     assert {"commit-ahead", "zombie@produced", "kill-worker@offsets-sent", "poison"} <= {e.plan for e in done.tried}
+    assert {"rebalances", "refuse-writes"} <= {each.plan for each in done.tried if each.verdict == "valid"}
     assert set(done.left) == {
         *battery_plans.OF_BROKERS,
         *battery_plans.OF_LINKS,

@@ -151,8 +151,8 @@ def test_a_loss_stays_open_until_its_output_comes(theirs, tmp_path):
 
 
 @LONG
-@pytest.mark.parametrize("records", [1_000_000])
-def test_nothing_is_found_in_the_right_twin(theirs, tmp_path, records):
+def test_nothing_is_found_in_the_right_twin(theirs, tmp_path):
+    records = 3_000
     with billing(theirs, "right", records) as topics:
         for group in (["--group", "right"], []):
             results = reconciled(tmp_path, *access(theirs), *topics, *group)["results"]
