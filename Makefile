@@ -13,13 +13,13 @@ RUNTIME ?=
 RUNTIME_OPTION := $(if $(RUNTIME),--runtime $(RUNTIME))
 BASE ?= HEAD
 WITH_JAVA := bash $(CI)/java.sh
-WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup tests/unit tests/releases
+WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup --max-worker-restart 0 tests/unit tests/releases
 WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 # Runs and tests start hundreds of Python processes, and each takes three times as long to start without bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
-.PHONY: chaos test browser covering-mutants test-all workflows frameworks lakes score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test browser covering-mutants test-programs test-all release-check workflows frameworks lakes score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
@@ -38,12 +38,18 @@ browser: setup
 covering-mutants: check
 	$(WITH_JAVA) $(VENV)/pytest --quiet tests/mutants -m "not long"
 
-# Skips the parts that have passed on this commit. No part starts after MINUTES; PARTS has words of the parts' names.
-# SHARD=K/N runs the share of the Kth of N machines.
-test-all: browser
+test-programs: browser
 	@bash $(CI)/stores.sh
 	@bash $(CI)/promtool.sh
-	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION)
+
+# Skips the parts that have passed on this commit. No part starts after MINUTES; PARTS has words of the parts' names.
+# SHARD=K/N runs the share of the Kth of N machines. RECORD=1 keeps the times by which these shares are cut.
+test-all: test-programs
+	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RECORD),--record) $(SEED_OPTION)
+
+# The commit HEAD, in a work tree of its own. It is resumed as test-all is, and takes PARTS and MINUTES too.
+release-check:
+	python3 -B -m tests.release_check $(PARTS) $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION)
 
 unit: tools
 	$(WITH_JAVA) $(VENV)/pytest tests/unit tests/releases -m "not long"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The images that are pulled, or made from packages. harness/artifacts/images.py builds the others.
 #
-#   ci/images.sh base|toxiproxy|postgresql
+#   ci/images.sh base|toxiproxy|postgresql|python
 #
 # Where a registry answers, the base, which has a Java runtime, is pulled by its digest in harness/artifacts/hashes.json
 # (BASE_IMAGE chooses another one, without a digest unless it names one); where none answers, root makes it from packages
@@ -65,9 +65,18 @@ postgresql_image() {
   from_packages "$tag" postgresql
 }
 
+# python_image: a base for compose/unprivileged/Dockerfile, which its test builds.
+python_image() {
+  local tag=onceproof/python
+  if present "$tag" || pull python:3.13-slim-bookworm "$tag"; then return; fi
+  may_install || missing "image $tag: no registry answers, and only $installers make it from packages"
+  from_packages "$tag" python3,python3-venv,ca-certificates
+}
+
 case ${1:-} in
   base) base_image ;;
   toxiproxy) pull "$TOXIPROXY_PULL" "$toxiproxy_tag" || say "$TOXIPROXY_PULL was not pulled" ;;
   postgresql) postgresql_image ;;
-  *) echo "ci/images.sh: ${1:-}: allowed: base, toxiproxy, postgresql" >&2; exit 2 ;;
+  python) python_image ;;
+  *) echo "ci/images.sh: ${1:-}: allowed: base, toxiproxy, postgresql, python" >&2; exit 2 ;;
 esac

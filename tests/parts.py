@@ -1,6 +1,6 @@
-"""Run all tests in parts, and keep the result of each part by commit (`make test-all`).
+"""Run all tests in parts, and keep the result of each part by commit (`make test-all`, `make release-check`).
 
-    python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N]
+    python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N] [--record] [--release FOLDER]
 
 A part that has passed on this code is not run again, nor is a test that has passed in a part that failed or was
 interrupted. Changes that are not committed count as other code. The exit status is 0 if all chosen parts have passed, 1
@@ -19,9 +19,14 @@ from pathlib import Path
 
 from onceproof.cli import values
 from onceproof.report.table import Table
+from tests import live_runs
 
 ROOT = Path(__file__).parents[1]
 PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.passed_before")
+# Seconds on two cores, by which shards are cut. A part that is not listed counts as an average one.
+DURATIONS = ROOT / "tests" / "durations.json"
+_IN_TWO = ("-n2", "--dist=loadgroup", "--max-worker-restart=0")  # after a restart, xdist may wait for ever
+_WITHOUT_CLUSTER = ("check", "unit", "releases", "mutants")
 
 
 def all_parts(seed=None):
@@ -29,18 +34,34 @@ def all_parts(seed=None):
     seeded = [] if seed is None else [f"--chaos-seed={seed}"]
     return {
         "check": ["make", "check"],
-        **{each: [*PYTEST, "-n2", "--dist", "loadgroup", f"tests/{each}"] for each in ("unit", "releases", "mutants")},
+        **{each: [*PYTEST, *_IN_TWO, f"tests/{each}"] for each in _WITHOUT_CLUSTER[1:]},
         **{f"chaos-{each.stem.removeprefix('test_')}": [*PYTEST, str(each), *seeded] for each in chaos},
         **{f"ranges-{each}": ["bash", "ci/ranges.sh", each] for each in ("lowest", "highest")},
     }
 
 
+def release_parts(seed=None):
+    live = [*PYTEST, "--no-skips", *([] if seed is None else [f"--chaos-seed={seed}"])]
+    return {
+        **{name: all_parts()[name] for name in _WITHOUT_CLUSTER},
+        **{name: [*live, *tests] for name, tests in live_runs.by_part().items()},
+    }
+
+
+def durations(parts):
+    known = json.loads(DURATIONS.read_text())
+    return {name: known.get(name, sum(known.values()) // len(known)) for name in parts}
+
+
 def shard(parts, which):
-    """Return every Nth part, from the Kth on. Raises ValueError unless `which` is such a K/N."""
+    """Return the Kth of N shares of about equal duration. Raises ValueError unless `which` is such a K/N."""
     found = re.fullmatch(r"(\d{1,4})/(\d{1,4})", which)
     if not found or not 1 <= int(found[1]) <= int(found[2]) <= len(parts):
         raise ValueError(f"SHARD: {which}; allowed: K/N with 1 <= K <= N <= {len(parts)}")
-    return dict(list(parts.items())[int(found[1]) - 1 :: int(found[2])])
+    seconds, shares = durations(parts), [[] for _ in range(int(found[2]))]
+    for name in sorted(parts, key=seconds.get, reverse=True):
+        min(shares, key=lambda share: (sum(map(seconds.get, share)), len(share))).append(name)
+    return {name: command for name, command in parts.items() if name in shares[int(found[1]) - 1]}
 
 
 def code_name(root):
@@ -50,15 +71,18 @@ def code_name(root):
         return subprocess.run(["git", *words], cwd=root, capture_output=True, check=True, timeout=60).stdout
 
     new = [root / os.fsdecode(each) for each in git("ls-files", "-oz", "--exclude-standard").split(b"\0")]
-    changes = git("diff", "--binary", "HEAD") + b"".join(
+    changes = git("diff", "--binary", "HEAD", "--", ":!tests/durations.json") + b"".join(
         bytes(each) + each.read_bytes() for each in new if each.is_file()
     )
     commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
     return f"{commit}+{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
 
 
-def run(parts, folder, minutes=None):
-    """Run the parts that have not passed, those that were never run first. Print the table, and return the status."""
+def run(parts, folder, minutes=None, *, due=(), record=False):
+    """Run the parts that have not passed, those that were never run first. Print the table, and return the status.
+
+    The parts in `due` count for both, even if they are not to be run now.
+    """
     folder.mkdir(parents=True, exist_ok=True)
     began, file = time.monotonic(), folder / "parts.json"
     results = json.loads(file.read_text()) if file.exists() else {}
@@ -66,13 +90,18 @@ def run(parts, folder, minutes=None):
         (result, before_s), start = results.get(name, ("", 0)), time.monotonic()
         if result == "passed" or (minutes is not None and start - began >= minutes * 60):
             continue
-        sys.stderr.write(f"test-all: {name}\n")
+        sys.stderr.write(f"{folder.parent.name}: {name}\n")
         environment = os.environ | {"PASSED_BEFORE": str(folder / f"{name}.txt")}
+        is_whole = not Path(environment["PASSED_BEFORE"]).exists()
         status = subprocess.run(parts[name], cwd=ROOT, env=environment, check=False).returncode
         results[name] = ("failed" if status else "passed", round(before_s + time.monotonic() - start))
         file.with_suffix(".new").write_text(json.dumps(results, indent=1))
         file.with_suffix(".new").replace(file)
-    rows = [(name, *map(str, results.get(name, ("not run", "")))) for name in parts]
+        if record and is_whole and not status:
+            known = json.loads(DURATIONS.read_text()) | {name: results[name][1]}
+            DURATIONS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
+    rows = [(name, *map(str, results.get(name, ("not run", "")))) for name in due or parts]
+    rows.append(("together", "", str(sum(int(seconds or 0) for _, _, seconds in rows))))
     sys.stdout.write(f"{Table(('part', f'on {folder.name}', 'seconds'), rows).markdown()}\n")
     found = {result for _, result, _ in rows}
     return 1 if "failed" in found else 3 if "not run" in found else 0
@@ -84,8 +113,11 @@ def main():
     parser.add_argument("--shard", default="1/1", metavar="K/N", help="run the share of the Kth of N machines")
     parser.add_argument("--minutes", type=values.between(0, 10_000), help="start no part after so long")
     parser.add_argument("--seed", type=values.seed, help="of the chaos tests")
+    kind = parser.add_mutually_exclusive_group()
+    kind.add_argument("--record", action="store_true", help=f"write the time of each part to {DURATIONS.name}")
+    kind.add_argument("--release", type=Path, metavar="FOLDER", help="run a release's parts, with their results here")
     options = parser.parse_args()
-    parts = all_parts(options.seed)
+    parts = (release_parts if options.release else all_parts)(options.seed)
     for word in options.words:
         if not any(word in name for name in parts):
             parser.exit(2, f"PARTS: {word}; allowed: a word of {', '.join(parts)}\n")
@@ -99,7 +131,9 @@ def main():
     except (OSError, subprocess.CalledProcessError):  # a source distribution, whose results are not used again
         code = time.strftime("%Y%m%dT%H%M%S")
     name = "-".join(str(each) for each in (code, os.getenv("ONCEPROOF_RUNTIME"), options.seed) if each is not None)
-    return run(chosen, ROOT / "build" / "test-all" / name, options.minutes)
+    if options.release:
+        return run(chosen, options.release / name, options.minutes, due=parts)
+    return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, record=options.record)
 
 
 if __name__ == "__main__":

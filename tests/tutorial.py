@@ -32,7 +32,11 @@ class Step:
 def steps(guide="application"):
     page = (DOCS / "guides" / f"{guide}.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^```console\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    typed = [each.splitlines() for block in blocks for each in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]]
+    return [step for block in blocks for step in parsed(block)]
+
+
+def parsed(block):
+    typed = [each.splitlines() for each in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]]
     return [Step(command, shown) for command, *shown in typed]
 
 
@@ -50,17 +54,17 @@ def missing(shown, printed):
 class Reader:
     """Types commands in a folder. Where the page follows the input of its finding, this follows that of its own."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, programs=Path(sys.executable).parent):
         self.folder = folder
         self._inputs = {}
-        self._environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+        self._environment = {**os.environ, "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}
 
     def follow(self, step):
         """Run a step, and fail unless it ends and prints as the page says."""
         if step.command.startswith("cd "):
             self.folder /= step.command.removeprefix("cd ")
             return
-        command = re.sub(r"(?<=--input )\d+", lambda number: self._inputs[number[0]], step.command)
+        command = re.sub(r"(?<=--input )\d+", lambda number: self._inputs.get(number[0], number[0]), step.command)
         status, printed = self._run(command)
         assert (status, missing(step.shown, printed)) == (step.status, None), f"$ {command}\n{printed}"
         self._inputs |= dict(zip(_INPUT.findall("\n".join(step.shown)), _INPUT.findall(printed), strict=False))

@@ -24,8 +24,7 @@ QUICK = (
     "control-at-most-once",
 )
 NOT_LONG = {"control-at-least-once"}  # `test_runtimes` has the main scenario
-# `onceproof soak` runs those of scenarios/soak.
-FOLDERS = (".", "pipelines", "controls", "faults", "bugs", "upgrades")
+FOLDERS = (".", "pipelines", "controls", "faults", "bugs", "upgrades", "soak")
 ALL = {path.stem: path for folder in FOLDERS for path in sorted((scenarios_dir() / folder).glob("*.toml"))}
 
 

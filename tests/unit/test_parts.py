@@ -1,10 +1,15 @@
-"""`make test-all` can be resumed."""
+"""`make test-all` and `make release-check` leave nothing out, and can be resumed."""
 
+import re
 import subprocess
+import sys
 
 import pytest
 
-from tests import parts
+from onceproof.cli.parser import parser
+from onceproof.harness.model import registry, scenario
+from tests import live_runs, parts, release_check
+from tests.chaos.test_scenarios import ALL
 
 TESTS = """
 from pathlib import Path
@@ -47,10 +52,45 @@ def test_each_part_is_in_exactly_one_shard(count):
     every = parts.all_parts()
     shards = [parts.shard(every, f"{number}/{count}") for number in range(1, count + 1)]
     assert sorted(part for each in shards for part in each.items()) == sorted(every.items())
-    assert max(map(len, shards)) - min(map(len, shards)) <= 1
+    seconds = [sum(parts.durations(each).values()) for each in shards]
+    assert max(seconds) <= 1.02 * min(seconds)
 
 
 @pytest.mark.parametrize("which", ["0/4", "5/4", "1/0", "2", "a/b", "999/999"])
 def test_a_shard_without_parts_is_refused(which):
     with pytest.raises(ValueError, match=f"SHARD: {which}; allowed: K/N"):
         parts.shard(parts.all_parts(), which)
+
+
+def test_a_release_has_a_live_run_of_each_fault_store_and_command():
+    loaded = (scenario.load(ALL[name]) for name in (*live_runs.CONTROLS, *live_runs.SCENARIOS))
+    faults = {fault.name for each in loaded for fault in each.faults}
+    assert faults | live_runs.OTHER_FAULTS.keys() == set(registry.names("fault"))
+    assert live_runs.STORES.keys() == set(registry.names("store"))
+    assert live_runs.COMMANDS.keys() == set(re.findall(r"^  ([a-z]+)  ", parser().format_help(), re.MULTILINE))
+    tests = [each for part in live_runs.by_part().values() for each in part]
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *tests]
+    assert f"{len(set(tests))} tests collected" in subprocess.check_output(command, cwd=parts.ROOT, text=True)
+
+
+def test_a_release_fails_with_a_live_test_that_is_skipped_or_a_part_that_is_left(tmp_path):
+    skipping = TESTS.replace('assert (HERE / "mended").exists()', '(HERE / "mended").exists() or pytest.skip()')
+    (tmp_path / "test_a.py").write_text(f"import pytest{skipping}")
+    one = {"a": [*parts.PYTEST, "--no-skips", "-c", "/dev/null", "--rootdir", tmp_path, tmp_path]}
+    assert parts.run(one, tmp_path / "kept") == 1
+    (tmp_path / "mended").touch()
+    assert [parts.run(one, tmp_path / "kept", due=each) for each in ("ab", "a")] == [3, 0]
+
+
+def test_a_release_is_checked_as_it_was_committed(tmp_path):
+    (tmp_path / "ci").mkdir()
+    (tmp_path / "ci/java.sh").write_text('grep -q committed code && exit "$6"')
+    (tmp_path / "Makefile").write_text("test-programs:\n")
+    commit = "git init && git add . && git -c user.name=test -c user.email=test@localhost commit -m a"
+    subprocess.run(["sh", "-c", f"echo committed >code && {commit} && echo edited >code"], cwd=tmp_path, check=True)
+    assert release_check.check(tmp_path, ["3"]) == 3
+    [tree] = (tmp_path / "build/release-check").iterdir()
+    (tree / "new").touch()
+    assert release_check.check(tmp_path, ["0"]) == 2
+    (tree / "new").unlink()
+    assert (release_check.check(tmp_path, ["0"]), tree.exists()) == (0, False)

@@ -1,0 +1,47 @@
+"""Check the commit HEAD for a release, in a work tree and a Python environment of its own (`make release-check`).
+
+    python -m tests.release_check [WORD ...] [--minutes N] [--seed N]
+
+The options and the exit status are those of `tests.parts`, which runs in that tree. The tree is removed when every part
+has passed, and the results stay beside it.
+"""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+ROOT = Path(__file__).parents[1]
+
+
+def check(root, arguments):
+    def git(*words, cwd=root):
+        done = subprocess.run(["git", *words], cwd=cwd, capture_output=True, text=True, check=True, timeout=300)
+        return done.stdout.strip()
+
+    commit = git("rev-parse", "--short=12", "HEAD")
+    tree = root / "build" / "release-check" / f"tree-{commit}"
+    if not tree.exists():
+        git("worktree", "add", "--force", "--detach", tree, commit)
+    if git("status", "--porcelain", cwd=tree):
+        sys.stderr.write(f"{tree}: it has changes; allowed: the commit {commit} as it is\n")
+        return 2
+    without = ", without the changes that are not committed" * bool(git("status", "--porcelain"))
+    sys.stderr.write(f"release-check: {commit} in {tree}{without}\n")
+    inherited = ("MAKEFLAGS", "PYTHONPATH", "PYTHONPYCACHEPREFIX", "VIRTUAL_ENV")
+    environment = {name: value for name, value in os.environ.items() if name not in inherited}
+    environment["PYTHONPYCACHEPREFIX"] = str(tree / "build" / "bytecode")
+    parts = ["bash", "ci/java.sh", ".venv/bin/python", "-m", "tests.parts", "--release", tree.parent, *arguments]
+    for command in (["make", "--no-print-directory", "test-programs"], parts):
+        if status := subprocess.run(command, cwd=tree, env=environment, check=False).returncode:
+            return status
+    git("worktree", "remove", "--force", tree)
+    return 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(check(ROOT, sys.argv[1:]))
+    except subprocess.CalledProcessError as error:
+        sys.stderr.write(f"release-check: {' '.join(error.stderr.split())}; allowed: a checkout of Git\n")
+        sys.exit(2)
