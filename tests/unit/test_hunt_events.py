@@ -13,9 +13,10 @@ from onceproof.harness.record.events import Died
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason, is_limit
 from onceproof.run import crash_loop
-from onceproof.suite.hunt import known
+from onceproof.suite.hunt import consequences, known
 from onceproof.suite.hunt.evidence import RunEvidence
 from onceproof.suite.hunt.kafka_ticket import KafkaTicket
+from onceproof.suite.hunt.symptom import Symptom
 from tests.unit.hunted_runs import kinds
 from tests.unit.test_hunt_results import SHOWN, WITH_BUGS, quiet_transaction
 
@@ -151,3 +152,13 @@ def test_verify_divides_a_finding_between_a_known_bug_and_what_is_new(hunted_run
 def test_verify_applies_no_recogniser_to_a_folder_without_a_plan(tmp_path):
     with pytest.raises(BadInput, match="allowed with the run of a workload"):
         known_bugs.samples_max(Namespace(known_bugs=True), tmp_path)
+
+
+@pytest.mark.parametrize(("offset", "producer", "events"), [(573, 7, 1), (814, 7, 2), (573, 8, 2)])
+def test_findings_between_the_same_markers_are_one_result(offset, producer, events):
+    def finding(cls, producer, **sample):
+        about = {"partitions": [("output", 0)], "producers": {producer}, "samples": [sample]}
+        return Symptom(kind="finding", code=cls, signature=cls, says="", **about)
+
+    span = finding("zombie-write", 7, offset=480, first=480, marker=813, producer_id=7)
+    assert len(consequences.events(None, [finding("aborted-read", producer, offset=offset), span])) == events

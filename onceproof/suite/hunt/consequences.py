@@ -3,8 +3,8 @@
 Symptoms are linked by the producers, partitions, clients and nodes that they name. Being in one run links nothing.
 """
 
-from collections.abc import Hashable, Iterator, Sequence
-from typing import get_args
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from typing import Any, get_args
 
 from onceproof.suite.hunt.evidence import RunEvidence
 from onceproof.suite.hunt.recogniser import SERVER_ERROR
@@ -59,6 +59,18 @@ def _shared(symptom: Symptom) -> Iterator[Hashable]:
         yield from (("stall", each) for each in (*symptom.partitions, *symptom.producers))
 
 
+def _encloses(span: Symptom, other: Symptom) -> bool:
+    """Return whether a finding is about a producer's batches between two markers, and another about records in them."""
+    if other.kind != "finding" or span.partitions != other.partitions or not other.concerns(span.producers):
+        return False
+    offsets = [each["offset"] for each in other.samples[:1] if each.get("offset") is not None]
+    return any(each["first"] <= it <= each["marker"] for each in filter(_is_span, span.samples) for it in offsets)
+
+
+def _is_span(sample: Mapping[str, Any]) -> bool:
+    return all(isinstance(sample.get(key), int) for key in ("first", "marker", "producer_id"))
+
+
 def events(run: RunEvidence, symptoms: Sequence[Symptom]) -> list[list[Symptom]]:
     """Return the symptoms of each event, with the first cause first."""
     kinds = get_args(SymptomKind)
@@ -77,7 +89,10 @@ def events(run: RunEvidence, symptoms: Sequence[Symptom]) -> list[list[Symptom]]
         parents[second] = first
 
     firsts: dict[Hashable, int] = {}
+    spans = {number: each for number, each in enumerate(ordered) if any(map(_is_span, each.samples))}
     for number, effect in enumerate(ordered):
+        for other in (other for other, span in spans.items() if _encloses(span, effect)):
+            join(other, number)
         for key in _shared(effect):
             join(firsts.setdefault(key, number), number)
         for other, cause in enumerate(ordered) if effect.kind != "finding" else ():
