@@ -67,6 +67,18 @@ def test_neither_a_record_nor_the_upstream_gets_the_secret(serve):
     assert [each.path for each in service.rows()] == ["/mails", "/", "/"]
 
 
+def test_a_redirect_does_not_lead_a_write_past_the_service(serve):
+    def upstream(request, client):
+        moved = {"/orders": f"http://{request.header('host')}/orders/?a=1", "/away": "http://127.0.0.1:1/orders"}
+        location = moved.get(request.target, "").encode()
+        client.answer(Answer(status=307, headers=[(b"Location", location)]) if location else Answer(status=201))
+
+    service, failures = serve(upstream)
+    assert (post(service.url(0) + "/orders"), [each.path for each in service.rows()]) == (201, ["/orders/"])
+    assert post(service.url(0) + "/away") is None
+    assert "the upstream redirects it (307) to where the run cannot see it" in failure(failures)
+
+
 @pytest.mark.parametrize("path", ["/mails", "/hushed/mails", "/hus", "/"])
 def test_a_call_without_the_secret_is_neither_an_output_nor_a_loss(serve, path):
     service, _ = serve()

@@ -17,7 +17,6 @@ Only calls that would take effect are disturbed: no look-up, and no repeat of an
 
 import hmac
 import json
-import re
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -204,14 +203,7 @@ class Service:
             return Answer(status=502)
 
     def _answer(self, request: Request) -> Answer:
-        if self._upstream is None:
-            return self._canned
-        answer, prefix = self._upstream.answer(request), self._prefix.encode()
-        headers = [
-            (name, prefix + value if name.lower() == b"location" and re.match(rb"/(?!/)", value) else value)
-            for name, value in answer.headers
-        ]
-        return replace(answer, headers=headers)
+        return self._upstream.answer(request, self._prefix) if self._upstream else self._canned
 
     def _serve(self, calls: list[Call], request: Request, client: Client) -> Answer | None:
         """Let a request take effect unless it is disturbed or a repeat, and return its answer if it gets one.

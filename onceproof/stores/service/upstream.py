@@ -16,6 +16,7 @@ from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.http_server import Answer, Request, Unreadable
 
 TIMEOUT_S = 60.0
+_REPEATED = (301, 307, 308)  # the client may send the same request to the new location
 _PIECE_BYTES = 1 << 20
 _OF_A_CONNECTION = {
     *(b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding", b"upgrade"),
@@ -38,8 +39,8 @@ class Upstream:
             return type(error).__name__
         return ""
 
-    def answer(self, request: Request) -> Answer:
-        """Return the server's answer; 502 if it takes no connection.
+    def answer(self, request: Request, prefix: str = "") -> Answer:
+        """Return the server's answer; 502 if it takes no connection. `prefix` is the path of the service's own URL.
 
         Raises HarnessError when it may have got the request, and has not answered; Unreadable for too large an answer.
         """
@@ -57,6 +58,10 @@ class Upstream:
                     connection.putheader("Content-Length", str(len(request.body)))
                 connection.endheaders(request.body)
                 response = connection.getresponse()
+                if location := response.getheader("Location"):
+                    response.headers.replace_header(
+                        "Location", self._led_back(location, response.status, request, prefix)
+                    )
                 headers = [
                     (name.encode(), " ".join(each.split()).encode("latin-1")) for name, each in response.getheaders()
                 ]
@@ -64,6 +69,21 @@ class Upstream:
             except (OSError, ValueError, http.client.HTTPException) as error:
                 says = f"the upstream gave no answer ({type(error).__name__})"
                 raise HarnessError(f"{says}, so it is not known whether the call took effect") from None
+
+    def _led_back(self, location: str, status: int, request: Request, prefix: str) -> str:
+        """Return a Location that leads through the service. Raises Unreadable if a write would be repeated past it."""
+        target, base = urlsplit(location), self._url.path.rstrip("/")
+        below = f"{target.path}/".startswith(f"{base}/")
+        own = target._replace(path=prefix + (target.path.removeprefix(base) or "/" if below else target.path))
+        if not target.netloc:
+            return own.geturl() if location.startswith("/") else location
+        if 300 <= status < 400 and below and target[:2] == self._url[:2] and (host := request.header("host")):
+            return own._replace(scheme="http", netloc=host).geturl()
+        if status in _REPEATED and request.method not in ("GET", "HEAD"):
+            raise Unreadable(
+                f"the upstream redirects it ({status}) to where the run cannot see it; allowed: its final URL"
+            )
+        return location
 
     def _connect(self) -> http.client.HTTPConnection:
         connection = (
