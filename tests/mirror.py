@@ -23,7 +23,15 @@ _POM = "<project><modelVersion>4.0.0</modelVersion>{}<dependencies>{}</dependenc
 _NAMED = "<groupId>{}</groupId><artifactId>{}</artifactId><version>{}</version>"
 
 
-def publish(repository, group, artifact, version, content=b"a jar", needs=()):
+def jar(comment):
+    """Return a ZIP archive without files."""
+    return b"PK\5\6" + bytes(16) + len(comment).to_bytes(2, "little") + comment
+
+
+JAR = jar(b"a jar")
+
+
+def publish(repository, group, artifact, version, content=JAR, needs=()):
     folder = repository.joinpath(*group.split("."), artifact, version)
     folder.mkdir(parents=True)
     (folder / f"{artifact}-{version}.jar").write_bytes(content)

@@ -34,6 +34,19 @@ if [ -f "$work/certificates.pem" ]; then
   echo "Acquire::https::CAInfo \"$SSL_CERT_FILE\";" >>"$APT_CONFIG"
 fi
 if [ -n "${DEBIAN_MIRROR:-}" ]; then
+  # apt decodes a URL before it parses it, and then prints a part of the password. So it gets that in a file.
+  if [[ $DEBIAN_MIRROR =~ ^(https?://)([^:]*):(.*)@([^@]*)$ ]]; then
+    DEBIAN_MIRROR=${BASH_REMATCH[1]}${BASH_REMATCH[4]}
+    login="login ${BASH_REMATCH[2]} password ${BASH_REMATCH[3]}"
+    printf 'machine %s %b\n' "$DEBIAN_MIRROR" "${login//%/\\x}" >"$work/auth.conf"
+    echo "Dir::Etc::netrc \"$work/auth.conf\";" >>"$APT_CONFIG"
+  fi
+  # Over HTTPS, apt takes a host of no_proxy for the proxy.
+  host=${DEBIAN_MIRROR#*://} && host=${host%%[:/]*}
+  IFS=', ' read -ra direct <<<"${no_proxy:-}"
+  for each in "${direct[@]}"; do
+    [[ .$host != *".${each#.}" ]] || echo "Acquire::https::Proxy::$host \"DIRECT\";" >>"$APT_CONFIG"
+  done
   echo "deb $DEBIAN_MIRROR $(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release) main" >"$work/sources.list"
   echo "Dir::Etc::SourceList \"$work/sources.list\"; Dir::Etc::SourceParts \"/dev/null\";" >>"$APT_CONFIG"
 fi

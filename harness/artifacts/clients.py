@@ -120,7 +120,7 @@ def _failure(wanted: str, said: str) -> BadInput | HarnessError:
     client = f"client librdkafka=={wanted}"
     if "Hash mismatch" in said:
         return BadInput(f"{client}: its wheel has the wrong SHA-256, so it is not kept")
-    if "No solution found" in said and "network was disabled" not in said:
+    if uv.found_no_solution(said):
         return BadInput(f"{client}: the package index has no wheel of confluent-kafka {wanted} for this machine")
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     return HarnessError(f"{client}: uv could not download its wheel: {_first_and_last(lines)}")

@@ -95,7 +95,7 @@ def _uv(*arguments: str) -> None:
     if done.returncode == 0:
         return
     said = transfer.without_credentials(" ".join(done.stderr.split()))
-    if "No solution found" in said and "network was disabled" not in said:
+    if uv.found_no_solution(said):
         allowed = "releases that fit together and have wheels for this Python and this machine"
         raise BadInput(f"{_KEY}: {said[max(0, said.find('Because')) :][:_SAID_MAX].rstrip('.')}; allowed: {allowed}")
     raise HarnessError(f"{_KEY}: uv could not install them: {said[:_SAID_MAX]}")

@@ -37,12 +37,15 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.paths import home, jars_dir, made
 
 # Two processes may fetch different sets that have a jar in common.
+# Without its POM, a jar would seem to need no others.
 _SETTINGS = """<ivysettings><settings defaultResolver="central"/><caches lockStrategy="artifact-lock-nio"/>
-<resolvers><ibiblio name="central" m2compatible="true" usepoms="true" root={root}/></resolvers></ivysettings>
+<resolvers><ibiblio name="central" m2compatible="true" usepoms="true" descriptor="required" root={root}/></resolvers>
+</ivysettings>
 """
 _FETCH_DEADLINE_S = 600
 _COMPILE_DEADLINE_S = 120
 _ABSENT = re.compile(r":: ([\w.]+#[\w.-]+;[\w.+]+): not found")
+_NOT_DELIVERED = re.compile(r":: ([\w.-]+#\S+!\S+)")
 _NO_ANSWER = re.compile(
     r"Host \S+ not found\.|Server access error .*|SERVER ERROR: .*|Your proxy requires authentication"
 )
@@ -239,6 +242,8 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: boo
         libs = Path(folder) / "libs"
         try:
             pins.check_jars(name, sorted(libs.glob("*.jar")))
+            if other := next((each for each in libs.glob("*.jar") if not zipfile.is_zipfile(each)), None):
+                raise HarnessError(f"{name}: what {maven_repository.title()} has as {other.name} is no jar")
         except HarnessError:
             shutil.rmtree(jars_dir() / ".ivy", ignore_errors=True)  # it has a copy of what is refused
             raise
@@ -305,6 +310,8 @@ def _failure(name: str, said: str) -> BadInput | HarnessError:
         return HarnessError(f"{name}: Maven Central did not answer: {why} ({maven_repository.VARIABLE} names a mirror)")
     if absent := _ABSENT.search(said):
         return BadInput(f"{name}: {maven_repository.title()} does not have {absent[1]}")
+    if missing := _NOT_DELIVERED.search(said):
+        return HarnessError(f"{name}: {maven_repository.title()} lacks {missing[1]}, or has it with a wrong checksum")
     return HarnessError(f"{name}: Ivy could not download the jars: {' '.join(said.split())[-_SAID_MAX:]}")
 
 

@@ -5,6 +5,7 @@ with a password, through a relay on loopback. The relay downloads as `transfer` 
 """
 
 import os
+import re
 import secrets
 import urllib.error
 import urllib.request
@@ -22,6 +23,7 @@ VARIABLE = "ONCEPROOF_MAVEN_CENTRAL"
 CENTRAL_HOST = "repo1.maven.org"
 _CENTRAL = f"https://{CENTRAL_HOST}/maven2"
 _ATTEMPTS = 3
+_PAGE = re.compile(rb"\s*<(!doctype )?html", re.IGNORECASE)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -86,7 +88,10 @@ def _fetch(origin: transfer.Origin, method: str, path: str) -> Answer:
         with origin.request(f"{origin.url}/{path}", method) as response:
             names = ("Last-Modified", *["Content-Length"] * (method == "HEAD"))
             headers = [(name.encode(), response.headers[name].encode()) for name in names if name in response.headers]
-            return Answer(status=200, headers=headers, body=b"" if method == "HEAD" else response.read())
+            body = b"" if method == "HEAD" else response.read()
+            if _PAGE.match(body):
+                raise OSError("the answer is a web page, perhaps of a login or of a filter")
+            return Answer(status=200, headers=headers, body=body)
     except urllib.error.HTTPError as error:
         error.close()
         if error.code not in (404, 410):

@@ -1,6 +1,6 @@
 """Downloads a file with the machine's certificates, proxy and credentials, and compares it with its SHA-256.
 
-Credentials stand in the URL, or for its host in the netrc file, which uv, pip and Go read too. No message has a URL.
+Credentials stand in the URL, or for its host in the netrc file, which uv, pip and Go read too. No message has them.
 
 `ci/bootstrap.py` runs this module before there is an environment: it needs only the standard library of Python 3.8.
 """
@@ -27,8 +27,10 @@ _BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.
 _SILENCE_S, _DEADLINE_S = 60, 1500
 _ATTEMPTS = 3
 _CHUNK_BYTES = 1 << 20
-_OF_SERVER = "give its user and password in the mirror's URL or in ~/.netrc"
-_HINTS = {401: _OF_SERVER, 403: _OF_SERVER, 407: "give the proxy's user and password in its URL"}
+_HINTS = {
+    401: "give its user and password in the mirror's URL or in ~/.netrc",
+    407: "give the proxy's user and password in its URL",
+}
 
 
 class TransferError(Exception):
@@ -61,7 +63,13 @@ class Origin(urllib.request.BaseHandler):
     def request(self, url: str, method: str = "GET") -> http.client.HTTPResponse:
         """Return the response to a request, whose body is still to be read. Raises one of FAILURES."""
         request = urllib.request.Request(url, headers={"User-Agent": "onceproof"}, method=method)
-        response: http.client.HTTPResponse = self._opener.open(request, timeout=_SILENCE_S)
+        try:
+            response: http.client.HTTPResponse = self._opener.open(request, timeout=_SILENCE_S)
+        except FAILURES as error:
+            for last in map(urlsplit, list(vars(request).get("redirect_dict", ()))[-1:]):
+                if (last.scheme, last.hostname, last.port) != self._origin:
+                    vars(error)["redirected_to"] = f"{last.scheme}://{last.netloc.rpartition('@')[2]}"
+            raise
         return response
 
     def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
@@ -87,10 +95,13 @@ def reason(error: BaseException) -> str:
     """Return why a request has failed, and what to set against it."""
     cause = error.reason if type(error) is urllib.error.URLError else error
     if isinstance(cause, ssl.SSLCertVerificationError):
-        return f"its certificate is refused: {cause.verify_message}; SSL_CERT_FILE names the certificates to trust"
+        return f"its certificate is refused: {cause.verify_message}; SSL_CERT_FILE names a PEM file of those to trust"
     if isinstance(cause, (ValueError, http.client.InvalidURL, str)):
         return "the address is not valid, or that of the proxy"
-    return "; ".join(filter(None, (str(cause), _HINTS.get(_status(error)))))
+    says = str(cause).replace("Tunnel connection failed:", "the proxy answers")
+    if server := vars(error).get("redirected_to"):
+        return f"{says}, after a redirect to {server}, which gets no credentials"
+    return "; ".join(filter(None, (says, _HINTS.get(_status(error)))))
 
 
 def is_final(error: BaseException) -> bool:

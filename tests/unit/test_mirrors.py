@@ -12,7 +12,7 @@ import pytest
 from onceproof.cli import main
 from onceproof.harness.artifacts import environments, jars, java, maven_repository, transfer
 from onceproof.harness.base.errors import BadInput, HarnessError
-from tests.mirror import PASSWORD, certified, publish, serving
+from tests.mirror import JAR, PASSWORD, certified, jar, publish, serving
 
 VARIABLE = maven_repository.VARIABLE
 
@@ -24,7 +24,7 @@ def mirror(tmp_path, monkeypatch):
         monkeypatch.delenv(name)
     for name, file in {"ONCEPROOF_HOME": "home", "SSL_CERT_FILE": "authority.pem", "NETRC": "netrc"}.items():
         monkeypatch.setenv(name, str(tmp_path / file))
-    publish(tmp_path / "served/maven2", "org.shop", "base", "1.0", b"of base")
+    publish(tmp_path / "served/maven2", "org.shop", "base", "1.0", jar(b"of base"))
     for version in ("1.9", "1.10"):
         publish(tmp_path / "served/maven2", "org.shop", "orders", version, needs=["org.shop:base:1.0"])
     with serving(tmp_path / "served", certified(tmp_path / "authority.pem", maven_repository.CENTRAL_HOST)) as server:
@@ -37,7 +37,7 @@ def orders():
     return {each.name: each.read_bytes() for each in jars.artifacts(["org.shop:orders:1.9"]).glob("*.jar")}
 
 
-ORDERS = {"orders-1.9.jar": b"a jar", "base-1.0.jar": b"of base"}
+ORDERS = {"orders-1.9.jar": JAR, "base-1.0.jar": jar(b"of base")}
 
 
 def test_jars_and_versions_come_from_the_mirror(mirror):
@@ -79,6 +79,35 @@ def test_a_wrong_password_is_tried_once_and_not_printed(mirror, monkeypatch, cap
     assert orders() == ORDERS
 
 
+@pytest.mark.parametrize(
+    ("file", "content", "says"),
+    [
+        ("orders/1.9/orders-1.9.pom", None, "does not have org.shop#orders;1.9"),
+        ("orders/1.9/orders-1.9.pom", b"<!DOCTYPE html>Sign in", "orders-1.9.pom: the answer is a web page"),
+        ("base/1.0/base-1.0.jar", None, "lacks org.shop#base;1.0!base.jar, or has it with a wrong checksum$"),
+        ("base/1.0/base-1.0.jar", b"blocked", "has as base-1.0.jar is no jar"),
+    ],
+)
+def test_nothing_is_kept_of_a_mirror_that_is_incomplete(mirror, tmp_path, file, content, says):
+    path = tmp_path / "served/maven2/org/shop" / file
+    right = path.rename(tmp_path / "right")
+    if content:
+        path.write_bytes(content)
+    with pytest.raises((BadInput, HarnessError), match=says):
+        orders()
+    right.replace(path)
+    assert orders() == ORDERS
+
+
+def test_an_index_that_cannot_be_asked_is_no_fault_of_the_requirements(mirror, monkeypatch):
+    monkeypatch.setenv("UV_DEFAULT_INDEX", f"{mirror.url}/simple")
+    with pytest.raises(HarnessError, match=r"uv could not install them: .*401 Unauthorized"):
+        environments.interpreter(["till"])
+    monkeypatch.setenv("UV_DEFAULT_INDEX", f"{mirror.with_password.removeprefix('https://')}/simple")
+    with pytest.raises(BadInput, match=r"^UV_DEFAULT_INDEX: it has no scheme"):
+        environments.interpreter(["till"])
+
+
 def test_a_refusal_says_what_to_set(mirror, tmp_path, monkeypatch):
     def download():
         transfer.download(f"{mirror.with_password}/maven2/org/shop/base/1.0/base-1.0.jar", tmp_path / "got", None)
@@ -86,12 +115,15 @@ def test_a_refusal_says_what_to_set(mirror, tmp_path, monkeypatch):
 
     with serving(tmp_path, leads_to=mirror.server_port) as proxy:
         monkeypatch.setenv("HTTPS_PROXY", proxy.with_password)
-        assert download() == b"of base"
+        assert download() == jar(b"of base")
         monkeypatch.setenv("HTTPS_PROXY", proxy.url)
         with pytest.raises(transfer.TransferError, match=r"407 .*; give the proxy's user and password in its URL$"):
             download()
         monkeypatch.setenv("NO_PROXY", "127.0.0.1")
-        assert (download(), len(proxy.seen)) == (b"of base", 2)
+        assert (download(), len(proxy.seen)) == (jar(b"of base"), 2)
+        mirror.redirects_to = proxy.url
+        with pytest.raises(transfer.TransferError, match=f"401: Unauthorized, after a redirect to {proxy.url}, which"):
+            download()
     monkeypatch.delenv("SSL_CERT_FILE")
     with pytest.raises(transfer.TransferError, match=r"its certificate is refused: .*; SSL_CERT_FILE names"):
         download()

@@ -14,7 +14,7 @@ from onceproof.harness.artifacts import clients, images, jars, pins, toxiproxy
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
-from tests.mirror import publish
+from tests.mirror import JAR, publish
 
 _ROOT = Path(__file__).parents[2]
 _ECJ = f"{jars.COMPILER}.jar"
@@ -42,9 +42,9 @@ def ecj(content: bytes, central: Path) -> None:
 def test_a_jar_with_the_right_hash_is_used(
     central: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    ecj(b"a jar", central)
-    keep(monkeypatch, releases=[jars.COMPILER], jars={_ECJ: hashlib.sha256(b"a jar").hexdigest()})
-    assert jars.compiler().read_bytes() == b"a jar"
+    ecj(JAR, central)
+    keep(monkeypatch, releases=[jars.COMPILER], jars={_ECJ: hashlib.sha256(JAR).hexdigest()})
+    assert jars.compiler().read_bytes() == JAR
     assert capsys.readouterr().err == ""
 
 
@@ -56,7 +56,7 @@ def test_a_jar_with_a_wrong_hash_is_refused_and_not_kept(central: Path) -> None:
 
 
 def test_a_jar_that_a_known_release_does_not_contain_is_refused(central: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    ecj(b"a jar", central)
+    ecj(JAR, central)
     keep(monkeypatch, releases=[jars.COMPILER])
     with pytest.raises(HarnessError, match="which this release does not contain"):
         jars.compiler()
@@ -74,7 +74,7 @@ def test_a_jar_of_an_unknown_release_that_others_have_as_well_is_compared(centra
 def test_a_release_that_is_not_known_works(
     central: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    ecj(b"a jar", central)
+    ecj(JAR, central)
     keep(monkeypatch)
     assert jars.compiler().exists()
     said = f"onceproof: {jars.COMPILER} is not pinned: onceproof has no hash of it to compare with\n"
