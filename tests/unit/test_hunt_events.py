@@ -162,3 +162,11 @@ def test_findings_between_the_same_markers_are_one_result(offset, producer, even
 
     span = finding("zombie-write", 7, offset=480, first=480, marker=813, producer_id=7)
     assert len(consequences.events(None, [finding("aborted-read", producer, offset=offset), span])) == events
+
+
+@pytest.mark.parametrize("api", ["END_TXN", "ADD_PARTITIONS_TO_TXN"])
+def test_the_commit_during_a_fence_in_the_words_of_4_2_0(hunted_runs, api):
+    run, name = RunEvidence(hunted_runs / "fence-race"), "the commit during a fence"
+    words = "Preparing transaction state transition to ONGOING while it already a pending state PREPARE_EPOCH_FENCE"
+    run.errors = [replace(known.sightings(run)[name].symptom.thrown, api=api, text=words)]
+    assert (name in kinds(run)) == (api == "END_TXN")

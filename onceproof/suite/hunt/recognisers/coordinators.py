@@ -13,7 +13,9 @@ def _commit_after_timeout(run: RunEvidence, symptom: Symptom) -> Shown:
 
 
 def _commit_during_fence(_: RunEvidence, symptom: Symptom) -> Shown:
-    words = "(?i)to prepare_?commit while it already a pending state prepare_?epoch_?fence"
+    """Kafka 4.2.0 names the current state where the new one belongs, so there the request tells that it was an end."""
+    state = "prepare_?commit|ongoing" if symptom.thrown and symptom.thrown.api == "END_TXN" else "prepare_?commit"
+    words = f"(?i)to ({state}) while it already a pending state prepare_?epoch_?fence"
     return symptom.threw("IllegalStateException", words)
 
 
