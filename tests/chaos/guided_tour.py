@@ -27,8 +27,8 @@ $ pytest --chaos-keep lossy_pipeline.py
 …1 passed…
 $ {_RECONCILE}  # exit status 1
 …invalid: lost…
-$ onceproof ledger state
-…lost…
+$ onceproof ledger state  # exit status 1
+lost: 40
 $ onceproof acknowledge state --class lost --comment refunded
 $ {_RECONCILE}
 $ onceproof audit --bootstrap $(cat runs/bootstrap.txt)
@@ -40,14 +40,14 @@ $ onceproof trace wrong/latest --input 1
 $ onceproof diff wrong/latest runs/battery/latest  # exit status 1
 verdict invalid… valid
 $ onceproof analysis wrong
-…analysis.md…
+wrong/analysis.html
 $ onceproof replay wrong/latest --count 1
 …1 of 1…
 $ onceproof shrink wrong/latest --count 1  # exit status 1, since one run proves nothing
 …shrunk.toml…
 $ onceproof soak deduplicated-random --seed 574302 --count 1
 …valid…
-$ onceproof bench copy --records 20000 --rounds 1 --sizes 100
+$ onceproof bench copy --records 2000 --rounds 6 --sizes 100
 |…
 $ onceproof spark up --workers 1 --share wrong >master.txt
 $ onceproof verify wrong/latest --spark-master $(cat master.txt)
