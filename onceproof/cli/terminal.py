@@ -23,9 +23,15 @@ def log_shown(*, quiet: bool) -> Iterator[None]:
         log.setLevel(logging.NOTSET)
 
 
+class _Console(Console):
+    def on_broken_pipe(self) -> None:
+        """Leave it to `dispatch`, which would take rich's SystemExit for that of a user's file."""
+        raise BrokenPipeError
+
+
 def console(*, soft_wrap: bool = False) -> Console:
     """Return a console on stdout that does not colour numbers and paths by itself.
 
     `soft_wrap` leaves it to the terminal to break long lines, so that they can be copied whole.
     """
-    return Console(highlight=False, soft_wrap=soft_wrap, width=None if sys.stdout.isatty() else _WIDE)
+    return _Console(highlight=False, soft_wrap=soft_wrap, width=None if sys.stdout.isatty() else _WIDE)

@@ -2,7 +2,10 @@
 
 import json
 import logging
+import os
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -152,3 +155,12 @@ def test_sql_of_a_run_folder_that_is_no_query_on_the_inputs(
 def test_reconcile_names_the_option_of_a_bad_selector(option: str, capsys: pytest.CaptureFixture[str]) -> None:
     good = ["reconcile", "--bootstrap", "127.0.0.1:1", "--input", "a", "--output", "b", "--id", "key"]
     assert f"reconcile: {option}: '$.id': allowed: key, value, json: $.PATH" in refused(capsys, *good, option, "$.id")
+
+
+def test_a_reader_that_has_read_enough_is_no_error():
+    read, write = os.pipe()
+    os.close(read)
+    with os.fdopen(write) as pipe:
+        command = [sys.executable, "-m", "onceproof.cli.main", "list"]
+        done = subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE, timeout=120, check=False)
+    assert (done.returncode, done.stderr) == (141, b"")
