@@ -201,7 +201,7 @@ class Zombie:
                 return None
             if app is None and chance.workload.outside_kafka:
                 # Only a position in the database fences it. With one in the group, it commits what it has deduplicated.
-                phase, fenced = "begun", None if chance.workload.claim.position == "group" else fenced
+                phase, fenced = "begun", fenced if chance.workload.in_database else None
         return {"when": chance.at(worker, phase), "past": past, "fenced": fenced}
 
     def missing(self, fault: PlannedFault[ZombieSpec], events: Events) -> str | None:

@@ -9,6 +9,7 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.paths import jars_dir, made
 from onceproof.harness.model.descriptors import inline_descriptors
 from onceproof.verifiers.spark import values
+from tests.mirror import JAR
 from tests.unit.serialized import Proto
 
 
@@ -22,7 +23,7 @@ def repository(monkeypatch, tmp_path, published):
             raise HarnessError("Maven Central did not answer")
         if coordinate not in published:
             raise BadInput("Maven Central does not have it")
-        (made(work / "libs") / published[coordinate]).write_bytes(b"a jar")
+        (made(work / "libs") / published[coordinate]).write_bytes(JAR)
 
     monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path))
     monkeypatch.setattr(jars, "_resolve", resolve)
