@@ -19,7 +19,7 @@ from onceproof.report.timeline import Transaction
 
 ROWS_MAX, WORKERS_MAX = 50, 4
 _MARGIN_S, _COMMIT_S = 0.05, 1.0
-WIDTH, _LEFT, _COLUMN_MIN, TOP, _CHARACTER = 1100, 64, 150, 58, 6.7  # in pixels
+WIDTH, _LEFT, _COLUMN_MIN, TOP, _CHARACTER = 1100, 64, 170, 58, 6.7  # in pixels
 HEIGHTS = {"message": 38, "mark": 26, "gap": 30}
 _SIGKILL = -9
 
