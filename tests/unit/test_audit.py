@@ -45,7 +45,8 @@ def bare(folder: Path, target: Path) -> Path:
 def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> None:
     done = audit.audit(copies.of_run(bare(RUNS / run, tmp_path / run), session))
     assert (done.findings, done.reasons) == ([], [])
-    assert done.compared["spans"] > 100 and done.compared["decisions"] > 50
+    states = pq.read_table(RUNS / run / "tables" / "states.parquet")["state"].to_pylist()
+    assert done.compared["spans"] >= done.compared["decisions"] == sum(x.startswith("Prepare") for x in states) > 0
     assert {row["state"] for row in done.ids} <= {"Empty", "CompleteCommit", "CompleteAbort"}
 
 

@@ -98,7 +98,9 @@ def test_the_suspects_show_what_all_records_do(spark, tmp_path, monkeypatch, tra
     closely, examined = judged(spark, found, tmp_path)
     monkeypatch.setattr(selection, "applies", lambda *_: False)
     wholly, every = judged(spark, found, tmp_path)
-    assert closely == wholly and 0 < examined < every / 10
+    assert closely == wholly
+    # Events are later than the log is long, so no time shows how far the cut reaches.
+    assert examined == every if {"cut", "late"} <= traits.keys() else 0 < examined < every / 10
     inputs = {row: count for row, count in closely[1].balances[0].inputs.items() if count and row != "matched"}
     if "expired" in rows:
         # Between the first and the last beginning of a partition, no retention.ms says that they have expired.

@@ -59,12 +59,15 @@ def test_what_is_drawn_fits_the_pipeline(name: str) -> None:
     assert ("database" in roles) == (loaded.workload.database == "postgresql")
     of_ids = {"hijack", "expire", "move-coordinator"}
     assert of_ids & names == (of_ids if own_ids else set())
-    assert ("drop-response" in names) == pipeline.claim.transactional
+    shared = pipeline.claim.position == "share-group"
+    assert ("drop-response" in names) == (pipeline.claim.transactional or shared)
+    assert ("expire-locks" in names) == shared
     assert ("replace" in names) == (own_ids and not grouped)
     assert ("refuse-writes" in names) == bool(pipeline.topics)
     assert ("delete-records" in names) == (not pipeline.in_database)
     of_nodes = {"kill", "stop", "pause", "log-directory", "reassign"}
-    assert {*of_nodes, "partition", "degrade", "kill-worker", "zombie"} <= names
+    assert {*of_nodes, "partition", "degrade", "kill-worker"} <= names
+    assert ("zombie" in names) != shared  # nothing fences a member of a share group
     assert ("rebalances" in names) == (grouped and not pipeline.intermediate_topic)
 
 
