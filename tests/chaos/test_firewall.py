@@ -2,6 +2,7 @@
 
 import io
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -9,29 +10,38 @@ import urllib.error
 
 import pytest
 
-from onceproof.harness.artifacts import transfer
+from onceproof.harness.artifacts import conda_forge, maven_repository, toxiproxy, transfer
 from tests.mirror import Handler, certified, serving
 from tests.parts import ROOT
 
 pytestmark = pytest.mark.long
 _WHEELS = "https://files.pythonhosted.org"
-_REGISTRIES = {
-    "ONCEPROOF_MAVEN_CENTRAL": ("maven2", "https://repo1.maven.org"),
-    "ONCEPROOF_CONDA_FORGE": ("conda-forge", "https://conda.anaconda.org"),
-    "UV_DEFAULT_INDEX": ("simple", "https://pypi.org"),
-    "DEBIAN_MIRROR": ("debian", "http://deb.debian.org"),
-    "GOPROXY": ("go", "https://proxy.golang.org"),
-}
 _ONCEPROOF = (sys.executable, "-m", "onceproof.cli.main")
 
 
+def registries(scratch):
+    """Return for each variable its folder in the mirror, and the registry that is behind that."""
+    of_go = toxiproxy._environment(scratch)
+    if not (go := shutil.which("go")):
+        conda_forge.install(conda_forge.GO, scratch / "conda", scratch / "conda", scratch)
+        go = scratch / "conda" / conda_forge.GO.program
+    return {
+        "ONCEPROOF_MAVEN_CENTRAL": ("maven2", maven_repository._CENTRAL),
+        "ONCEPROOF_CONDA_FORGE": ("conda-forge", conda_forge._CHANNEL),
+        "UV_DEFAULT_INDEX": ("simple", "https://pypi.org/simple"),
+        "DEBIAN_MIRROR": ("debian", printed("bash", "-c", ". ci/lib.sh; bookworm_mirror", cwd=ROOT).strip()),
+        "GOPROXY": ("go", re.split(r"[,|\n]", printed(go, "env", "GOPROXY", env=of_go))[0]),
+    }
+
+
 class Forwarding(Handler):
-    """Delivers what the public registries have."""
+    """Delivers what the registries have."""
 
     def deliver(self):
-        origin = self.server.origins[self.path.split("/")[1]]
+        folder, _, rest = self.path[1:].partition("/")
+        origin = self.server.origins[folder]
         try:
-            with origin.request(origin.url + self.path.removeprefix("/go"), self.command) as answer:
+            with origin.request(f"{origin.url.rstrip('/')}/{rest}", self.command) as answer:
                 body, headers = answer.read(), answer.headers
         except urllib.error.HTTPError as error:
             error.close()
@@ -49,10 +59,11 @@ class Forwarding(Handler):
 def settings(tmp_path, chaos_clusters):
     """The variables of a machine from which each way but that to the mirror ends at a proxy that refuses."""
     chaos_clusters.close()
-    tls = certified(tmp_path / "certificates.pem")
+    tls, behind = certified(tmp_path / "certificates.pem"), registries(tmp_path / "scratch")
+    urls = dict(behind.values(), packages=f"{_WHEELS}/packages")
     with serving(tmp_path, tls, handler=Forwarding) as mirror, serving(tmp_path) as wall:
-        mirror.origins = {path: transfer.Origin(url) for path, url in (*_REGISTRIES.values(), ("packages", _WHEELS))}
-        mirrors = {name: f"{mirror.with_password}/{path}" for name, (path, _) in _REGISTRIES.items()}
+        mirror.origins = {path: transfer.Origin(url) for path, url in urls.items()}
+        mirrors = {name: f"{mirror.with_password}/{path}" for name, (path, _) in behind.items()}
         yield {**mirrors, "HTTP_PROXY": wall.url, "HTTPS_PROXY": wall.url, "NO_PROXY": "127.0.0.1"}
     assert [path for path, _ in wall.seen] == []
 
