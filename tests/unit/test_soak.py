@@ -59,7 +59,7 @@ def test_what_is_drawn_fits_the_pipeline(name: str) -> None:
     assert ("database" in roles) == (loaded.workload.database == "postgresql")
     of_ids = {"hijack", "expire", "move-coordinator"}
     assert of_ids & names == (of_ids if own_ids else set())
-    shared = pipeline.claim.position == "share-group"
+    shared = pipeline.claim.acknowledges
     assert ("drop-response" in names) == (pipeline.claim.transactional or shared)
     assert ("expire-locks" in names) == shared
     assert ("replace" in names) == (own_ids and not grouped)
