@@ -26,11 +26,13 @@ from onceproof.harness.record.events import (
     FaultTarget,
     FaultWitnessed,
     Finished,
+    Noted,
     Outcome,
     Stalled,
     Started,
     WorkloadFailed,
 )
+from onceproof.harness.record.events.of_faults import TOO_FEW_BROKERS
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
 
@@ -185,6 +187,7 @@ def must_commit_under(planned: PlannedFault[FaultSpec], plan: Plan, events: Even
     role = "" if target is None else target.role
     # No worker can commit while a fault affects the only one, or the database to which all of them write.
     alone = role == "database" or (plan.scenario.workload.workers == 1 and role.startswith("worker-"))
+    alone |= events.first(Noted, fault=planned.id, what=TOO_FEW_BROKERS) is not None
     refused = plan.scenario.app is not None and planned.traits.refuses_writes
     return planned.spec.lasts_s >= _LASTS_LONG_S and not (alone or refused or planned.traits.stops_commits)
 

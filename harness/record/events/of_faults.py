@@ -144,6 +144,9 @@ class Noted(FaultEvent):
     data: dict[str, Scalar] = Field(default_factory=dict)
 
 
+TOO_FEW_BROKERS = "too-few-brokers"  # what is noted when a fault leaves too few brokers for any write
+
+
 class NodeState(FaultEvent):
     """A fault acted on a node. `before` and `state` are its states, as the runtime reports them."""
 
