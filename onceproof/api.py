@@ -62,6 +62,7 @@ def run_scenario(
     keep: bool = False,
     quiet: bool = True,
     allow_writes: bool = False,
+    allow_commands: bool = False,
     spark_master: str = _MASTER,
     runtime: Runtime | None = None,
 ) -> CompletedRun:
@@ -85,7 +86,7 @@ def run_scenario(
     )
     with runtimes.given(runtime):
         runner.check({where: loaded})
-        with consent.given(allow_writes), runner:
+        with consent.given(allow_writes, commands=allow_commands), runner:
             finished = runner.run(loaded, secrets.randbelow(1_000_000) if seed is None else seed)
     return CompletedRun(folder=finished.run.folder, results=finished.results)
 
@@ -103,6 +104,7 @@ def run_campaign(
     jobs: int | None = None,
     say: Callable[[str], None] = print,
     allow_writes: bool = False,
+    allow_commands: bool = False,
     spark_master: str = _MASTER,
     runtime: Runtime | None = None,
 ) -> CampaignRecord:
@@ -119,7 +121,7 @@ def run_campaign(
     file = lookup.find_one(Path(scenario))
     runner = Runner(folder=Path(runs), master=spark_master, source=file, jobs=jobs or sharing.default_jobs())
     release = None if kafka is None else str(kafka)
-    with runtimes.given(runtime), consent.given(allow_writes):
+    with runtimes.given(runtime), consent.given(allow_writes, commands=allow_commands):
         return custom.execute(strategy, runner, file, say=say, seed=seed, kafka=release, resume=resume, first=first)
 
 

@@ -102,6 +102,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="let runs create and delete their topics and groups on the cluster that `cluster.bootstrap` names",
     )
     group.addoption(
+        "--chaos-allow-commands",
+        action="store_true",
+        help="let runs execute `[cluster.commands]`, which kill and start the brokers of that cluster; it counts on "
+        "the command line only, not in addopts or PYTEST_ADDOPTS",
+    )
+    group.addoption(
         "--chaos-jobs",
         type=int,
         metavar="N",
@@ -400,9 +406,10 @@ def chaos_clusters(request: pytest.FixtureRequest) -> Iterator[Clusters]:
     from onceproof.run import spark_warmup
 
     clusters = Clusters(keep=request.config.getoption("--chaos-keep"))
+    typed = "--chaos-allow-commands" in request.config.invocation_params.args  # and not added by a file or a variable
     try:
         with (
-            consent.given(request.config.getoption("--chaos-allow-writes")),
+            consent.given(request.config.getoption("--chaos-allow-writes"), commands=typed),
             runtimes.given(request.config.getoption("--chaos-runtime")),
         ):
             yield clusters

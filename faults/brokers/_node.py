@@ -1,7 +1,8 @@
 """Keys and behaviour that the faults on one node share: the node's role, and the evidence that it was hit.
 
-The evidence is the state of the node's container or process, as the runtime reports it after the fault was injected. A
-fault that had no effect is thereby recognised, and the run is then vacuous.
+The evidence is the state of the node's container or process, as the runtime reports it after the fault was injected; of
+an existing cluster's broker, whether it answers. A fault that had no effect is thereby recognised, and the run is then
+vacuous.
 """
 
 import re
@@ -9,6 +10,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Annotated, Any
 
+from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin_api.described import INTERNAL_TOPICS
 from onceproof.harness.context.fault import (
     Chance,
@@ -25,10 +27,12 @@ from onceproof.harness.context.fault import (
 )
 from onceproof.harness.model.plans.ingredients import Provoked, Slot
 from onceproof.harness.model.plans.targets import BROKER_ROLE, NODE_ROLE
-from onceproof.harness.record.events import FaultTarget, NodeState
+from onceproof.harness.record.events import FaultTarget, NodeState, Noted
+from onceproof.harness.record.events.of_faults import TOO_FEW_BROKERS
 
 _HIT_DEADLINE_S = 5.0
 _END_DEADLINE_S = 30.0
+_IN_SYNC = 2  # the `min.insync.replicas` of a run's topics
 
 RESTARTS: tuple[Provoked, ...] = ("restarts", "elections")
 
@@ -63,19 +67,22 @@ def strike_node(
     The state after is read as soon as the node is no longer running, at the latest after five seconds.
     """
     context.note(FaultTarget(fault=fault.id, role=role or fault.spec.target, node=node))
-    before = context.nodes.state(node)
+    nodes = context.node_control
+    before = nodes.state(node)
     act(node)
     with suppress(DeadlineError):  # the state that is recorded below then shows that the fault had no effect
-        until(f"{node} not to be running", lambda: context.nodes.state(node) != "running", deadline_s=_HIT_DEADLINE_S)
+        until(f"{node} not to be running", lambda: nodes.state(node) != "running", deadline_s=_HIT_DEADLINE_S)
     context.note(
         NodeState(
             fault=fault.id,
             node=node,
             before=before,
-            state=context.nodes.state(node),
-            exit_code=context.nodes.exit_code(node),
+            state=nodes.state(node),
+            exit_code=nodes.exit_code(node),
         )
     )
+    if (commanded := protocols.commanded(context.cluster)) and (left := commanded.others_answering(node)) < _IN_SYNC:
+        context.note(Noted(fault=fault.id, what=TOO_FEW_BROKERS, data={"answering": left}))
 
 
 class BrokerSpec(NodeSpec):

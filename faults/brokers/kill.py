@@ -36,7 +36,7 @@ class Kill:
     name: ClassVar = "kill"
     about: ClassVar = "Kills a broker or controller with SIGKILL, and starts it again after lasts_s."
     params: ClassVar = NodeSpec
-    needs: ClassVar = frozenset({"nodes"})
+    needs: ClassVar = frozenset({"node-kills"})
     ingredients: ClassVar = (
         *outages(order=2, provokes=RESTARTS),
         Ingredient(slot="at the start", share=2, order=1, provokes=RESTARTS),
@@ -64,8 +64,8 @@ class Kill:
 
     def inject(self, context: FaultContext, fault: PlannedFault[NodeSpec]) -> Undo:
         """Kill the node; the returned function starts it again."""
-        node = strike(context, fault, context.nodes.kill)
-        return lambda: context.nodes.start(node)
+        node = strike(context, fault, context.node_control.kill)
+        return lambda: context.node_control.start(node)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that kill a node for 3 to 8 seconds, or None if the period already affects a node."""

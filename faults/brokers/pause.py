@@ -23,7 +23,7 @@ class Pause:
     name: ClassVar = "pause"
     about: ClassVar = "Freezes a broker or controller, and lets it continue after lasts_s."
     params: ClassVar = NodeSpec
-    needs: ClassVar = frozenset({"nodes"})
+    needs: ClassVar = frozenset({"node-pauses"})
     ingredients: ClassVar = (
         *outages(order=4, provokes=("elections",)),
         Ingredient(slot="at the start", order=3, provokes=("elections",)),
@@ -32,8 +32,8 @@ class Pause:
 
     def inject(self, context: FaultContext, fault: PlannedFault[NodeSpec]) -> Undo:
         """Freeze the node; the returned function lets it continue."""
-        node = strike(context, fault, context.nodes.pause)
-        return lambda: context.nodes.resume(node)
+        node = strike(context, fault, context.node_control.pause)
+        return lambda: context.node_control.resume(node)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return keys that freeze a node for 3 to 8 seconds, or None if the period already affects a node."""

@@ -29,7 +29,7 @@ from onceproof.harness.context.fault import (
 )
 from onceproof.harness.context.settled import await_in_sync
 from onceproof.harness.model.plans.targets import NODE_ROLE
-from onceproof.harness.record.events import NodeState
+from onceproof.harness.record.events import FaultTarget, NodeState
 
 _BACK_DEADLINE_S = 60.0
 _KILLED = 137  # the exit code of a container ended by SIGKILL
@@ -50,7 +50,7 @@ class Stop:
     name: ClassVar = "stop"
     about: ClassVar = "Stops a node cleanly, or every broker in turn, and starts it again after lasts_s."
     params: ClassVar = StopSpec
-    needs: ClassVar = frozenset({"nodes"})
+    needs: ClassVar = frozenset({"node-stops"})
     ingredients: ClassVar = outages(order=3, provokes=RESTARTS)
 
     def cases(self, _scenario: Scenario, _observed: Observed, /) -> Iterator[Case]:
@@ -65,13 +65,13 @@ class Stop:
         not in sync again within 60 s after a restart.
         """
         if fault.spec.target != "every-broker":
-            node = strike(context, fault, context.nodes.stop)
-            return lambda: context.nodes.start(node)
-        brokers = [topology.node_of(number) for number in topology.BROKERS]
+            node = strike(context, fault, context.node_control.stop)
+            return lambda: context.node_control.start(node)
+        brokers = [topology.broker(number) for number in context.cluster.brokers]
         for node in brokers:
-            strike_node(context, fault, node, context.nodes.stop)
+            strike_node(context, fault, node, context.node_control.stop)
             context.aborted.wait(fault.spec.lasts_s)
-            context.nodes.start(node)
+            context.node_control.start(node)
             await_in_sync(context, f"{node} back in sync", deadline_s=_BACK_DEADLINE_S)
         return lambda: None
 
@@ -81,7 +81,8 @@ class Stop:
 
     def missing(self, fault: PlannedFault[StopSpec], events: Events) -> str | None:
         """Return a message unless each node ended by itself after SIGTERM."""
-        times = len(topology.BROKERS) if fault.spec.target == "every-broker" else 1
+        brokers = len(events.of(FaultTarget, fault=fault.id)) or len(topology.BROKERS)
+        times = brokers if fault.spec.target == "every-broker" else 1
         if any(each.exit_code == _KILLED for each in events.of(NodeState, fault=fault.id)):
             return "the node did not stop in time and was killed"
         return not_in_state("exited", fault, events, times=times)

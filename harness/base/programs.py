@@ -1,12 +1,17 @@
 """Run another program to its end, with a deadline, and take what it prints."""
 
+import os
+import signal
 import subprocess
-from collections.abc import Mapping, Sequence
+import tempfile
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from onceproof.harness.base.errors import HarnessError
 
 _SAID_MAX = 300
+_READ_MAX = 65_536
 
 
 def run(
@@ -56,3 +61,34 @@ def output(
         said = " ".join(done.stderr.split())[-_SAID_MAX:] or "(nothing on stderr)"
         raise HarnessError(f"{what} ended with exit status {done.returncode}: {said}")
     return done.stdout
+
+
+def detached(
+    what: str, command: Sequence[str], *, deadline_s: float, folder: Path, redact: Callable[[str], str]
+) -> None:
+    """Run a program that may leave a daemon behind. Raises HarnessError, with the end of what it printed, if it fails.
+
+    It prints to a file, since a daemon would hold a pipe open, and die of it when this process ends. It has a session
+    of its own, so that Ctrl-C reaches neither it nor the daemon. After the deadline, its process group is killed.
+    """
+    with tempfile.TemporaryFile() as printed:
+        try:
+            process = subprocess.Popen(
+                command, cwd=folder, stdin=subprocess.DEVNULL, stdout=printed, stderr=printed, start_new_session=True
+            )
+        except OSError as error:
+            raise HarnessError(f"{what} cannot be started: {error.filename}: {error.strerror}") from None
+        try:
+            if not (status := process.wait(deadline_s)):
+                return
+            problem = f"ended with exit status {status}"
+        except subprocess.TimeoutExpired:
+            problem = f"did not end within {deadline_s:g} s"
+        finally:
+            if process.poll() is None:  # also after a signal, so that it cannot act after whatever is done next
+                with suppress(OSError):
+                    os.killpg(process.pid, signal.SIGKILL)
+                    process.wait()
+        end = os.pread(printed.fileno(), _READ_MAX, max(0, os.fstat(printed.fileno()).st_size - _READ_MAX))
+    said = " ".join(redact(end.decode(errors="replace")).split())[-_SAID_MAX:]
+    raise HarnessError(f"{what} {problem}: {said or '(it printed nothing)'}")

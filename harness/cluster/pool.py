@@ -149,7 +149,7 @@ def next_run_number(cluster: Cluster) -> int:
 
 def _take(spec: ClusterSpec, say: Say) -> _Lease:
     if spec.bootstrap:
-        consent.check(spec.bootstrap)
+        consent.check(spec.bootstrap, commands=spec.commands is not None)
         return _make(spec, "local", say)
     choice = runtimes.of(spec)
     say(choice.line)

@@ -16,6 +16,7 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster.admin_api.admin import Admin
 from onceproof.harness.cluster.exits import Exit, Planned, Watch
+from onceproof.harness.cluster.external.commanded_nodes import CommandedNodes
 from onceproof.harness.cluster.external.creations import Creations
 from onceproof.harness.cluster.network.addresses import Address
 from onceproof.harness.cluster.network.links import Proxies
@@ -101,8 +102,12 @@ class Cluster(Protocol):
         """Write what each node and Toxiproxy have printed since a Unix time to `<name>.log`, without secrets."""
 
 
-class Nodes(Protocol):
-    """The capability `nodes`. A node has a name of `topology.NODES`, or `database`."""
+class NodeControl(Protocol):
+    """The capabilities `node-kills`, `node-stops` and `node-pauses`.
+
+    On an existing cluster the user's commands stand for the signals, `start` and `resume` wait until the broker
+    answers, and no exit code is known. A command that fails raises HarnessError.
+    """
 
     def kill(self, node: str) -> None:
         """Kill a node, if it runs, with SIGKILL. Raises DeadlineError when it has not ended after 30 seconds."""
@@ -124,6 +129,10 @@ class Nodes(Protocol):
 
     def exit_code(self, node: str) -> int:
         """Return the exit code of a node's process: 143 after SIGTERM, 137 after SIGKILL, 0 while it runs."""
+
+
+class Nodes(NodeControl, Protocol):
+    """The capability `nodes`. A node has a name of `topology.NODES`, or `database`."""
 
     def replace(self, node: str, version: str) -> None:
         """Stop a node and start it with another release on its own data; the cluster is then used up."""
@@ -161,6 +170,7 @@ class Shared(Protocol):
     """The capability `shared`. `creations` records on disk what runs create, so that nothing else is deleted."""
 
     creations: Creations
+    commanded: CommandedNodes | None  # its brokers, if there is a table `[cluster.commands]`
 
     def guard(self, on_refusal: Callable[[str], None]) -> None:
         """Let no request change the topics and groups that exist now; `on_refusal` is told of one that would have."""
@@ -222,6 +232,16 @@ class Services(Protocol):
 def nodes(cluster: Cluster) -> Nodes:
     """Return the nodes of a cluster. Raises HarnessError when it does not offer them."""
     return cast("Nodes", _offering(cluster, "nodes"))
+
+
+def commanded(cluster: Cluster) -> CommandedNodes | None:
+    """Return the brokers on which the user's commands act; None if the cluster has no such commands."""
+    return cast("Shared", cluster).commanded if "shared" in cluster.system.capabilities else None
+
+
+def node_control(cluster: Cluster) -> NodeControl:
+    """Return what kills, stops and pauses the nodes of a cluster. Raises HarnessError when nothing does."""
+    return commanded(cluster) or nodes(cluster)
 
 
 def database(cluster: Cluster) -> Database:

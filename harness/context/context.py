@@ -11,6 +11,9 @@ A scenario names the target of a fault by its role, which is resolved when the f
     controller-leader                          the leader of the KRaft quorum
     database                                   PostgreSQL as a node of the cluster
     worker-1                                   a worker
+
+The brokers of an existing cluster are numbered from 1 in the order of their ids, and from the first again if there are
+fewer than three.
 """
 
 import re
@@ -22,10 +25,12 @@ from typing import Any, TypeVar
 
 from onceproof.harness.base.deadlines import Seconds, until
 from onceproof.harness.base.errors import DeadlineError, HarnessError
+from onceproof.harness.base.text import counted
 from onceproof.harness.cluster import protocols
+from onceproof.harness.cluster.admin_api import plain_requests
 from onceproof.harness.cluster.input_progress.share_log import ShareLog
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.cluster.protocols import Cluster, Nodes
+from onceproof.harness.cluster.protocols import Cluster, NodeControl, Nodes
 from onceproof.harness.context.journal import Journal
 from onceproof.harness.context.owned_resources import OwnedResources
 from onceproof.harness.context.store import Opened
@@ -70,6 +75,11 @@ class FaultContext:
     def nodes(self) -> Nodes:
         """The nodes of the cluster, for a fault that has `nodes` among its `needs`."""
         return protocols.nodes(self.cluster)
+
+    @property
+    def node_control(self) -> NodeControl:
+        """The same for a fault that needs only `node-kills`, `node-stops` or `node-pauses`, which commands can give."""
+        return protocols.node_control(self.cluster)
 
     def note(self, event: E) -> E:
         """Append an event to the history with the source `nemesis`, and return it as written."""
@@ -176,17 +186,24 @@ class FaultContext:
         admin = self.cluster.admin
         kind, _, of = role.partition(":")
         numbered = re.fullmatch(r"(broker|controller)-(\d)", role)
+        if numbered and numbered[1] == "broker":
+            return topology.broker(self.cluster.brokers[(int(numbered[2]) - 1) % len(self.cluster.brokers)])
         if numbered:
             return "".join(numbered.groups())
         if kind in ("leader", "follower-1", "follower-2"):
             topic, _, partition = of.partition("/")
             state = admin.partitions(self.names.topic(topic))[int(partition)]
             followers = sorted(set(state.replicas) - {state.leader})
+            if kind != "leader" and len(followers) < int(kind[-1]):
+                raise HarnessError(f"{of} has {counted(len(followers), 'follower')}")
             number = state.leader if kind == "leader" else followers[int(kind[-1]) - 1]
             return None if number is None or state.leader is None else topology.broker(number)
         if kind == "transaction-coordinator":
-            worker = int(of.removeprefix("worker-"))
-            return topology.broker(admin.transaction(self.workers.transactional_id(worker)).coordinator)
+            name = self.workers.transactional_id(int(of.removeprefix("worker-")))
+            if "transaction-state" in self.cluster.system.capabilities:
+                return topology.broker(admin.transaction(name).coordinator)
+            number = plain_requests.transaction_coordinator(self.cluster.bootstrap(topology.OBSERVER_LANE), name)
+            return None if number is None else topology.broker(number)
         if kind == "group-coordinator":
             return topology.broker(admin.group_coordinator(self.names.group))
         if kind == "share-coordinator":

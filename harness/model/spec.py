@@ -1,6 +1,7 @@
 """The models of a scenario's tables that other modules use, too: cluster, workload, faults and random faults."""
 
 import json
+import re
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, ClassVar, Literal, get_args
 
@@ -32,6 +33,7 @@ Count = Annotated[int, Field(gt=0, le=1_000_000)]
 Share = Annotated[float, Field(ge=0, le=0.9)]
 FEATURE = r"^[a-z][a-z0-9.]{0,99}$"
 LEVEL_MAX = 32_767  # a level is an INT16 in Kafka's protocol
+_OTHER_PLACEHOLDER = re.compile(r"(?<![$%{])\{(?!id\})[A-Za-z_]+\}")  # not ${HOME}, %{http_code} or {{end}}
 
 
 def _as_text(given: Any) -> Any:
@@ -61,12 +63,50 @@ class Extended(Strict):
         return {key: each for key, each in serialize(self).items() if key not in unused}
 
 
-class ClusterSpec(Strict):
+Command = Annotated[list[Annotated[str, Field(max_length=4_000, pattern=r"^[^\x00]*$")]], Field(max_length=100)]
+
+
+class CommandsSpec(Strict):
+    """The table `[cluster.commands]`: your commands that take the brokers of an existing cluster down and back.
+
+    Each is a program with its arguments, in which `{id}` is the broker's id. They run in the current folder, one at a
+    time and without a shell, and only with `--allow-commands`.
+
+    - `kill`: ends a broker at once, as SIGKILL does.
+    - `start`: starts a broker and returns. It must succeed for a broker that runs already.
+    - `stop`: shuts a broker down cleanly.
+    - `pause`: freezes a broker, whose connections stay open.
+    - `resume`: lets a frozen broker continue. It must succeed for a broker that is not frozen.
+    - `timeout_s`: how long a command may take, and then a broker to answer again.
+    """
+
+    kill: Command
+    start: Command
+    stop: Command = []
+    pause: Command = []
+    resume: Command = []
+    timeout_s: Annotated[float, Field(ge=1, le=600)] = 120
+
+    @model_validator(mode="after")
+    def _complete(self) -> "CommandsSpec":
+        for name in ("kill", "start", "stop", "pause", "resume"):
+            words = getattr(self, name)
+            if (words or name in ("kill", "start")) and not (words and words[0]):
+                raise ValueError(f"{name}: no program; allowed: a program with its arguments")
+            if other := next(filter(None, map(_OTHER_PLACEHOLDER.search, words)), None):
+                raise ValueError(f"{name}: {other[0]:.60}; allowed: the placeholder {{id}}")
+        if bool(self.pause) != bool(self.resume):
+            raise ValueError("pause and resume: only one is given; allowed: both or neither")
+        return self
+
+
+class ClusterSpec(Extended):
     """The table `[cluster]` of a scenario. Runs with equal tables can share a kept cluster.
 
     - `bootstrap`: the address of a test cluster that exists, in the place of one that the run starts. It may have any
-      number of brokers. The command needs `--allow-writes`, and faults of nodes are not possible.
+      number of brokers. The command needs `--allow-writes`, and faults of brokers need `commands`.
     - `command_config`: with `bootstrap`, the path of a client.properties, as Kafka's own tools take it.
+    - `commands`: with `bootstrap`, the table `[cluster.commands]`.
     - `system`: the system under test, as a registered name or `FILE.py:NAME`.
     - `version`: the system's version; `onceproof run --kafka` overrides it.
     - `brokers`: the number of brokers that a run starts, which is always 3; there are three controllers as well.
@@ -83,8 +123,11 @@ class ClusterSpec(Strict):
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
 
+    _later_keys: ClassVar = ("commands",)
+
     bootstrap: Annotated[str, Field(max_length=2_000)] = ""
     command_config: Annotated[str, Field(max_length=4_000)] = ""
+    commands: CommandsSpec | None = Field(default=None, repr=False)  # the arguments may be secrets
     system: Annotated[str, Field(min_length=1)] = "kafka"
     version: str = DEFAULT_KAFKA
     brokers: Literal[3] = 3
@@ -102,6 +145,8 @@ class ClusterSpec(Strict):
             raise ValueError("aged: not with bootstrap or system; allowed with a cluster of Kafka that the run starts")
         if self.command_config and not self.bootstrap:
             raise ValueError("command_config: allowed with bootstrap")
+        if self.commands and not self.bootstrap:
+            raise ValueError("commands: allowed with bootstrap")
         return self
 
     def described(self) -> dict[str, Any]:

@@ -11,13 +11,16 @@ Other systems are registered as entry points of the group `onceproof.systems`, o
 because every link and lane is a named Toxiproxy proxy (`harness/cluster/network/topology.py`).
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
 Capability = Literal[
     "nodes",  # they can be killed, stopped and paused by their names (`protocols.Nodes`)
+    "node-kills",  # a broker can be killed and started (`protocols.NodeControl`); part of `nodes`, as the next two
+    "node-stops",  # a broker can be stopped cleanly and started
+    "node-pauses",  # a broker can be frozen and resumed
     "links",  # every connection of a client passes a Toxiproxy proxy
     "log-access",  # the segments of every replica can be read as files in Kafka's format
     "transaction-state",  # DescribeTransactions and DescribeProducers are answered (KIP-664)
@@ -29,6 +32,8 @@ Capability = Literal[
     "shared",  # others use it, and what they have is protected from a run (`protocols.Shared`)
     "partial",  # it is some lanes of a cluster, and other runs have the others (`LaneShare`)
 ]
+# The parts of `nodes` that an existing cluster can have, each with the key of `[cluster.commands]` that gives it.
+BY_COMMAND: Mapping[Capability, str] = {"node-kills": "kill", "node-stops": "stop", "node-pauses": "pause"}
 # Of a cluster that onceproof has started, in addition to those of its system.
 OF_STARTED = frozenset[Capability]({"node-links", "node-names", "settings", "database"})
 # Of a cluster that onceproof has not started. Its logs are fetched.

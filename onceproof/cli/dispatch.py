@@ -28,7 +28,7 @@ def dispatch(arguments: Sequence[str] | None) -> int:
         options.line = shlex.join(["onceproof", *map(without_password, given)])
         with (
             terminal.log_shown(quiet=getattr(options, "quiet", False)),
-            consent.given(getattr(options, "allow_writes", False)),
+            consent.given(getattr(options, "allow_writes", False), commands=getattr(options, "allow_commands", False)),
             runtimes.given(getattr(options, "runtime", None)),
         ):
             return int(options.command(options))

@@ -21,7 +21,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import SelfTimed
 from onceproof.harness.context.fault import fault as fault_named
 from onceproof.harness.judge.vacuity import must_commit_under, not_shown
-from onceproof.harness.model.plans import fault_words
+from onceproof.harness.model.plans import capabilities, fault_words
 from onceproof.harness.model.plans.plan import PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import (
@@ -172,7 +172,7 @@ class Nemesis:
         with watch.following():
             for earlier in takewhile(lambda each: each is not planned, context.plan.faults):
                 self._ended[earlier.id].wait()  # which has deadlines of its own
-            if "nodes" in context.cluster.system.capabilities:
+            if capabilities.of_nodes(context.cluster.system.capabilities):
                 settled.await_in_sync(context, f"replicas in sync after {planned.id}", deadline_s=_RECOVERY_DEADLINE_S)
         hung = watch.await_recovery(caught_up=True)
         missing = "; ".join(not_shown(planned, context.plan, context.history.events()))

@@ -44,7 +44,7 @@ from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.harness.model.scenarios.bug import BugSpec, ClientErrorSpec, FixedSpec
 from onceproof.harness.model.scenarios.lints import LintsSpec
 from onceproof.harness.model.scenarios.scenario import CollectSpec, Expect, Scenario
-from onceproof.harness.model.spec import ClusterSpec, FaultSpec, MixSpec, RandomSpec, When, WorkloadSpec
+from onceproof.harness.model.spec import ClusterSpec, CommandsSpec, FaultSpec, MixSpec, RandomSpec, When, WorkloadSpec
 from onceproof.harness.model.stores.store_servers import CatalogSpec, S3ServerSpec
 from onceproof.harness.record import balance, campaign, events, examination, exploration, results, tables
 from onceproof.report import documents
@@ -59,6 +59,7 @@ _FIRST = Path(__file__).parents[2] / "docs" / "reference.toml"
 _SECTIONS: Mapping[str, type[BaseModel]] = {
     "Top level": Scenario,
     "[cluster]": ClusterSpec,
+    "[cluster.commands]": CommandsSpec,
     "[workload]": WorkloadSpec,
     "[workload.mix]": MixSpec,
     "[app]": AppSpec,

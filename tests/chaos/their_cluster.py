@@ -15,6 +15,7 @@ from onceproof.harness.base import host
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.admin_api.admin import Admin
 from onceproof.harness.cluster.properties import properties
+from tests.chaos import broker_process
 from tests.kafka_writer import java
 
 PASSWORD, STORE_PASSWORD = "hush-4f9a2c", "store-77e1b0"
@@ -34,13 +35,22 @@ class Theirs:
     admin: Admin = None
     command: list = field(default_factory=list)
     processes: dict = field(default_factory=dict)
+    commanded: bool = False  # whether its brokers are those of `broker_process`, and no children of the test
 
     def launch(self, node):
-        broker = host.ending_with_parent([*self.command, "kafka.Kafka", str(self.folder / f"{node}.properties")])
+        command = [*self.command, "kafka.Kafka", str(self.folder / f"{node}.properties")]
+        if self.commanded:
+            broker_process.define(self.folder, node, command)
+            broker_process.act("start", self.folder, node)
+            return
+        broker = host.ending_with_parent(command)
         with (self.folder / f"{node}.log").open("a") as log:
             self.processes[node] = subprocess.Popen(broker, stdout=log, stderr=log)
 
     def kill(self, node):
+        if self.commanded:
+            broker_process.act("kill", self.folder, node)
+            return
         self.processes[node].kill()
         self.processes[node].wait(30)
 
@@ -107,10 +117,11 @@ def _ports(count):
 
 
 @contextmanager
-def started(folder, ids=(0, 1001), *, version=DEFAULT_KAFKA, options=(), plugins=(), **settings):
+def started(folder, ids=(0, 1001), *, version=DEFAULT_KAFKA, options=(), plugins=(), commanded=False, **settings):
     """Yield a cluster with brokers of these ids, of which the first is also the controller.
 
     `options` are those of the JVMs, and `plugins` further jars. Log directories in `folder/data` are used as they are.
+    If it is `commanded`, `broker_process.table(folder)` acts on its brokers, and all of them are controllers.
     """
     for name in ("broker", "other"):
         keytool = f"keytool -genkeypair -keyalg EC -alias {name} -dname CN=mutual -ext san=ip:127.0.0.1"
@@ -120,8 +131,9 @@ def started(folder, ids=(0, 1001), *, version=DEFAULT_KAFKA, options=(), plugins
             capture_output=True,
             timeout=60,
         )
-    controller, closed, *free = _ports(2 + len(_LISTENERS) * len(ids))
-    theirs = Theirs(folder, {node: {name: free.pop() for name in _LISTENERS} for node in ids})
+    closed, *free = _ports(1 + (len(_LISTENERS) + 1) * len(ids))
+    theirs = Theirs(folder, {node: {name: free.pop() for name in _LISTENERS} for node in ids}, commanded=commanded)
+    voters = {node: f"127.0.0.1:{free.pop()}" for node in (ids if commanded else ids[:1])}
     theirs.command = command = [
         "java",
         "-Xmx512m",
@@ -135,7 +147,7 @@ def started(folder, ids=(0, 1001), *, version=DEFAULT_KAFKA, options=(), plugins
     with ExitStack() as stack:
         for node in ids:
             file = folder / f"{node}.properties"
-            file.write_text(properties(_settings(theirs, node, controller, closed) | settings))
+            file.write_text(properties(_settings(theirs, node, voters, closed) | settings))
             formatting = [
                 "kafka.tools.StorageTool",
                 "format",
@@ -156,15 +168,15 @@ def started(folder, ids=(0, 1001), *, version=DEFAULT_KAFKA, options=(), plugins
         yield theirs
 
 
-def _settings(theirs, node, controller, closed):
-    first, replicas = next(iter(theirs.ports)), min(3, len(theirs.ports))
+def _settings(theirs, node, voters, closed):
+    replicas = min(3, len(theirs.ports))
     own = {name: f"{name}://127.0.0.1:{port}" for name, port in theirs.ports[node].items()}
     return {
-        "process.roles": "broker,controller" if node == first else "broker",
+        "process.roles": "broker,controller" if node in voters else "broker",
         "node.id": node,
-        "controller.quorum.voters": f"{first}@127.0.0.1:{controller}",
+        "controller.quorum.voters": ",".join(f"{each}@{address}" for each, address in voters.items()),
         "controller.listener.names": "CONTROLLER",
-        "listeners": ",".join([*own.values(), *[f"CONTROLLER://127.0.0.1:{controller}"] * (node == first)]),
+        "listeners": ",".join([*own.values(), *[f"CONTROLLER://{voters.get(node)}"] * (node in voters)]),
         "advertised.listeners": ",".join((own | {"LOST": f"LOST://127.0.0.1:{closed}"}).values()),
         "listener.security.protocol.map": ",".join(map(":".join, {**_LISTENERS, "CONTROLLER": "PLAINTEXT"}.items())),
         "inter.broker.listener.name": "INSIDE",

@@ -15,6 +15,7 @@ from onceproof.suite.campaigns.battery import plans as battery_plans
 from tests.plans import reasons
 
 EXISTING = {"bootstrap": "127.0.0.1:1"}
+KILL = {"kill": ["a", "{id}"], "start": ["b", "{id}"]}
 OF_NODES = ["kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers", "power-failure"]
 AGED = {"aged": "only a cluster of Kafka that onceproof starts can age"}
 WHEN = {"worker": 0, "phase": "produced", "count": 3}
@@ -61,6 +62,23 @@ def test_a_fault_is_refused_on_an_existing_cluster_only(fault, why):
         scenario(EXISTING, fault)
 
 
+@pytest.mark.parametrize(
+    ("fault", "why"),
+    [
+        ({"name": "pause", "target": "broker-1"}, "there is no cluster.commands.pause"),
+        ({"name": "stop", "target": "every-broker"}, "there is no cluster.commands.stop"),
+        ({"name": "kill", "target": "controller-leader"}, "controller-leader is a node of a cluster that onceproof"),
+        ({"name": "power-failure", "target": "broker-1"}, "it acts on a node of the cluster;"),
+        ({"name": "unclean-election", "target": "follower-1:output/0"}, "it acts on a node of the cluster;"),
+    ],
+)
+def test_commands_allow_their_own_faults_of_brokers_and_no_others(fault, why):
+    commanded = EXISTING | {"commands": KILL}
+    assert len(scenario(commanded, {"name": "kill", "target": "group-coordinator", "at_s": 1}).faults) == 1
+    with pytest.raises(BadInput, match=why):
+        scenario(commanded, fault | {"at_s": 1})
+
+
 def test_the_link_of_a_worker_to_a_role_can_be_cut_on_an_existing_cluster():
     fault = {"name": "partition", "target": "worker-0", "peer": "leader:output/0", "mode": "cut", "at_s": 1}
     assert len(scenario(EXISTING, fault).faults) == 1
@@ -75,8 +93,13 @@ def test_a_fault_of_a_user_asks_as_ours_do(mine):
 
 def test_a_battery_skips_the_plans_whose_faults_need_what_is_missing(mine):
     assert reasons(battery_plans.obstacle, scenario({})) == {}
-    why = "it acts on a node, and onceproof has not started the cluster"
-    assert reasons(battery_plans.obstacle, scenario(EXISTING)) == dict.fromkeys(OF_NODES, why) | AGED
+    never = AGED | {"power-failure": "it acts on a node, and onceproof has not started the cluster"}
+    why = "it acts on a node of the cluster, and there is no cluster.commands."
+    kills = dict.fromkeys(("kill-coordinator@before-commit", "kill-leader"), why + "kill")
+    stops = dict.fromkeys(("stop-group-coordinator", "roll-brokers"), why + "stop")
+    assert reasons(battery_plans.obstacle, scenario(EXISTING)) == never | kills | stops
+    assert reasons(battery_plans.obstacle, scenario(EXISTING | {"commands": KILL})) == never | stops
+    assert reasons(battery_plans.obstacle, scenario(EXISTING | {"commands": KILL | {"stop": ["c"]}})) == never
     why = "it needs nodes, which the system mine does not have"
     assert (
         reasons(battery_plans.obstacle, scenario({"system": f"{mine}:SYSTEM"})) == dict.fromkeys(OF_NODES, why) | AGED

@@ -193,7 +193,8 @@ def test_the_plugin_adds_only_what_has_its_prefix_or_was_released(site: Path, pr
     assert sorted(fixtures) == ["chaos", "chaos_cluster", "chaos_clusters", "cluster", "onceproof_clusters"]
     options = [line.split("=")[0].split()[0] for line in added["--help"] if line.startswith("  --")]
     assert options == [
-        f"--chaos-{each}" for each in ("seed", "kafka", "runtime", "allow-writes", "jobs", "keep", "runs")
+        f"--chaos-{each}"
+        for each in ("seed", "kafka", "runtime", "allow-writes", "allow-commands", "jobs", "keep", "runs")
     ]
 
 

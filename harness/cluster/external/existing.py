@@ -3,7 +3,7 @@
     client ─► Toxiproxy ─► request proxy, if a run needs it ─► gateway ─► TLS, SASL ─► broker
 
 Each lane has a link to each broker, on a port of 127.0.0.1. Faults of workers, connections and requests act on these.
-There are no nodes to act on, and the logs are fetched over the protocol.
+The brokers are nodes only by the user's commands (`commanded_nodes.py`), and the logs are fetched over the protocol.
 """
 
 # ruff: noqa: D102  # the protocols describe the methods
@@ -15,16 +15,19 @@ import time
 from collections.abc import Callable, Iterable
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base import paths
 from onceproof.harness.base.connection import Connection
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster.admin_api.admin import Admin, AdminError, Admins
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.external import access, gateway
+from onceproof.harness.cluster.external.commanded_nodes import CommandedNodes
 from onceproof.harness.cluster.external.creations import Creations
+from onceproof.harness.cluster.external.downed_brokers import DownedBrokers
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.cluster.local.local_services import launch_toxiproxy
 from onceproof.harness.cluster.network import addresses, topology
@@ -72,6 +75,9 @@ class ExistingCluster(Cluster, Shared):
         self._admins = Admins(self.connection(topology.OBSERVER_LANE), address.name)
         self._gateway: gateway.Gateway | None = None
         self._proxy: subprocess.Popen[bytes] | None = None
+        direct = {each: f"{_HOST}:{self._ports[topology.OBSERVER_LANE, each][2]}" for each in self.brokers}
+        commands = spec.commands
+        self.commanded = CommandedNodes(commands, self.folder, direct, self._gateway_runs) if commands else None
 
     @property
     def admin(self) -> Admin:
@@ -118,8 +124,18 @@ class ExistingCluster(Cluster, Shared):
             self.system = replace(self.system, capabilities=self.system.capabilities - {"transaction-state"})
 
     def await_brokers(self, what: str, abort: Callable[[], None] = lambda: None) -> None:
-        """Wait until the cluster answers. Raises DeadlineError after 30 seconds."""
-        until(what, self.admin.brokers, deadline_s=_UP_DEADLINE_S, abort=abort)
+        """Wait until the cluster answers, with all its brokers if commands act on them. Raises DeadlineError."""
+        if self.spec.commands is None:
+            until(what, self.admin.brokers, deadline_s=_UP_DEADLINE_S, abort=abort)
+            return
+
+        def absent() -> str:
+            return ", ".join(f"no broker {each}" for each in sorted({*self.brokers} - {*self.admin.brokers()}))
+
+        until_none(what, absent, deadline_s=max(_UP_DEADLINE_S, self.spec.commands.timeout_s), abort=abort)
+
+    def _gateway_runs(self) -> bool:
+        return self._gateway is not None and self._gateway.runs
 
     def guard(self, on_refusal: Callable[[str], None]) -> None:
         assert self._gateway is not None
@@ -138,7 +154,7 @@ class ExistingCluster(Cluster, Shared):
         """Return whether the gateway runs, all links are intact, and the cluster has the same brokers."""
         try:
             same = tuple(self.admin.brokers()) == self.brokers
-            return self._gateway is not None and self._gateway.runs and self.proxies.healthy() and same
+            return self._gateway_runs() and self.proxies.healthy() and same
         except HarnessError:
             return False
 
@@ -172,7 +188,11 @@ class ExistingCluster(Cluster, Shared):
         self.wire, self._proxy = None, None
 
     def heal(self) -> None:
-        self.proxies.restore_all()
+        try:
+            self.proxies.restore_all()
+        finally:
+            if self.commanded:
+                self.commanded.heal()
 
     def watch_exits(self, on_exit: Callable[[Exit], None], on_blind: Callable[[str], None]) -> Watch:
         return self._services.watch_exits(on_exit, on_blind)
@@ -182,7 +202,9 @@ class ExistingCluster(Cluster, Shared):
         (folder / "toxiproxy.log").write_bytes(self._services.log("toxiproxy", since_s=since_s))
 
     def down(self) -> None:
-        """End the proxies. The folder stays, for `clean`, if it records something that could not be deleted."""
+        """End the proxies. The folder stays, for `clean`, if it records something that could not be undone."""
+        if self.commanded:
+            self.commanded.close()
         self._admins.close()
         if self._gateway is not None:
             self._gateway.close()
@@ -193,15 +215,48 @@ class ExistingCluster(Cluster, Shared):
 
 
 def tidy(folder: Path, say: Callable[[str], None]) -> bool:
-    """Delete what killed runs have left on the existing cluster of a folder; return whether nothing remains."""
+    """Undo what killed runs have left on the existing cluster of a folder; return whether nothing remains."""
+    back = _bring_back(folder, say)
+    return _delete_creations(folder, say) and back
+
+
+def _secured(folder: Path) -> Connection:
+    where = json.loads((folder / _ADDRESS_FILE).read_text())
+    return access.connection(where["bootstrap"], Path(where["command_config"]) if where["command_config"] else None)
+
+
+def _bring_back(folder: Path, say: Callable[[str], None]) -> bool:
+    """Run the commands for the brokers that are recorded as down, and return whether all of them answer."""
+    again = f"`onceproof clean` tries again; if that cluster no longer exists, delete the folder {folder}"
+    try:
+        if (downed := DownedBrokers.left_in(folder)) is None:
+            return True
+        commanded = set()
+        for broker in downed.brokers():
+            say(f"{folder.name}: bringing broker {broker} back: {downed.shown(broker)}")
+            try:
+                downed.bring_back(broker)
+                commanded.add(broker)
+            except HarnessError as error:
+                say(f"{folder.name}: {error}; {again}")
+        secured = _secured(folder)
+        for broker in sorted(commanded):
+            answers = partial(lambda each: each in access.brokers(secured), broker)
+            until(f"broker {broker} to answer again", answers, deadline_s=downed.timeout_s)
+            downed.forget(broker)
+    except (BadInput, HarnessError) as error:
+        say(f"{folder.name}: {error}; {again}")
+        return False
+    return not downed.brokers()
+
+
+def _delete_creations(folder: Path, say: Callable[[str], None]) -> bool:
     creations = Creations(folder)
     if not creations:
         return True
     where = json.loads((folder / _ADDRESS_FILE).read_text())
     try:
-        secured = access.connection(
-            where["bootstrap"], Path(where["command_config"]) if where["command_config"] else None
-        )
+        secured = _secured(folder)
         access.brokers(secured)
         with closing(Admin(secured, name="onceproof", patient=True)) as admin:
             deleted, left = creations.delete(admin)

@@ -23,7 +23,7 @@ from onceproof.harness.model.stores.databases import OF_THE_RUN, POSTGRESQL, SQL
 _NOT_ON_EXISTING = {
     "nodes": "it acts on a node of the cluster",
     "node-links": "it acts on a node of the cluster",
-    "node-names": "{peer} is a node of a cluster that onceproof starts",
+    "node-names": "{node} is a node of a cluster that onceproof starts",
     "settings": "it needs settings of the whole cluster, or changes it",
 }
 # With another value of these, a client would not take part in the run, or would do so under another name.
@@ -246,8 +246,10 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     system = capabilities.system_of(scenario.cluster)
     if absent := capabilities.missing(system, spec):
         reasons = (says for each, says in _NOT_ON_EXISTING.items() if each in absent)
-        if scenario.cluster.bootstrap and (why := next(reasons, "").format(peer=getattr(spec, "peer", ""))):
-            allowed = "allowed: faults of workers, links and requests"
+        node = getattr(spec, "peer", "") or getattr(spec, "target", "")
+        why = capabilities.lacking_command(absent) or next(reasons, "").format(node=node)
+        if scenario.cluster.bootstrap and why:
+            allowed = "allowed: faults of workers, links and requests, and of brokers by [cluster.commands]"
             return f"name: {spec.name}: not with cluster.bootstrap: {why}; {allowed}"
         return f"name: {spec.name} {capabilities.refusal(system, absent)}"
     if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):

@@ -19,6 +19,7 @@ _PROGRAMS = (("app",), ("app", "next"), ("app", "stages", "*"), ("app", "stages"
 _ENDPOINTS = (("load",), ("inputs", "*"), ("outputs", "*"))
 _BY_THEIR_NAMES = (
     ("cluster", "bootstrap"),
+    ("cluster", "commands"),
     ("workload", "database"),
     ("app", "s3", "secret_key"),
     *((*program, key) for program in _PROGRAMS for key in ("command", "build", "env")),
@@ -50,7 +51,8 @@ def _with_texts(env: Any) -> Any:
 
 def secrets(tables: Mapping[str, Any]) -> list[str]:
     """Return the secrets that are known by their names. The settings of clients and brokers are not among them."""
-    others = {**tables, "client": {}, "cluster": {"bootstrap": tables.get("cluster", {}).get("bootstrap", "")}}
+    cluster = {key: each for key, each in tables.get("cluster", {}).items() if key != "settings"}
+    others = {**tables, "client": {}, "cluster": cluster}
     return redaction.collected(lambda hide: shown(others, hide))
 
 

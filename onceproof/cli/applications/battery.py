@@ -26,7 +26,7 @@ _HELP = CommandHelp(
     },
     headings={
         "what to try": "scenario --quick --only --first --seed --resume --print",
-        "the cluster": "--kafka --runtime --jobs --keep --allow-writes --spark-master",
+        "the cluster": "--kafka --runtime --jobs --keep --allow-writes --allow-commands --spark-master",
         "output": "--runs --summary --junit --json --badge --quiet",
     },
 )

@@ -32,7 +32,7 @@ _HELP = CommandHelp(
     },
     headings={
         "what to check": "scenarios --run",
-        "the cluster, with --run": "--kafka --runtime --keep --allow-writes --spark-master",
+        "the cluster, with --run": "--kafka --runtime --keep --allow-writes --allow-commands --spark-master",
         "output, with --run": "--runs --quiet",
     },
 )

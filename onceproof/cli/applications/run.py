@@ -37,7 +37,7 @@ _HELP = CommandHelp(
         "what to run": "scenario --seed --count --secrets --dry-run",
         "faults": "--faults --no-faults --twin",
         "the cluster and its clients": (
-            "--kafka --adjacent --feature --client --group-protocol --runtime --keep --allow-writes"
+            "--kafka --adjacent --feature --client --group-protocol --runtime --keep --allow-writes --allow-commands"
         ),
         "judging": "--mode --spark-master",
         "output": "--runs --summary --json --badge --quiet",

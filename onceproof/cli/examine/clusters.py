@@ -34,9 +34,11 @@ def add_access(parser: argparse.ArgumentParser, what: str, prefix: str = "") -> 
 
 
 def add_allow_writes(parser: argparse.ArgumentParser) -> None:
-    """Add `--allow-writes` to a command that runs scenarios."""
+    """Add `--allow-writes` and `--allow-commands` to a command that runs scenarios."""
     allowed = "let runs create and delete their topics and groups on the cluster that `cluster.bootstrap` names"
     parser.add_argument("--allow-writes", action="store_true", help=allowed)
+    allowed = "let runs execute `[cluster.commands]`, which kill and start the brokers of that cluster"
+    parser.add_argument("--allow-commands", action="store_true", help=allowed)
 
 
 def time_ms(text: str) -> int:

@@ -101,8 +101,8 @@ def obstacle(case: Case, loaded: Scenario) -> str:
     absent = [each for spec in case.specs for each in capabilities.missing(system, spec)]
     if "aged" in case.tables.get("cluster", ()) and (cluster.bootstrap or cluster.system != "kafka"):
         return "only a cluster of Kafka that onceproof starts can age"
-    if cluster.bootstrap and "nodes" in absent:
-        return "it acts on a node, and onceproof has not started the cluster"
+    if cluster.bootstrap and capabilities.of_nodes(absent):
+        return capabilities.lacking_command(absent) or "it acts on a node, and onceproof has not started the cluster"
     return f"it {capabilities.refusal(system, absent)}" if absent else ""
 
 

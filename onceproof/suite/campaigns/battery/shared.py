@@ -40,7 +40,7 @@ def quick(case: Case) -> Case | None:
 
 def hits_brokers(case: Case) -> bool:
     """Return whether a plan hits a node of Kafka, or may draw a fault that does."""
-    of_nodes = (each for each in case.specs if "nodes" in capabilities.needed(each))
+    of_nodes = (each for each in case.specs if capabilities.of_nodes(capabilities.needed(each)))
     return "random" in case.tables or any(getattr(each, "target", "") != "database" for each in of_nodes)
 
 
