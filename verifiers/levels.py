@@ -50,11 +50,13 @@ _OF_TABLES = {
     "offset-divergence": PRESENCE,
     "unprotected": PRESENCE,
 }
+# Without the internal topics, these show only in the run's own partitions and in the group's last offsets.
+_OF_INTERNALS = ("torn-transaction", "hung-transaction", "zombie-write", "offset-divergence", "unprotected")
 _BY_MODEL = ("lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess")
 
 
-def by_class(pipeline: Pipeline, checks: Sequence[CheckResult]) -> dict[str, str]:
-    """Return how far each class was judged, by class. `checks` are the results of the run."""
+def by_class(pipeline: Pipeline, checks: Sequence[CheckResult], *, internals: bool = True) -> dict[str, str]:
+    """Return how far each class was judged, by the `checks` of a run that has read Kafka's `internals`, or not."""
     judged = {each.name for each in checks if not each.not_judged}
     of_shares = OF_SHARE_GROUPS if pipeline.share_stages else {}
     found = {cls: _how(cls, needed, pipeline, judged) for cls, needed in {**FOUND_BY, **of_shares}.items()}
@@ -64,6 +66,9 @@ def by_class(pipeline: Pipeline, checks: Sequence[CheckResult]) -> dict[str, str
     if not pipeline.expectation.identity:
         limited |= _hidden_by(pipeline.claim) | ({"offset-divergence"} if pipeline.emits_later else set())
     found |= {cls: PRESENCE for cls in limited if found.get(cls) in (PROVED, MODEL)}
+    if not internals:
+        own = [cls for cls in _OF_INTERNALS if pipeline.claim.transactional or cls != "unprotected"]
+        found |= dict.fromkeys(own, PRESENCE)
     return found | dict.fromkeys(ALLOWED[pipeline.guarantee], "allowed")
 
 

@@ -29,6 +29,7 @@ from onceproof.harness.record.results import (
     Finding,
     Lint,
     Mode,
+    Proof,
     Reason,
     Results,
     decide,
@@ -65,6 +66,7 @@ class RunVerdict:
         self._reasons: list[Reason] = []  # of the tables, and of no single check
         self._counts: dict[str, int] = {}
         self._mode: Mode = "full"
+        self._proof: Proof = "full"
         self._pipeline: Pipeline | None = None
         self._classes: list[dict[str, str]] = []
         self._lints: dict[str, list[Lint]] = {}
@@ -97,6 +99,7 @@ class RunVerdict:
             ]
             parts = [open_(each, events=long_history.read(each / "history.jsonl")) for each in paths] or [whole]
             self._reasons, self._mode, self._pipeline = [*whole.undecodable], whole.snapshot.mode, whole.pipeline
+            self._proof = "client-protocol" if whole.snapshot.narrower else "full"
             if not evidence.workload_known:
                 checks = [_without_workload(check) for check in checks]
                 self._reasons.append(_workload_needed(scenario.workload.name))
@@ -129,7 +132,7 @@ class RunVerdict:
         every = [each for check in checked for each in check.findings]
         self._retold += [each.samples for each in every if causes.is_retold(each, every)]
         self._troubles = [each if each.cause else causes.of_reason(each) for each in self._troubles]
-        self._classes.append(levels.by_class(tables.pipeline, checked))
+        self._classes.append(levels.by_class(tables.pipeline, checked, internals=not tables.snapshot.unread))
         found = lints.of_run(
             tables.folder if tables.pipeline.service_name else self._request.folder,
             tables.pipeline,
@@ -171,6 +174,7 @@ class RunVerdict:
             counts=self._counts,
             versions=versions,
             mode=self._mode,
+            proof=self._proof,
             level=2 if declared is None else declared.level,
             classes=levels.of_all(self._classes),
             lints=service_view.named(self._lints) if self._lints else None,

@@ -28,6 +28,7 @@ A run in which the worker meets anything else is vacuous. Without `fenced`, it o
 of an application are those of its requests, and `lasts_s` is added to them.
 """
 
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, Any, ClassVar, Literal
 
@@ -36,6 +37,7 @@ from pydantic import model_validator
 from onceproof.faults._cases import at, for_services, past_session, plan
 from onceproof.faults.workers._fencing import Fenced, not_fenced
 from onceproof.faults.workers._takeover import await_takeover
+from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.admin_api.described import Member
 from onceproof.harness.context.fault import (
     OPEN_PHASES,
@@ -190,11 +192,20 @@ class Zombie:
         return commit.source
 
     def _timed_out(self, context: FaultContext, spec: ZombieSpec) -> str:
-        """Return the state of the worker's transaction after the coordinator has ended it."""
+        """Return the state of the worker's transaction after the coordinator has ended it.
+
+        A broker without DescribeTransactions is given the time-out and its interval of clean-ups.
+        """
         name = context.workers.transactional_id(spec.when.worker)
+        due = time.monotonic() + context.workers.transaction_timeout_s + context.cluster.cleanup_s
 
         def ended() -> str:
-            found = context.cluster.admin.transaction(name)
+            try:
+                found = context.cluster.admin.transaction(name)
+            except AdminError as error:
+                if not error.is_unsupported:
+                    raise
+                return "past its time-out" if time.monotonic() > due else ""
             return "" if found.open else found.state
 
         what, own_s = f"the coordinator to abort the open transaction of {name}", context.workers.transaction_timeout_s

@@ -40,6 +40,7 @@ class Journal:
         self._rows = spilled.temporary(self, "requests (at REAL, request BLOB, answered REAL, response BLOB)")
         self._waiting: dict[tuple[str, int, int], int | None] = {}
         self._error: sqlite3.Error | None = None
+        self.transactional_ids: set[str] = set()  # those that a worker has initialised
 
     def takes(self, event: Mapping[str, Any]) -> bool:
         """Add an event of the request proxy. Returns False if it is about a rule, and so is not for the journal."""
@@ -55,6 +56,8 @@ class Journal:
     def _add(self, event: Mapping[str, Any]) -> None:
         if event["event"] == "request":
             added = self._rows.execute("INSERT INTO requests VALUES (?, ?, NULL, NULL)", (event["at"], dumps(event)))
+            if event["api"] == apis.INIT_PRODUCER_ID and (name := event["body"].get("transactionalId")):
+                self.transactional_ids.add(name)
             if is_answered(event):
                 self._waiting[_key(event)] = added.lastrowid
         elif row := self._waiting.pop(_key(event), None):

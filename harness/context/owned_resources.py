@@ -7,7 +7,7 @@ on disk as well (`cluster/creations.py`).
 
 import threading
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any
 
 from onceproof.harness.base.errors import HarnessError
@@ -49,9 +49,13 @@ class OwnedResources:
         self._groups_before = frozenset(admin.groups())
         self._groups = set(groups) - self._groups_before
         self._record({}, self._groups)
-        internal = self._before.intersection(INTERNAL_TOPICS)
-        logs = [(topic, number) for topic in sorted(internal) for number in admin.partitions(topic)]
-        self.log_starts = admin.offsets(logs, "latest", "read_uncommitted")
+        starts: dict[Partition, int] = {}
+        for topic in sorted(self._before.intersection(INTERNAL_TOPICS)):
+            with suppress(AdminError) if creations is not None else nullcontext():  # another broker may only list it
+                starts |= admin.offsets(
+                    [(topic, each) for each in admin.partitions(topic)], "latest", "read_uncommitted"
+                )
+        self.log_starts = starts
 
     def existed(self, topic: str) -> bool:
         """Return whether a topic existed when the run began."""

@@ -107,6 +107,8 @@ class ClusterSpec(Extended):
       number of brokers. The command needs `--allow-writes`, and faults of brokers need `commands`.
     - `command_config`: with `bootstrap`, the path of a client.properties, as Kafka's own tools take it.
     - `commands`: with `bootstrap`, the table `[cluster.commands]`.
+    - `proof`: with `bootstrap`, `client-protocol` judges runs without Kafka's internal topics, as if the cluster had
+      none. With the default, `full`, a run is `unknown` if an ACL hides one of them.
     - `system`: the system under test, as a registered name or `FILE.py:NAME`.
     - `version`: the system's version; `onceproof run --kafka` overrides it.
     - `brokers`: the number of brokers that a run starts, which is always 3; there are three controllers as well.
@@ -123,11 +125,12 @@ class ClusterSpec(Extended):
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """
 
-    _later_keys: ClassVar = ("commands",)
+    _later_keys: ClassVar = ("commands", "proof")
 
     bootstrap: Annotated[str, Field(max_length=2_000)] = ""
     command_config: Annotated[str, Field(max_length=4_000)] = ""
     commands: CommandsSpec | None = Field(default=None, repr=False)  # the arguments may be secrets
+    proof: Literal["full", "client-protocol"] = "full"
     system: Annotated[str, Field(min_length=1)] = "kafka"
     version: str = DEFAULT_KAFKA
     brokers: Literal[3] = 3
@@ -147,6 +150,8 @@ class ClusterSpec(Extended):
             raise ValueError("command_config: allowed with bootstrap")
         if self.commands and not self.bootstrap:
             raise ValueError("commands: allowed with bootstrap")
+        if self.proof != "full" and not self.bootstrap:
+            raise ValueError(f"proof: {self.proof}; allowed with bootstrap, since a new cluster's logs can be read")
         return self
 
     def described(self) -> dict[str, Any]:

@@ -35,6 +35,7 @@ NOT_RECORDED = "the release that recorded this run did not keep the evidence"  #
 OBSERVABLE = "observable inputs"  # a unit of `CheckResult.compared`: inputs whose loss changes what is compared
 DOCUMENTED_LIMIT = "power-failure"  # the name of the cause of findings against which Kafka promises nothing
 Mode = Literal["full", "ledger"]
+Proof = Literal["full", "client-protocol"]
 Verdict = Literal["valid", "unknown", "invalid"]
 ReasonKind = Literal[
     "stalled", "vacuous", "indeterminate", "unplanned-failure", "interrupted", "workload-error", "harness-error"
@@ -291,6 +292,7 @@ class Results:
     - `guarantee`: what the pipeline promises: exactly-once, at-least-once or at-most-once.
     - `reference`: whether runs without faults are the model.
     - `not_aimed`: the faults whose kill may not have come between a write and its checkpoint, each with the reason.
+    - `proof`: whether Kafka's internal topics and replicas were evidence (`full`), or only the `client-protocol`.
     - `schema_version`: the version of this document.
     """
 
@@ -316,6 +318,7 @@ class Results:
     reference: bool = False
     not_aimed: dict[str, str] = field(default_factory=dict)
     schema_version: int = SCHEMA_VERSION
+    proof: Proof = "full"
 
     @property
     def headline(self) -> str:
@@ -323,7 +326,8 @@ class Results:
 
         A valid run below level 2 is `valid at level 0` or 1. For a scenario about a bug, the line begins with the issue
         and whether it is proved or refuted. It ends with what the verdict rests on, in parentheses: a weaker
-        guarantee, a reference run, ledger mode, a documented limit of Kafka, or a kill that was not aimed.
+        guarantee, a reference run, ledger mode, the client protocol alone, a documented limit of Kafka, or a kill that
+        was not aimed.
         """
         word: str = self.verdict
         if word == "valid" and self.level < 2:
@@ -335,6 +339,7 @@ class Results:
         about = f"{self.issue} {self.result or 'neither proved nor refuted'}: " if self.issue else ""
         weaker = self.guarantee != "exactly-once"
         rests = {self.guarantee: weaker, "by a reference run": self.reference, "ledger mode": self.mode == "ledger"}
+        rests["by the client protocol"] = self.proof == "client-protocol"
         rests["a documented limit"] = is_limit(self.findings)
         rests["not aimed"] = bool(self.not_aimed)
         said = ", ".join(what for what, applies in rests.items() if applies)
@@ -374,8 +379,8 @@ def place_of(sample: Mapping[str, Any]) -> str:
 
 
 def occurrences(samples: Sequence[Mapping[str, Any]]) -> int:
-    """Return how much of a finding's count these samples are. That of a replica's batch stands for its records."""
-    return sum(each.get("records", 1) if "replica" in each else 1 for each in samples)
+    """Return how much of a finding's count these samples are. That of a batch stands for its records."""
+    return sum(each.get("records", 1) if "replica" in each or "unreadable" in each else 1 for each in samples)
 
 
 def is_limit(findings: Sequence[Finding]) -> bool:

@@ -80,6 +80,21 @@ class OpenTransaction:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Unserved:
+    """An offset below the LSO for which the leader kept giving an `answer` without a batch."""
+
+    topic: str
+    partition: _Count
+    offset: _Count
+    answer: str
+
+    @property
+    def place(self) -> tuple[str, int]:
+        """Its topic and its partition."""
+        return self.topic, self.partition
+
+
+@dataclass(frozen=True, kw_only=True)
 class RowCounts:
     """The numbers of rows of the tables. A table that the run does not have has none."""
 
@@ -100,6 +115,9 @@ class Snapshot:
     `positions`          the progress in each partition that one offset describes, and `ranges` that in the others
     `services`           the progress of each service, if there are several; the two before are then of the first one
     `internal`           those of __consumer_offsets and __transaction_state that were read; None if no log was
+    `unread`             the internal topics that are no evidence; None if both are
+    `narrower`           why the proof is by the client protocol alone; None for the full proof
+    `unserved`           where partitions cannot be read on; each has that offset as its `end`
     `compacted`          those in the table `at_rest`; None unless the cluster has aged
     `indexed`            the replicas in the table `transaction_index`; None if the brokers' files were not read
     `expired`            the offsets that retention by time or size has removed; None unless it has run
@@ -123,6 +141,9 @@ class Snapshot:
     services: Mapping[str, Sequence[ProgressRange]] | None = None
     indexed: Sequence[IndexedRange] | None = None
     expired: Sequence[OffsetRange] | None = None
+    unread: Sequence[str] | None = None
+    narrower: str | None = None
+    unserved: Sequence[Unserved] | None = None
 
     def of_internal(self, topic: str) -> list[InternalSnapshot]:
         """Return the partitions of an internal topic that were read."""

@@ -185,6 +185,13 @@ TRANSACTION_INDEX = _table(
     "transaction_index",
     "topic string, partition int, broker string, producer_id bigint, first bigint, marker bigint, found_from bigint",
 )
+# The batches that a read_committed consumer drops, by the Fetch responses of an existing cluster's leaders. The one
+# from the offset `fetched_from` lists a transaction of their producer from `aborted_from` on as aborted.
+DROPPED = _table(
+    "dropped",
+    "topic string, partition int, first bigint, last bigint, producer_id bigint, aborted_from bigint, "
+    "fetched_from bigint",
+)
 # What an audit could not read of a segment: it ends in `rest` bytes that are no batch, or a record cannot be decoded.
 # `rest` is -1 for a replica whose broker stopped answering.
 DAMAGE = _table("damage", "topic string, partition int, broker string, segment string, rest bigint, damage string")

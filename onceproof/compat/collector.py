@@ -15,7 +15,7 @@ from onceproof.harness.context import jdbc
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.stores.databases import OF_THE_RUN
 from onceproof.harness.record.results import Mode
-from onceproof.harness.record.snapshot import split
+from onceproof.harness.record.snapshot import PartitionSnapshot, split
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.run.source import source_of
 from onceproof.stores.table import rows as table_rows
@@ -31,6 +31,7 @@ from onceproof.verifiers.collect import (
     segments,
     store_rows,
 )
+from onceproof.verifiers.collect.source import BrokerLogs
 from onceproof.verifiers.spark.frames import rows
 
 Entries = list[dict[str, Any]]
@@ -66,15 +67,26 @@ def pin(admin: Admin, partitions: list[Partition]) -> Entries:
     return list(map(asdict, offset_snapshot.take(admin, partitions)))
 
 
+def copy(
+    spark: SparkSession,
+    connection: Connection,
+    logs: BrokerLogs,
+    own: Sequence[PartitionSnapshot],
+    internal: Sequence[PartitionSnapshot],
+) -> Sequence[PartitionSnapshot]:
+    """Fetch the partitions with `copied_logs.Copies`, and return `own` with the replicas that were fetched."""
+    copies = copied_logs.Copies(spark, connection, logs)
+    copies.of_leaders([*own, *internal])
+    return own if copies.of_followers(own) else copied_logs.leaders_alone(own)
+
+
 def fetch(
     spark: SparkSession, context: FaultContext, own: Sequence[dict[str, Any]], internal: Sequence[Mapping[str, Any]]
 ) -> None:
-    """Call `copied_logs.copy`, and note in `own` which replicas were fetched."""
+    """Call `copy`, and note in `own` which replicas were fetched."""
     run = source_of(context, Path())
     assert run.logs is not None
-    copied = copied_logs.copy(
-        spark, run.connection, run.logs, [*map(partition_of, own)], [*map(partition_of, internal)]
-    )
+    copied = copy(spark, run.connection, run.logs, [*map(partition_of, own)], [*map(partition_of, internal)])
     for entry, each in zip(own, copied, strict=True):
         entry["isr"] = list(each.isr)
 

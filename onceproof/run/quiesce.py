@@ -6,7 +6,8 @@
     3. No transaction of this run is open at its coordinator, and LSO = HW on every judged partition and on the group's
        partition of __consumer_offsets. The deadline is max(transaction.timeout.ms) plus the clean-up interval, counted
        from the time when the last worker was alive. An application's time-out may be a quarter of an hour, so what it
-       has left open is aborted by initialising its transactional id.
+       has left open is aborted by initialising its transactional id. All ids are initialised where the cluster does not
+       list its transactions, or an existing one lists none although an LSO stays behind.
     4. All replicas are in sync. If Kafka itself is under test, all group coordinators answer.
 
 A step that does not succeed within its deadline is recorded as `stalled`; the run is still collected, and its verdict
@@ -49,16 +50,18 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     workers, brokers = context.plan.scenario.workload.workers, context.cluster.brokers
     context.cluster.proxies.close_connections(topology.all_worker_links(workers, brokers))
     timeout_s = context.workers.transaction_timeout_s + context.cluster.cleanup_s
-    if context.plan.scenario.app is not None and _abort_open_transactions(context):
+    lists = "transaction-state" in context.cluster.system.capabilities
+    aborted = (context.plan.scenario.app is not None or not lists) and _abort_open_transactions(context)
+    if aborted:
         timeout_s = _ABORTED_S
+    ended = False
     with _or_stalled(context), coded("open-transaction"):
         until_none("no open transaction", lambda: ", ".join(_open_transactions(context)), deadline_s=timeout_s)
-    left_s = max(1.0, alive_until + timeout_s - time.monotonic())
-    behind: dict[Partition, tuple[int, int]] = {}
-    try:
-        until("LSO = HW on every judged partition", lambda: not lso_behind(context), deadline_s=left_s)
-    except DeadlineError:
-        behind = lso_behind(context)
+        ended = lists or aborted
+    behind = _await_stable(context, max(1.0, alive_until + timeout_s - time.monotonic()))
+    if behind and lists and ended and context.plan.scenario.cluster.bootstrap:  # its list may lack transactions
+        ended = _fence_all(context)
+        behind = _await_stable(context, _ABORTED_S)
     with _or_stalled(context):
         await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S)
     if context.plan.scenario.app is None and not context.plan.scenario.cluster.bootstrap:
@@ -67,7 +70,31 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
         rest.check_unseen(context, lambda: Sentinel(context, folder / "ledger", master).reached())
     context.workers.processes.stop_observers(_empty_topics(context))
     stays = [Behind(topic=t, partition=p, lso=lso, hw=hw) for (t, p), (lso, hw) in behind.items()]
-    context.note(Quiesced(lso_behind=stays))
+    context.note(Quiesced(lso_behind=stays, ended=ended if context.plan.scenario.cluster.bootstrap else None))
+
+
+def _await_stable(context: FaultContext, deadline_s: float) -> dict[Partition, tuple[int, int]]:
+    """Wait until each LSO is its high watermark, and return the partitions for which that has not happened."""
+    try:
+        until("LSO = HW on every judged partition", lambda: not lso_behind(context), deadline_s=deadline_s)
+    except DeadlineError:
+        return lso_behind(context)
+    return {}
+
+
+def _fence_all(context: FaultContext) -> bool:
+    """Initialise the workers' transactional ids, and return whether that has succeeded.
+
+    A coordinator answers only when it has ended the id's last transaction (KIP-98), so KIP-664 is not needed.
+    """
+    if not context.plan.scenario.records_requests:
+        return False
+    try:
+        if names := sorted(context.requests.transactional_ids):
+            context.cluster.patient_admin.fence(names)
+    except AdminError:
+        return False
+    return True
 
 
 def abort_what_is_left(context: FaultContext) -> None:
@@ -132,7 +159,7 @@ def _open_transactions(context: FaultContext) -> list[str]:
 def _abort_open_transactions(context: FaultContext) -> bool:
     """Abort what an application has left open, as its time-out would, and return whether that has succeeded."""
     if "transaction-state" not in context.cluster.system.capabilities:
-        return False
+        return _fence_all(context)
     try:
         if ongoing := [name for name, state in transactions(context).items() if state == "Ongoing"]:
             context.cluster.patient_admin.fence(ongoing)

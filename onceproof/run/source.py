@@ -41,6 +41,7 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
         connect=partial(standalone.executor_connection, cluster=cluster),
         logs=logs,
         shared=protocols.has_neighbours(cluster),
+        by_protocol=scenario.cluster.proof == "client-protocol",
         on_hung=on_hung if "transaction-state" in cluster.system.capabilities else None,
         created_topics=partial(context.created.topics, admin),
         database=databases.url(context.plan, cluster, folder),

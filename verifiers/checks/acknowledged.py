@@ -1,4 +1,4 @@
-"""Check that each commit that a worker was told had succeeded is in the log, as a transaction of its own.
+"""Check that each commit that a worker was told had succeeded can be read, and is a transaction of its own in the log.
 
     torn-transaction    a commit was acknowledged, but neither an output nor an offset of its transaction is visible; or
                         one decision of a coordinator ended the outputs of two acknowledged commits
@@ -9,32 +9,53 @@
 The end state may be right in both cases: each input may have one output. But a broker that acknowledges a commit must
 not lose it (KIP-98), and a failure between the two commits would have lost or duplicated outputs. Where inputs of the
 transaction lack their output, they are `lost`, and there is no finding here.
+
+An incomplete partition proves nothing by absence. But there the broker itself may say that readers do not get the
+records of an acknowledged commit (`unreadable_commits`):
+
+    torn-transaction    an abort marker has ended them, or the log ends before them
+    lost                a Fetch response lists them as aborted, or the leader does not serve their offsets
+    hung-transaction    the last stable offset stays below them, although no coordinator has a transaction to end
 """
 
+from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.verifiers.evidence import membership, suspects, visibility
+from onceproof.verifiers.evidence import membership, suspects, unreadable_commits, visibility
 from onceproof.verifiers.evidence.check import (
     COORDINATOR_LOG,
-    INTERNAL_TOPICS,
+    COORDINATORS_TOPIC,
     KNOWN_TRANSACTIONS,
     LOG,
     TRANSACTIONAL,
     Check,
     Finding,
     Judged,
+    Sample,
     Tables,
+    counted,
     finding,
+    rows,
     span,
 )
 from onceproof.verifiers.evidence.tables import TRANSACTION
 
-CLAIM = "each acknowledged commit is in the log, as a transaction of its own"
+CLAIM = (
+    "each acknowledged commit can be read, and the coordinators' log, if it is read, has it as a decision of its own"
+)
 _VANISHED = "commits were acknowledged, but nothing of their transactions is visible"
 _SHARED = "one decision of a coordinator ended the outputs of several acknowledged commits"
+_UNREADABLE = {
+    "aborted": ("torn-transaction", "an abort marker has ended them"),
+    "truncated": ("torn-transaction", "the log ends before them"),
+    "dropped": ("lost", "the broker lists them as aborted in its response to a Fetch"),
+    "unserved": ("lost", "the leader does not serve their offsets"),
+    "unstable": ("hung-transaction", "the last stable offset stays below them, although all transactions have ended"),
+}
 
 
 def _vanished(tables: Tables, succeeded: DataFrame) -> DataFrame:
@@ -64,17 +85,33 @@ def _shared(tables: Tables, succeeded: DataFrame) -> DataFrame:
     return each.withColumn("nth", nth).where("nth > 1").select("*", "part.*").withColumn("offset", F.col("first"))
 
 
+def _unreadable(tables: Tables, succeeded: DataFrame) -> list[Finding]:
+    """Return the findings of acknowledged records that the brokers keep from readers; each counts its records."""
+    found, findings = unreadable_commits.ranges(tables, succeeded), list[Finding]()
+    if found is None:
+        return []
+    totals = found.groupBy("why").agg(F.sum("records"), F.count_distinct(*TRANSACTION))
+    for why, records, commits in sorted(rows(totals)):
+        cls, says = _UNREADABLE[why]
+        those = f"records of {counted(commits, 'acknowledged commit')} cannot be read under read_committed: {says}"
+        of_kind = finding(tables, cls, those, found.where(F.col("why") == why), partial(_range, tables))
+        findings += [replace(each, count=records) for each in of_kind]
+    return findings
+
+
+def _range(tables: Tables, row: Any) -> Sample:
+    told = {name: row[name] for name in ("producer_id", "aborted_from", "fetched_from") if row[name] is not None}
+    return {**span(tables, row), "unreadable": row["why"], "records": row["records"], **told}
+
+
 def _judge(tables: Tables) -> Judged:
     succeeded = tables.gathered(tables.transactions.where("type = 'ok'").select(*TRANSACTION).distinct())
-    findings: list[Finding] = []
-    for says, frame in ((_VANISHED, _vanished(tables, succeeded)), (_SHARED, _shared(tables, succeeded))):
-        findings += finding(tables, "torn-transaction", says, frame, partial(span, tables))
-    return Judged(compared=tables.sizes("transactions", "outputs"), findings=findings)
+    findings = finding(tables, "torn-transaction", _VANISHED, _vanished(tables, succeeded), partial(span, tables))
+    if COORDINATORS_TOPIC.met(tables):
+        findings += finding(tables, "torn-transaction", _SHARED, _shared(tables, succeeded), partial(span, tables))
+    return Judged(compared=tables.sizes("transactions", "outputs"), findings=findings + _unreadable(tables, succeeded))
 
 
 CHECK = Check(
-    name="acknowledged",
-    claim=CLAIM,
-    run=_judge,
-    needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS, INTERNAL_TOPICS),
+    name="acknowledged", claim=CLAIM, run=_judge, needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS)
 )

@@ -17,7 +17,7 @@ Ledger mode does not read the input topic, so the batches alone decide whether i
 from pyspark.sql import functions as F
 
 from onceproof.verifiers.evidence import incomplete_partitions
-from onceproof.verifiers.evidence.check import INTERNAL_TOPICS, LOG, Check, Judged, Reason, Tables, counted, rows
+from onceproof.verifiers.evidence.check import LOG, OFFSETS_TOPIC, Check, Judged, Limit, Reason, Tables, counted, rows
 
 CLAIM = "every offset of every judged partition is accounted for as a visible, an aborted or a control record"
 
@@ -41,7 +41,9 @@ def _judge(tables: Tables) -> Judged:
         if each.start > (to := incomplete_partitions.deleted_to(tables, tables.role(each.topic), each.partition))
     ]
     compared = tables.sizes("partitions", "offsets", "batches", "commits")
-    return Judged(compared=compared, reasons=reasons + _positions(tables))
+    why = tables.snapshot.narrower
+    limits = [Limit(says=f"the proof is by the client protocol alone, since {why}")] if why else []
+    return Judged(compared=compared, reasons=reasons + _positions(tables), limits=limits)
 
 
 def _reason(code: str, says: str, *partitions: tuple[str, int]) -> Reason:
@@ -70,7 +72,7 @@ def _positions(tables: Tables) -> list[Reason]:
         for each in tables.snapshot.internal or ()
         if each.end != each.high_watermark
     ]
-    of_group = not tables.pipeline.in_database and INTERNAL_TOPICS.met(tables)
+    of_group = not tables.pipeline.in_database and OFFSETS_TOPIC.met(tables)
     reasons += [
         _reason(
             "positions-differ",

@@ -27,6 +27,7 @@ from pyspark.sql import functions as F
 
 from onceproof.verifiers.evidence import (
     incomplete_partitions,
+    sent_batches,
     sequence_numbers,
     suspects,
     transaction_logs,
@@ -34,7 +35,7 @@ from onceproof.verifiers.evidence import (
 )
 from onceproof.verifiers.evidence.check import (
     COORDINATOR_LOG,
-    INTERNAL_TOPICS,
+    COORDINATORS_TOPIC,
     LOG,
     Check,
     Finding,
@@ -96,7 +97,7 @@ def _sequences(tables: Tables) -> list[Finding]:
     wrong = tables.unless_empty(
         sequence_numbers.out_of_sequence(data.withColumn("known", F.expr(sequence_numbers.FROM_THE_FIRST)))
     )
-    if wrong is None:  # speed
+    if wrong is None or sent_batches.rewritten(tables):
         return []
     late = zombie_writes.by_epoch(tables)
     if late is not None:
@@ -120,4 +121,10 @@ def _sequence(tables: Tables, row: Any) -> Sample:
     return {**place(tables, row), **sequence_numbers.of_sequence(row)}
 
 
-CHECK = Check(name="coordinator", claim=CLAIM, run=_judge, needs=(LOG, COORDINATOR_LOG, INTERNAL_TOPICS))
+CHECK = Check(
+    name="coordinator",
+    claim=CLAIM,
+    run=_judge,
+    needs=(LOG, COORDINATOR_LOG, COORDINATORS_TOPIC),
+    by_presence=_sequences,
+)

@@ -47,9 +47,10 @@ from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.check import (
     COMMITTED,
     COORDINATOR_LOG,
-    INTERNAL_TOPICS,
+    COORDINATORS_TOPIC,
     KNOWN_TRANSACTIONS,
     LOG,
+    OFFSETS_TOPIC,
     Check,
     Finding,
     Judged,
@@ -77,18 +78,27 @@ _OWN = ["source_partition", *TRANSACTION]
 
 
 def _judge(tables: Tables) -> Judged:
-    compared = tables.sizes("commits", "outputs", "transactions")
-    reasons = _open(tables)
-    beyond, above = explained(tables, _CLASS, _beyond_end(tables)), _above(tables)
+    compared, above = tables.sizes("commits", "outputs", "transactions"), _above(tables)
     if not tables.gone_from("__consumer_offsets"):
         above += _apart(tables) if tables.pipeline.sends_positions else []
         above += _without_outputs(tables) + _back(tables) if tables.pipeline.commits_in_transactions else []
+    return Judged(compared=compared, findings=_with_beyond(tables, above), reasons=_open(tables))
+
+
+def _at_rest(tables: Tables) -> list[Finding]:
+    """Return what the group's last offsets show. Without their log, they may wait for a transaction to be ended."""
+    final = OFFSETS_TOPIC.met(tables) or tables.transactions_ended
+    return _with_beyond(tables, _above(tables) if final else [])
+
+
+def _with_beyond(tables: Tables, above: list[Finding]) -> list[Finding]:
+    """Return these findings and the committed offsets beyond the end of the log, as one finding."""
+    beyond = explained(tables, _CLASS, _beyond_end(tables))
     if not beyond and not above:
-        return Judged(compared=compared, reasons=reasons)
+        return []
     count = len(beyond) + sum(each.count for each in above)
     samples = [*beyond, *(sample for each in above for sample in each.samples)]
-    found = Finding(cls=_CLASS, count=count, says=_SAYS, samples=samples[: tables.samples_max])
-    return Judged(compared=compared, findings=[found], reasons=reasons)
+    return [Finding(cls=_CLASS, count=count, says=_SAYS, samples=samples[: tables.samples_max])]
 
 
 def _open(tables: Tables) -> list[Reason]:
@@ -311,4 +321,10 @@ def _beyond_end(tables: Tables) -> list[Sample]:
     ]
 
 
-CHECK = Check(name="offsets", claim=CLAIM, run=_judge, needs=(LOG, COMMITTED, KNOWN_TRANSACTIONS, INTERNAL_TOPICS))
+CHECK = Check(
+    name="offsets",
+    claim=CLAIM,
+    run=_judge,
+    needs=(LOG, COMMITTED, KNOWN_TRANSACTIONS, OFFSETS_TOPIC, COORDINATORS_TOPIC),
+    by_presence=_at_rest,
+)

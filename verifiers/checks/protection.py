@@ -20,9 +20,10 @@ from pyspark.sql import DataFrame
 from onceproof.verifiers.evidence import membership, non_transactional, unprotected_writes
 from onceproof.verifiers.evidence.check import (
     COORDINATOR_LOG,
-    INTERNAL_TOPICS,
+    COORDINATORS_TOPIC,
     KNOWN_TRANSACTIONS,
     LOG,
+    OFFSETS_TOPIC,
     TRANSACTIONAL,
     Check,
     Finding,
@@ -53,14 +54,16 @@ def _in_wrong_transaction(tables: Tables) -> DataFrame | None:
     return places.join(tables.outputs, PLACE, "left")
 
 
+def _in_no_transaction(tables: Tables) -> list[Finding]:
+    both = (non_transactional.outputs(tables), _output), (non_transactional.between(tables), place)
+    return [
+        it for frame, of in both for it in finding(tables, "unprotected", _SAYS_OUTPUTS, frame, partial(of, tables))
+    ]
+
+
 def _judge(tables: Tables) -> Judged:
-    findings: list[Finding] = []
-    for frame, sample in (
-        (non_transactional.outputs(tables), _output),
-        (non_transactional.between(tables), place),
-        (_in_wrong_transaction(tables), _output),
-    ):
-        findings += finding(tables, "unprotected", _SAYS_OUTPUTS, frame, partial(sample, tables))
+    findings = _in_no_transaction(tables)
+    findings += finding(tables, "unprotected", _SAYS_OUTPUTS, _in_wrong_transaction(tables), partial(_output, tables))
     wrong = unprotected_writes.offsets(tables)
     order = ("topic", "partition", "position", "offset")
     findings += finding(tables, "unprotected", _SAYS_OFFSETS, wrong, partial(_offset, tables), order=order)
@@ -80,5 +83,6 @@ CHECK = Check(
     name="protection",
     claim=CLAIM,
     run=_judge,
-    needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS, INTERNAL_TOPICS),
+    needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS, COORDINATORS_TOPIC, OFFSETS_TOPIC),
+    by_presence=_in_no_transaction,
 )

@@ -21,7 +21,7 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.verifiers.evidence import fingerprints, indexed_aborts, replica_divergence, served_records
-from onceproof.verifiers.evidence.check import LOG, Check, Judged, Reason, Tables, finding
+from onceproof.verifiers.evidence.check import LOG, Check, Judged, Need, Reason, Tables, finding
 from onceproof.verifiers.evidence.fingerprints import Fingerprint
 from onceproof.verifiers.spark.frames import small
 
@@ -94,4 +94,5 @@ def _of_batches(tables: Tables) -> Judged:
     return Judged(compared=compared, findings=findings, reasons=reasons)
 
 
-CHECK = Check(name="replicas", claim=CLAIM, run=_judge, needs=(LOG,))
+_FETCHED = Need(says="only leaders were read", met=lambda it: not it.snapshot.narrower, essential=True, internal=True)
+CHECK = Check(name="replicas", claim=CLAIM, run=_judge, needs=(LOG, _FETCHED))

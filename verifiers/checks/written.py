@@ -32,7 +32,7 @@ import pyarrow.compute as pc
 from onceproof.harness.base.spilled import SpilledDict
 from onceproof.harness.record import requests
 from onceproof.harness.record.tables import REQUESTS, parts
-from onceproof.verifiers.evidence import incomplete_partitions
+from onceproof.verifiers.evidence import incomplete_partitions, sent_batches
 from onceproof.verifiers.evidence.check import DECODED_REQUESTS, LOG, Check, Finding, Judged, Sample, Tables, explained
 from onceproof.verifiers.evidence.check import REQUESTS as RECORDED
 
@@ -142,6 +142,7 @@ def _judge(tables: Tables) -> Judged:
         differ = [
             (each, there)
             for each, there in differ
+            if there is not None or not sent_batches.rewritten(tables)
             if there in crcs and (each.crc not in known or known.get(there or -1) != known[each.crc])
         ]
     samples = [_sample(each, there) for each, there in differ[: tables.samples_max]]

@@ -22,7 +22,9 @@ from onceproof.verifiers.evidence import repeats, zombie_writes
 from onceproof.verifiers.evidence.check import (
     KNOWN_TRANSACTIONS,
     LOG,
+    OFFSETS_TOPIC,
     Check,
+    Finding,
     Judged,
     Reason,
     Sample,
@@ -36,13 +38,16 @@ from onceproof.verifiers.evidence.check import (
 CLAIM = "no producer epoch and no group member committed anything after its successor had taken over"
 
 
+def _by_epoch(tables: Tables) -> list[Finding]:
+    if (late := zombie_writes.by_epoch(tables)) is None:
+        return []
+    says = "committed batches come after a batch or marker of a higher epoch of the same producer id"
+    found = finding(tables, "zombie-write", says, late, partial(_batch, tables))
+    return repeats.counted(tables, found, zombie_writes.in_batches(tables, late))
+
+
 def _judge(tables: Tables) -> Judged:
-    findings = []
-    late, positions = zombie_writes.by_epoch(tables), zombie_writes.late_offsets(tables)
-    if late is not None:
-        says = "committed batches come after a batch or marker of a higher epoch of the same producer id"
-        found = finding(tables, "zombie-write", says, late, partial(_batch, tables))
-        findings += repeats.counted(tables, found, zombie_writes.in_batches(tables, late))
+    findings, positions = _by_epoch(tables), zombie_writes.late_offsets(tables)
     if positions is not None:
         says = (
             "offsets were committed by a producer of an older epoch, or by a group member after its successor had "
@@ -88,4 +93,6 @@ def _batch(tables: Tables, row: Any) -> Sample:
     }
 
 
-CHECK = Check(name="zombies", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS))
+CHECK = Check(
+    name="zombies", claim=CLAIM, run=_judge, needs=(LOG, KNOWN_TRANSACTIONS, OFFSETS_TOPIC), by_presence=_by_epoch
+)

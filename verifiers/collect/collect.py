@@ -9,6 +9,7 @@
                                aggregate)
     tables/batches.parquet     batch headers of every replica, from the segments
     tables/transaction_index.parquet  the entries of the replicas' .txnindex files; only of a cluster of the run's own
+    tables/dropped.parquet     the batches that a read_committed consumer drops; only of an existing cluster
     tables/hidden.parquet      outputs that a read_committed reader does not see; only if they are asked for
     tables/at_rest.parquet     the replicas of the compacted partitions, with their keys; only of an aged cluster
     tables/commits.parquet     the offsets that the groups committed, in the order of the log
@@ -126,6 +127,11 @@ def write_tables(
     if source.shared and source.logs and not source.logs.fetched:
         still = final_offsets.open_transactions(pipeline, source, places, commits.producers(folder))
         found = replace(found, open_transactions=found.open_transactions or still)
+    if found.narrower and found.open_transactions:  # what the broker says of its producers counts if readers meet it
+        held = {each.place for each in partitions if each.end < each.high_watermark}
+        found = replace(
+            found, open_transactions=[it for it in found.open_transactions if (it.topic, it.partition) in held]
+        )
     store_rows.write_calls(source, folder / "tables" / "calls.parquet")
     _write_histories(pipeline, source, folder, master)
     schemas.store(pipeline, source.schema_registry, folder, master)
@@ -192,6 +198,9 @@ def _fill(
             internal=of_logs.internal,
             compacted=of_logs.compacted,
             indexed=of_logs.indexed,
+            unread=of_logs.internals.unread or None,
+            narrower=of_logs.internals.narrower or None,
+            unserved=of_logs.unserved or None,
             rows=RowCounts(**counts),
         )
 
@@ -226,7 +235,8 @@ def _write_histories(pipeline: Pipeline, source: RunSource, folder: Path, master
 def write_hidden(pipeline: Pipeline, source: RunSource, folder: Path, *, master: str = "local[*]") -> None:
     """Add tables/hidden.parquet to a collected folder. If it raises, as `write_tables` does, nothing is added."""
     found = snapshot.read(folder, missing="collect first")
-    whole = [replace(each, end=each.high_watermark) for each in found.partitions]
+    cut = {each.place for each in found.unserved or ()}
+    whole = [each if each.place in cut else replace(each, end=each.high_watermark) for each in found.partitions]
     spark, target = session(master), folder.resolve() / "tables" / "hidden.parquet"
     place = ["topic", "partition", "offset"]
     seen = spark.read.schema(OUTPUTS.spark).parquet(str(target.with_name("outputs.parquet"))).select(*place)

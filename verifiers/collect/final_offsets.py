@@ -5,8 +5,9 @@ from functools import partial
 from pathlib import Path
 
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import input_progress
-from onceproof.harness.cluster.admin_api.admin import Admin
+from onceproof.harness.cluster.admin_api.admin import Admin, AdminError
 from onceproof.harness.cluster.admin_api.described import OPEN_STATES, Partition
 from onceproof.harness.cluster.input_progress.protocol import Reader
 from onceproof.harness.model.pipelines.pipeline import Pipeline
@@ -52,6 +53,20 @@ def open_transactions(
     """
     if source.on_hung is None:
         return None
+    try:
+        found = _open_transactions(pipeline, source, partitions, committers)
+    except (AdminError, DeadlineError):
+        if source.logs is None or not source.logs.fetched:
+            raise
+        return None  # an existing cluster may lack any of the three requests of KIP-664
+    if any(each.known_as is None for each in found):
+        source.on_hung()
+    return found
+
+
+def _open_transactions(
+    pipeline: Pipeline, source: RunSource, partitions: list[Partition], committers: Collection[int]
+) -> list[OpenTransaction]:
     stages = pipeline.stages if committers or not source.shared else ()
     of_groups = [source.admin.offsets_partition(stage.group) for stage in stages]
     producers = [
@@ -60,7 +75,7 @@ def open_transactions(
         if not source.shared or each.partition not in of_groups or each.producer_id in committers
     ]
     known = _known(source.admin) if producers else {}
-    found = [
+    return [
         OpenTransaction(
             topic=each.partition[0],
             partition=each.partition[1],
@@ -71,9 +86,6 @@ def open_transactions(
         )
         for each in producers
     ]
-    if any(each.known_as is None for each in found):
-        source.on_hung()
-    return found
 
 
 def _known(admin: Admin) -> dict[tuple[int, Partition], str]:

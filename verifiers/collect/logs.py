@@ -2,31 +2,41 @@
 
 import threading
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
 
 from pyspark.sql import SparkSession
 
-from onceproof.harness.cluster.admin_api.described import Partition
 from onceproof.harness.model.pipelines.pipeline import Pipeline
-from onceproof.harness.record.snapshot import AS_WRITTEN, COORDINATORS, OFFSETS, InternalSnapshot, PartitionSnapshot
-from onceproof.harness.record.tables import AT_REST, COMMITS, write_rows
+from onceproof.harness.record.snapshot import (
+    AS_WRITTEN,
+    COORDINATORS,
+    OFFSETS,
+    InternalSnapshot,
+    PartitionSnapshot,
+    Unserved,
+)
+from onceproof.harness.record.tables import AT_REST, COMMITS, DROPPED, write_rows
 from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.collect import (
     commits,
     copied_logs,
     internal,
+    internal_topics,
     offset_snapshot,
     owners,
     restored_logs,
     segments,
     states,
     transaction_indexes,
+    withheld,
 )
+from onceproof.verifiers.collect.internal_topics import Internals
 from onceproof.verifiers.collect.parquet import write
 from onceproof.verifiers.collect.segments import Replica
 from onceproof.verifiers.collect.source import BrokerLogs, RunSource
+from onceproof.verifiers.collect.withheld import Withheld
 
 Step = tuple[str, Callable[[], int]]  # the name of a table, and what writes it and returns the number of its rows
 
@@ -44,6 +54,8 @@ class LogTables:
     compacted: Sequence[PartitionSnapshot] | None = None
     stored: Sequence[Replica] = ()
     indexed: Sequence[IndexedRange] | None = None
+    internals: Internals = field(default_factory=Internals)
+    unserved: Sequence[Unserved] = ()
 
 
 def prepare(
@@ -62,9 +74,13 @@ def prepare(
     """
     if (logs := source.logs) is None:
         return LogTables(steps=[], partitions=partitions)
-    found, tables = offset_snapshot.take(source.admin, _internal(pipeline, source)), folder / "tables"
+    internals, kept, tables = internal_topics.probe(pipeline, source), Withheld(), folder / "tables"
     if logs.fetched:
-        partitions = copied_logs.copy(spark, source.connection, logs, partitions, found)
+        kept = withheld.ask(spark, source.connection, partitions)
+        write_rows(kept.dropped, DROPPED, tables / "dropped.parquet")
+        partitions, found, internals = copied_logs.fetch_all(spark, pipeline, source, partitions, internals, kept)
+    else:
+        found = offset_snapshot.take(source.admin, list(internals.partitions))
     offsets, coordinators = ([each for each in found if each.topic == topic] for topic in (OFFSETS, COORDINATORS))
     aged = LogTables(steps=[], partitions=partitions)
     if logs.aged:
@@ -87,7 +103,7 @@ def prepare(
         rows = (
             row
             for each in offsets
-            for row in commits.read(_replica(logs, each).folder, each.partition, groups, release=logs.release)
+            for row in commits.read(logs.replica(each).folder, each.partition, groups, release=logs.release)
             if row["offset"] >= logs.starts.get(each.place, 0)
         )
         owned = owners.of_commits(source.tracker, rows) if source.tracker else rows
@@ -96,7 +112,7 @@ def prepare(
     def states_of() -> int:
         commits_of()
         replicas, topics = (
-            [_replica(logs, each) for each in coordinators],
+            [logs.replica(each) for each in coordinators],
             {*pipeline.on_cluster, *source.created_topics()},
         )
         frame = states.of_topics(spark, replicas, topics, commits.producers(folder))
@@ -105,12 +121,14 @@ def prepare(
         )
 
     replicas = [
-        replace(_replica(logs, each, broker), crcs=checked(each, broker))
+        replace(logs.replica(each, broker), crcs=checked(each, broker))
         for broker in sorted(logs.directories)
         for each in (*partitions, *offsets)
     ]
     earlier = f"topic = '{OFFSETS}' AND partition = {{partition}} AND first < {{start}}"
     batches = segments.read(spark, replicas).where(_since(logs, offsets, earlier))
+    if internals.narrower:
+        batches = kept.with_fates(batches, partitions)
     return LogTables(
         steps=[
             ("batches", partial(write, batches, tables / "batches.parquet")),
@@ -123,12 +141,14 @@ def prepare(
         compacted=aged.compacted,
         stored=aged.stored,
         indexed=indexed,
+        internals=internals,
+        unserved=kept.unserved,
     )
 
 
 def _write_indexes(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], tables: Path) -> list[IndexedRange]:
     at_rest = _at_rest(logs) if logs.aged else logs
-    replicas = [_replica(at_rest, each, broker) for each in partitions for broker in each.isr]
+    replicas = [at_rest.replica(each, broker) for each in partitions for broker in each.isr]
     own = (replace(each, start=max(each.start, logs.starts.get(each.place, 0))) for each in partitions)
     return transaction_indexes.write(replicas, own, tables)
 
@@ -157,8 +177,8 @@ def _of_aged(
     compacted = [*(each for each in own if each.topic in topics), *others, *internal]
     restored_logs.restore(logs, [*own, *others, *internal], {each.topic for each in compacted})
     whole, at_rest = restored_logs.restored(logs), _at_rest(logs)
-    replicas = [_replica(at_rest, each, broker) for each in compacted for broker in each.isr]
-    replicas += [replace(_replica(whole, each), broker=AS_WRITTEN) for each in compacted]
+    replicas = [at_rest.replica(each, broker) for each in compacted for broker in each.isr]
+    replicas += [replace(whole.replica(each), broker=AS_WRITTEN) for each in compacted]
     frame = segments.with_contents(spark, segments.options(replicas)).where("first IS NOT NULL")
     return LogTables(
         steps=[("at_rest", partial(write, frame.select(*AT_REST.columns), tables / "at_rest.parquet"))],
@@ -175,23 +195,7 @@ def stored(
     if logs is None or compacted is None:
         return []
     topics = {*logs.cut, *(each.topic for each in compacted)}
-    return [_replica(restored_logs.restored(logs), each) for each in own if each.topic in topics]
-
-
-def _internal(pipeline: Pipeline, source: RunSource) -> list[Partition]:
-    """Return the groups' partitions of __consumer_offsets, and all of __transaction_state, if both can be read."""
-    described = source.admin.describe([OFFSETS, COORDINATORS])
-    offsets, coordinators = described[OFFSETS], described[COORDINATORS]
-    if source.shared and not (offsets.readable and (coordinators.readable or not coordinators.exists)):
-        return []
-    return [*sorted({source.admin.offsets_partition(each.group) for each in pipeline.stages}), *coordinators.partitions]
-
-
-def _replica(logs: BrokerLogs, each: PartitionSnapshot, broker: str = "") -> Replica:
-    """Return the replica of a partition on a broker; by default on its leader, or on any if it has none."""
-    broker = broker or each.leader or each.replicas[0]
-    folder = logs.directories[broker] / f"{each.topic}-{each.partition}"
-    return Replica(topic=each.topic, partition=each.partition, broker=broker, folder=folder)
+    return [restored_logs.restored(logs).replica(each) for each in own if each.topic in topics]
 
 
 def _since(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], earlier: str) -> str:
@@ -203,7 +207,7 @@ def _since(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], earlier: s
 
 def _with_compaction(logs: BrokerLogs, each: PartitionSnapshot, *, shared: bool) -> InternalSnapshot:
     found = InternalSnapshot(
-        **asdict(each), compacted=internal.compacted(_replica(logs, each).folder, release=logs.release)
+        **asdict(each), compacted=internal.compacted(logs.replica(each).folder, release=logs.release)
     )
     if logs.fetched:  # only what is gone since the run began counts
         found = replace(found, start=0, compacted=max(0, found.compacted - logs.starts.get(each.place, 0)))

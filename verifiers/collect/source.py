@@ -10,6 +10,7 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin_api.admin import Admin
 from onceproof.harness.cluster.input_progress.share_log import ShareLog
 from onceproof.harness.context.store import Opened
+from onceproof.harness.record.snapshot import PartitionSnapshot
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.collect.segments import Replica
 
@@ -35,6 +36,12 @@ class BrokerLogs:
     cut: Collection[str] = ()
     expiring: Collection[str] = ()
 
+    def replica(self, each: PartitionSnapshot, broker: str = "") -> Replica:
+        """Return the replica of a partition on a broker; by default on its leader, or on any if it has none."""
+        broker = broker or each.leader or each.replicas[0]
+        folder = self.directories[broker] / f"{each.topic}-{each.partition}"
+        return Replica(topic=each.topic, partition=each.partition, broker=broker, folder=folder)
+
 
 @dataclass(frozen=True, kw_only=True)
 class RunSource:
@@ -43,6 +50,7 @@ class RunSource:
     `connect`          gives the connection for the executors of a Spark master
     `logs`             None if the logs of this system cannot be read
     `shared`           whether others use the cluster, and may have transactions open in its internal topics
+    `by_protocol`      whether the scenario asks for the proof by the client protocol alone
     `on_hung`          is called if a transaction is open that no coordinator knows; None if the system reports none
     `created_topics`   gives the topics that the run has created, also those that its pipeline does not name
     `database`         the JDBC URL of the run's own database, and `positions_table` the workers' offsets in it
@@ -59,6 +67,7 @@ class RunSource:
     connect: Callable[[str], AbstractContextManager[Connection]]
     logs: BrokerLogs | None = None
     shared: bool = False
+    by_protocol: bool = False
     on_hung: Callable[[], None] | None = None
     created_topics: Callable[[], Set[str]] = set
     database: str = ""

@@ -10,12 +10,13 @@ A check imports from here what its function gets and returns.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import manifest
 from onceproof.harness.record.results import NOT_RECORDED, CheckResult, Finding, Limit, Reason, ReasonKind
+from onceproof.harness.record.snapshot import COORDINATORS, OFFSETS
 from onceproof.verifiers.evidence.findings import Sample, explained, finding, place, position, source, span, told
 from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import rows
@@ -24,6 +25,7 @@ __all__ = [
     "AGGREGATE",
     "ALLOWED",
     "COMMITTED",
+    "COORDINATORS_TOPIC",
     "COORDINATOR_LOG",
     "DECODED_REQUESTS",
     "HIDDEN_RECORDS",
@@ -36,6 +38,7 @@ __all__ = [
     "MODEL",
     "NUMBERED_EVENTS",
     "OBSERVER",
+    "OFFSETS_TOPIC",
     "REQUESTS",
     "SOURCE_TOPIC",
     "TRANSACTIONAL",
@@ -61,6 +64,7 @@ __all__ = [
 ]
 
 
+_OR_NARROWER = '; proof = "client-protocol" in [cluster] does without it'
 # The classes that are no anomalies under a weaker guarantee.
 ALLOWED: Mapping[str, tuple[str, ...]] = {
     "exactly-once": (),
@@ -91,12 +95,15 @@ class Need:
 
     `since` is the first version of the tables with this evidence. In older ones, the check is not judged, and the
     verdict rests on the others, as it did when the run was recorded.
+
+    An `internal` need is one of Kafka's internals. The proof by the client protocol alone does without it.
     """
 
     says: str
     met: Callable[[Tables], bool]
     essential: bool = False
     since: int = 0
+    internal: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -104,6 +111,7 @@ class Check:
     """A check. `claim` is the statement that a finding refutes.
 
     It runs in the folders whose tables the file `index` describes. By default these are runs, and `run` gets `Tables`.
+    If only `internal` needs are not met, it is not judged, but `by_presence` returns what can be found without them.
     """
 
     name: str
@@ -111,18 +119,32 @@ class Check:
     run: Callable[[Any], Judged]
     needs: Sequence[Need] = field(default=())
     index: str = manifest.RUN
+    by_presence: Callable[[Any], Sequence[Finding]] = lambda _: ()
 
     def judge(self, tables: Any) -> CheckResult:
         """Return the result for these tables, `not judged` if a need is not met. Raises whatever `run` raises."""
-        for need in sorted(self.needs, key=lambda each: each.essential):  # a claim that does not apply is no gap
+        for need in sorted(self.needs, key=lambda it: (it.essential, it.internal)):  # what does not apply is no gap
             if need.since and tables.version < need.since:
                 return CheckResult(name=self.name, claim=self.claim, not_judged=NOT_RECORDED, not_recorded=True)
             if not need.met(tables):
-                says = f"the check {self.name} was not judged: {need.says}"
-                reasons = [Reason(kind="indeterminate", code="check-not-judged", says=says)] if need.essential else []
-                return CheckResult(name=self.name, claim=self.claim, reasons=reasons, not_judged=need.says)
+                return self._without(need, tables)
         judged = self.run(tables)
         nothing = "" if any(judged.compared.values()) or judged.findings or judged.reasons else "nothing to compare"
+        return self._result(tables, judged, nothing)
+
+    def _without(self, need: Need, tables: Any) -> CheckResult:
+        says = f"the check {self.name} was not judged: {need.says}"
+        reason = Reason(kind="indeterminate", code="check-not-judged", says=says)
+        if not (need.internal and tables.plan.scenario.cluster.bootstrap):
+            return CheckResult(
+                name=self.name, claim=self.claim, reasons=[reason] * need.essential, not_judged=need.says
+            )
+        found = Judged(compared={}, findings=self.by_presence(tables))
+        if tables.snapshot.narrower:
+            return self._result(tables, found, "the proof is by the client protocol alone")
+        return self._result(tables, replace(found, reasons=[replace(reason, says=says + _OR_NARROWER)]), need.says)
+
+    def _result(self, tables: Any, judged: Judged, not_judged: str) -> CheckResult:
         guarantee = tables.guarantee
         allowed = [each for each in judged.findings if each.cls in ALLOWED[guarantee]]
         return CheckResult(
@@ -132,7 +154,7 @@ class Check:
             limits=[*judged.limits, *(Limit(says=f"{guarantee} allows {each.line}") for each in allowed)],
             reasons=judged.reasons,
             compared=dict(judged.compared),
-            not_judged=nothing,
+            not_judged=not_judged,
         )
 
 
@@ -141,11 +163,15 @@ LOG = Need(
     met=lambda tables: (tables.folder / "tables" / "batches.parquet").exists(),
     essential=True,
 )
-INTERNAL_TOPICS = Need(
-    says="__consumer_offsets and __transaction_state do not exist, or the ACL Read on one of these Topics is missing",
-    met=lambda tables: not tables.plan.scenario.cluster.bootstrap or bool(tables.snapshot.internal),
-    essential=True,
-)
+
+
+def _of_topics(*topics: str) -> Need:
+    says = f"it needs {' and '.join(topics)}, with the ACL Read on {'these Topics' if topics[1:] else 'that Topic'}"
+    return Need(says=says, met=lambda tables: all(map(tables.has_read, topics)), essential=True, internal=True)
+
+
+OFFSETS_TOPIC, COORDINATORS_TOPIC = _of_topics(OFFSETS), _of_topics(COORDINATORS)
+INTERNAL_TOPICS = _of_topics(OFFSETS, COORDINATORS)
 COORDINATOR_LOG = Need(
     says="the log of this system's transaction coordinators cannot be read",
     met=lambda tables: (tables.folder / "tables" / "states.parquet").exists(),
@@ -157,6 +183,7 @@ TRANSACTION_STATE = Need(
     says="this system does not report which transactions are open",
     met=lambda tables: tables.snapshot.open_transactions is not None,
     essential=True,
+    internal=True,
 )
 INPUT_TOPIC = Need(
     says="ledger mode does not read the input topic and trusts what the brokers acknowledged",

@@ -11,7 +11,7 @@ from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.model.plans.plan import Plan
 from onceproof.harness.record import history_table, snapshot, undecodable
-from onceproof.harness.record.events import DeletedTo, Event, OddRecordsSent, RecordsDeleted, TopicRecreated
+from onceproof.harness.record.events import DeletedTo, Event, OddRecordsSent, Quiesced, RecordsDeleted, TopicRecreated
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Reason
 from onceproof.harness.record.store_history import StoreHistory
@@ -161,6 +161,16 @@ class Facts:
             for (source, incarnation), told in (self.irregular if self.transactions_known else self.numbered).items()
             if incarnation is not None and (len(set(told)) < max(told) or not self.transactions_known)
         )
+
+    def has_read(self, topic: str) -> bool:
+        """Return whether an internal topic is evidence. Before version 11, an existing cluster gave both or neither."""
+        neither = bool(self.plan.scenario.cluster.bootstrap) and not self.snapshot.internal
+        return not neither and topic not in (self.snapshot.unread or ())
+
+    @property
+    def transactions_ended(self) -> bool:
+        """Return whether an existing cluster has confirmed that no transaction of the workers is still to be ended."""
+        return any(each.ended for each in self.events.of(Quiesced))
 
     def gone_from(self, topic: str) -> int:
         """Return how many records are gone from the partitions of an internal topic that were read."""

@@ -34,6 +34,11 @@ def _problem(tables: Tables, each: PartitionSnapshot) -> tuple[str, str] | None:
     between = index is None and role not in tables.pipeline.compared
     if index is None and each.start > (deleted_to(tables, role, partition) if between else 0):
         return "unexplained-deletion", f"it starts at {each.start}: somebody deleted records that no fault deleted"
+    if answer := next((it.answer for it in tables.snapshot.unserved or () if it.place == each.place), ""):
+        says = (
+            f"its high watermark is {each.high_watermark}, but its leader answers a Fetch from {each.end} with {answer}"
+        )
+        return "incomplete-partition", says
     if each.end != each.high_watermark:
         return "lso-behind", f"the LSO {each.end} is below the high watermark {each.high_watermark}"
     if sum(offsets.values()) != length:

@@ -3,6 +3,7 @@
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.verifiers.evidence import sent_batches
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, Tables
 
@@ -17,7 +18,8 @@ def batches(tables: Tables) -> DataFrame | None:
         return None
     found = tables.log.where("NOT transactional")  # a marker is transactional
     found = found.where(F.col("topic").isin(*tables.pipeline.topics))  # speed: workers write no others
-    return tables.unless_empty(found)
+    kept = tables.unless_empty(found)
+    return None if kept is None or sent_batches.rewritten(tables) else kept
 
 
 @cached

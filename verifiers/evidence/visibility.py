@@ -204,7 +204,13 @@ def _parts_in_log(tables: Tables) -> DataFrame:
 
 @cached
 def told_parts(tables: Tables) -> DataFrame:
-    """Return the part of each manifest in each partition, where it can be judged.
+    """Return those of `all_parts` that are in complete partitions."""
+    holes = tables.hash_join_side(incomplete_partitions.frame(tables))
+    return tables.gathered(all_parts(tables).join(holes, ["topic", "partition"], "left_anti"))
+
+
+def all_parts(tables: Tables) -> DataFrame:
+    """Return the part of each manifest in each partition, if its offsets are known and not below the log start.
 
     Columns: worker, incarnation, transaction, topic, partition, records, first, last.
     """
@@ -217,11 +223,8 @@ def told_parts(tables: Tables) -> DataFrame:
         F.expr("span[1] AS first"),
         F.expr("span[2] AS last"),
     ).distinct()
-    known = (
+    return (
         parts.join(tables.hash_join_side(tables.starts), ["topic", "partition"]).where("first >= start").drop("start")
-    )
-    return tables.gathered(
-        known.join(tables.hash_join_side(incomplete_partitions.frame(tables)), ["topic", "partition"], "left_anti")
     )
 
 

@@ -14,6 +14,7 @@ from pyspark.sql import functions as F
 
 from onceproof.harness.record.events import Assigned, Began, Invoked
 from onceproof.harness.record.snapshot import OFFSETS
+from onceproof.verifiers.evidence import sent_batches
 from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, Tables, over_earlier
 from onceproof.verifiers.spark.frames import is_empty, rows, small
@@ -26,13 +27,16 @@ def by_epoch(tables: Tables) -> DataFrame | None:
     """Return committed batches that follow a higher epoch of their producer id in their partition; None without any.
 
     Columns: those of `tables.log` with `first` renamed to offset, and `highest`, the highest epoch before the batch.
+    The client protocol promises nothing of a marker's epoch, so the proof by it compares only what producers have sent.
     """
     earlier = over_earlier(("topic", "partition", "producer_id"), "first")
-    return tables.unless_empty(
-        tables.log.selectExpr("*", f"max(producer_epoch) {earlier} AS highest")
+    log = tables.log.where("control IS NULL") if tables.snapshot.narrower else tables.log
+    found = tables.unless_empty(
+        log.selectExpr("*", f"max(producer_epoch) {earlier} AS highest")
         .where("producer_epoch < highest AND fate = 'visible'")
         .withColumnRenamed("first", "offset")
     )
+    return None if found is None or sent_batches.rewritten(tables) else found
 
 
 @cached

@@ -41,6 +41,11 @@ _jvm_lock = threading.Lock()
 class AdminError(HarnessError):
     """The cluster refused a call or did not answer; the message contains Kafka's own error."""
 
+    @property
+    def is_unsupported(self) -> bool:
+        """Whether the broker does not implement the request."""
+        return str(self).startswith("UnsupportedVersionException")
+
 
 def start_jvm() -> None:
     """Start this process's JVM with the Java client of the default Kafka version, unless it is running.

@@ -208,8 +208,8 @@ class Scenario(Strict):
 
     @property
     def records_requests(self) -> bool:
-        """Whether the requests of the workers are recorded: an application and a share group are judged by them."""
-        return self.collect.requests or self.app is not None or bool(self.pipeline.share_stages)
+        """Whether the workers' requests are recorded. Applications, share groups and existing clusters need them."""
+        return self.collect.requests or bool(self.app or self.pipeline.share_stages or self.cluster.bootstrap)
 
     @property
     def newest_release(self) -> str:

@@ -41,10 +41,14 @@ class Behind(BaseModel):
 
 
 class Quiesced(Event):
-    """The run came to rest, except for the partitions in `lso_behind`."""
+    """The run came to rest, except for the partitions in `lso_behind`.
+
+    On an existing cluster, `ended` says that the coordinators have confirmed the end of all the workers' transactions.
+    """
 
     kind: ClassVar = "quiesced"
     lso_behind: list[Behind]
+    ended: bool | None = None
 
 
 class HarnessFailed(FailureEvent):

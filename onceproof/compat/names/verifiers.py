@@ -79,7 +79,7 @@ NAMES: dict[str, dict[str, str]] = {
     "verifiers.audit.lanes": {"LANE": "PRODUCER", "judge": "compat.markers.audit:judge_lanes"},
     "verifiers.audit.transactions": {"judge": "judge_transactions"},
     "verifiers.collect.collect": _from("compat.collector", "collect", "collect_hidden"),
-    "verifiers.collect.copied_logs": _from("compat.collector", "fetch"),
+    "verifiers.collect.copied_logs": _from("compat.collector", "fetch", "copy"),
     "verifiers.collect.database": {
         "read": "compat.collector:read_table",
         "positions": "compat.collector:read_positions",

@@ -226,7 +226,7 @@ public final class Fetcher implements Closeable {
     }
 
     /** Each replica applies the retention by itself, and a follower tells its start only to the debugging replica id. */
-    private long earliest() throws IOException {
+    long earliest() throws IOException {
         var partition = new ListOffsetsPartition().setPartitionIndex(range.partition())
             .setTimestamp(ListOffsetsRequest.EARLIEST_TIMESTAMP);
         var request = range.replica() < 0 ? ListOffsetsRequest.Builder.forConsumer(false, IsolationLevel.READ_UNCOMMITTED)

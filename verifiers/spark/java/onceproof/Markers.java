@@ -42,7 +42,7 @@ final class Markers implements Closeable {
             ahead.catchUp(reader);
         }
         while (advance()) {
-            if (ahead.control()) {
+            if (ahead.control() && !ahead.controlRecord().isOfAnotherKind()) {
                 Marker marker = new Marker(ahead.first(), ahead.controlRecord().commits());
                 found.computeIfAbsent(ahead.producer(), each -> new ArrayDeque<>()).add(marker);
                 if (ahead.producer() == producer) {

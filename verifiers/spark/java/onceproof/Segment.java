@@ -232,6 +232,15 @@ final class Segment implements Closeable {
             return type == COMMIT;
         }
 
+        boolean aborts() {
+            return type == ABORT;
+        }
+
+        /** Whether it is no marker, and so ends no transaction. Redpanda begins each transaction with such a record. */
+        boolean isOfAnotherKind() {
+            return this != UNREADABLE && type != ABORT && type != COMMIT;
+        }
+
         String name() {
             return type == ABORT ? "abort" : type == COMMIT ? "commit" : this == UNREADABLE ? "unreadable"
                 : "control-" + type;
