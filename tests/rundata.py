@@ -23,6 +23,7 @@ from onceproof.harness.record.tables import (
     BATCHES,
     COMMITS,
     CONTENTS,
+    DROPPED,
     INPUTS,
     LEDGER,
     LOAD,
@@ -86,6 +87,8 @@ class RunData:
         self.store_history: list[Row] = []
         self.requests: list[Row] = []
         self.share_states: list[Row] = []
+        self.dropped: list[Row] = []
+        self.facts: Row = {}  # further keys of collect.json
         self.plan_json = ""
         self.redescribed = False
 
@@ -177,6 +180,9 @@ class RunData:
             ]
             + self.other_positions,
         }
+        facts |= self.facts
+        if self.dropped:
+            write_rows(self.dropped, DROPPED, folder / "tables" / "dropped.parquet")
         if self.indexed:
             facts["indexed"] = self.indexed
             write_rows(self.index_entries, TRANSACTION_INDEX, folder / "tables" / "transaction_index.parquet")

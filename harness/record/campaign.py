@@ -14,7 +14,7 @@ from pydantic import Field, TypeAdapter
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
-from onceproof.harness.record.results import Finding, Lint, Reason, Results
+from onceproof.harness.record.results import BY_PROTOCOL, Finding, Lint, Reason, Results
 
 SCHEMA_VERSION = 1
 FILE = "campaign.json"
@@ -213,7 +213,8 @@ class CampaignRecord(documents.Model):
         totals += [f"{count} {_WORDS.get(what, what)}" for what, count in sorted(counts.items())]
         if not_aimed := sum(bool(each.not_aimed) for each in self.outcomes.values()):
             totals.append(f"{not_aimed} not aimed")
-        self.headline = f"{self.result.upper()}: {found}; {', '.join(totals)}"
+        narrower = f" ({BY_PROTOCOL})" * any(BY_PROTOCOL in each.headline for each in self.outcomes.values())
+        self.headline = f"{self.result.upper()}: {found}; {', '.join(totals)}{narrower}"
 
 
 def read(folder: Path) -> CampaignRecord:

@@ -34,6 +34,7 @@ EXAMINED_MAX = 200_000  # samples of a finding, where a known bug or a limit mus
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
 OBSERVABLE = "observable inputs"  # a unit of `CheckResult.compared`: inputs whose loss changes what is compared
 DOCUMENTED_LIMIT = "power-failure"  # the name of the cause of findings against which Kafka promises nothing
+BY_PROTOCOL = "by the client protocol"  # in a headline
 Mode = Literal["full", "ledger"]
 Proof = Literal["full", "client-protocol"]
 Verdict = Literal["valid", "unknown", "invalid"]
@@ -339,7 +340,7 @@ class Results:
         about = f"{self.issue} {self.result or 'neither proved nor refuted'}: " if self.issue else ""
         weaker = self.guarantee != "exactly-once"
         rests = {self.guarantee: weaker, "by a reference run": self.reference, "ledger mode": self.mode == "ledger"}
-        rests["by the client protocol"] = self.proof == "client-protocol"
+        rests[BY_PROTOCOL] = self.proof == "client-protocol"
         rests["a documented limit"] = is_limit(self.findings)
         rests["not aimed"] = bool(self.not_aimed)
         said = ", ".join(what for what, applies in rests.items() if applies)

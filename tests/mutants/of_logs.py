@@ -243,6 +243,17 @@ def above_the_last_stable_offset(run: RunData) -> Expected:
     return {}
 
 
+@mutant(ZOMBIE, unknown="output/1: the LSO 481 is below the high watermark 483", alone=True)
+def acknowledged_commit_aborted_beside_an_open_transaction(run: RunData) -> Expected:
+    """Nothing is asserted by absence, since the LSO is behind; but an abort marker has ended an acknowledged commit."""
+    above_the_last_stable_offset(run)
+    row = pick(run, partition=1)
+    _, first, last = run.invoke(row)["outputs"][f"{run.prefix}output/1"]
+    run.hide("output", 1, first, last)
+    hidden = (each for each in run.log("output", 1) if each["fate"] == "aborted" and first <= each["first"] <= last)
+    return {"torn-transaction": {("output", 1, each["first"]) for each in hidden}}
+
+
 @mutant(ZOMBIE, unknown="1 input at or above the committed offset has no output")
 def above_the_position(run: RunData) -> Expected:
     """Nothing is asserted: the last input has no output, and the position says that it was not consumed."""

@@ -38,6 +38,9 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     "onceproof.stores.delta": ("unit/test_delta",),
     "onceproof.stores.iceberg": ("unit/test_iceberg*",),
     "collect.equality_deletes": ("unit/test_iceberg_upserts",),
+    **dict.fromkeys(
+        ("evidence.unreadable_commits", "evidence.sent_batches", "evidence.plain_commits"), ("mutants/test_narrower",)
+    ),
     "evidence.intermediate": ("unit/test_intermediate",),
     "description_hints": ("chaos/test_contradictions",),
     "examining": ("unit/test_audit*",),

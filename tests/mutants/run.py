@@ -6,7 +6,7 @@ python -m tests.mutants.run [FILE]        the table, also into a Markdown file
 import re
 import sys
 import tempfile
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 from pathlib import Path
 
@@ -47,6 +47,7 @@ from tests.mutants import (
 )
 from tests.mutants.catalogue import MUTANTS, Expected, Mutant
 from tests.packing import Found, judge, moved_text, pack
+from tests.rundata import RunData
 
 # Importing them fills the catalogue.
 MODULES = (
@@ -94,7 +95,15 @@ lost input, two for the copies of a duplicate.
 class Packs:
     """Mutants, by default all, in a few folders of at most so many, made once and judged as often as wanted."""
 
-    def __init__(self, work: Path, *, names: Iterable[str] = MUTANTS, most: int = sys.maxsize) -> None:
+    def __init__(
+        self,
+        work: Path,
+        *,
+        names: Iterable[str] = MUTANTS,
+        most: int = sys.maxsize,
+        change: Callable[[RunData], RunData] = lambda run: run,
+    ) -> None:
+        self._change = change
         self.made: list[tuple[Path, list[tuple[Mutant, Expected]]]] = []
         for _, group in groupby(
             sorted((MUTANTS[name] for name in names), key=lambda each: (*_pack(each), each.name)), key=_pack
@@ -106,7 +115,7 @@ class Packs:
 
     def _make(self, mutants: Sequence[Mutant], folder: Path) -> None:
         made = [(each, *each.make()) for each in mutants]
-        pack([run for _, run, _ in made]).write(folder)
+        pack([self._change(run) for _, run, _ in made]).write(folder)
         self.made.append((folder, [(each, wanted) for each, _, wanted in made]))
 
     def each(self) -> range:

@@ -122,6 +122,23 @@ def _visible(log: Log, first: int, last: int) -> int:
     )
 
 
+def _unreadable(case: Case, call: Row) -> None:
+    """Of a commit that succeeded: what a log that is not whole shows as aborted, and what is beyond its end."""
+    read = {place_of(row) for row in case.run.outputs}
+    for name, (_, first, last) in call["outputs"].items():
+        topic, _, number = case.own(name).rpartition("/")
+        log = case.logs[topic, int(number)]
+        if case.whole(topic, log.partition) or first < log.start:
+            continue
+        if last >= log.high:
+            case.add("torn-transaction", topic, log.partition, max(first, log.high))
+        own = log.at(first)
+        for batch in log.batches if own and own.control is None else ():
+            seen = any((topic, log.partition, offset) in read for offset in range(batch.first, batch.last + 1))
+            if first <= batch.first <= last and (batch.producer, batch.fate, seen) == (own.producer, "aborted", False):
+                case.add("torn-transaction", topic, log.partition, batch.first)
+
+
 def acknowledged(case: Case, effects: Effects, stages: list[Stage], lost: set[tuple[int, int | None]]) -> None:
     """Commits that succeeded, as their workers were told, of which nothing is visible and no input is lost; and two
     that one decision of a coordinator ended."""
@@ -132,6 +149,8 @@ def acknowledged(case: Case, effects: Effects, stages: list[Stage], lost: set[tu
     whose: dict[Span | tuple[int, int], list[tuple[Owner, Transaction]]] = {}
     for owner, told in case.told.transactions.items():
         parts = effects.parts.get(owner, [])
+        for call in told.calls if told.acknowledged else ():
+            _unreadable(case, call)
         if not told.acknowledged or not parts or any(len(call["outputs"]) == 0 for call in told.calls):
             continue
         everything = sum(len(call["outputs"]) for call in told.calls) == len(parts)

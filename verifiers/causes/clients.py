@@ -58,7 +58,8 @@ class Batch:
 class Commit:
     """An offset of an input partition that a process sent, in a transaction or by OffsetCommit.
 
-    In a share group it is an accept, of the inputs from `first` on that are below `offset`.
+    In a share group it is an accept, of the inputs from `first` on that are below `offset`. It is `confirmed` if a
+    broker has answered it without an error.
     """
 
     process: Process
@@ -68,6 +69,7 @@ class Commit:
     offset: int
     group: str = ""
     first: int = 0
+    confirmed: bool = False
 
     @property
     def at(self) -> float:
@@ -158,12 +160,12 @@ class Clients:
                 transaction.batches.append(batch)
 
     def _offsets(self, request: Request, transaction: ClientTransaction | None) -> None:
-        refused = {index for index, each in self.of_inputs(request.response) if each["errorCode"] in NOT_APPENDED}
+        codes = {index: each["errorCode"] for index, each in self.of_inputs(request.response)}
         for partition, each in self.of_inputs(request.body):
             offset = each["committedOffset"]
             if transaction:
                 transaction.offsets[partition] = offset
-            if partition not in refused:
+            if codes.get(partition) not in NOT_APPENDED:
                 self.commits.append(
                     Commit(
                         process=request.process,
@@ -172,6 +174,7 @@ class Clients:
                         partition=partition,
                         offset=offset,
                         group=request.group,
+                        confirmed=codes.get(partition) == 0,
                     )
                 )
 

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 
 from onceproof.harness.record import provenance, row_notes
 from onceproof.harness.record.share_requests import ACCEPT
+from onceproof.harness.record.snapshot import OFFSETS
 from onceproof.verifiers.causes.clients import Batch, Clients, ClientTransaction, Commit
 from onceproof.verifiers.evidence import share_ledger
 from onceproof.verifiers.evidence.facts import Facts
@@ -161,10 +162,11 @@ class RequestEffects:
             for row in part.to_pylist()
             if row["fate"] == "visible"
         }
-        found: dict[int, list[Commit]] = {}
+        found, in_log = dict[int, list[Commit]](), self._facts.has_read(OFFSETS)
         for each in sent:
             within = each.transaction
-            if (each.partition, each.offset, bool(within)) in visible and (within is None or within.committed):
+            taken = (each.partition, each.offset, bool(within)) in visible if in_log else each.confirmed
+            if taken and (within is None or within.committed):
                 found.setdefault(each.partition, []).append(each)
         return found
 

@@ -9,15 +9,17 @@
 
 The log alone says what is in a transaction: the flag of a batch, its producer and its marker. That outputs and offsets
 belong together, the headers and metadata of the workers say. Nothing has to break for such a finding: it names the
-outputs and offsets that a failure at the wrong moment duplicates or loses.
+outputs and offsets that a failure at the wrong moment duplicates or loses. Without the internal topics, the first two
+kinds are still found: by the flag, and by the OffsetCommit requests that were confirmed.
 """
 
 from functools import partial
+from operator import itemgetter
 from typing import Any
 
 from pyspark.sql import DataFrame
 
-from onceproof.verifiers.evidence import membership, non_transactional, unprotected_writes
+from onceproof.verifiers.evidence import membership, non_transactional, plain_commits, unprotected_writes
 from onceproof.verifiers.evidence.check import (
     COORDINATOR_LOG,
     COORDINATORS_TOPIC,
@@ -30,6 +32,7 @@ from onceproof.verifiers.evidence.check import (
     Judged,
     Sample,
     Tables,
+    explained,
     finding,
     place,
     position,
@@ -61,6 +64,13 @@ def _in_no_transaction(tables: Tables) -> list[Finding]:
     ]
 
 
+def _by_presence(tables: Tables) -> list[Finding]:
+    plain = sorted(plain_commits.confirmed(tables), key=itemgetter(*PLACE))
+    shown = explained(tables, "unprotected", plain[: tables.samples_max])
+    found = [Finding(cls="unprotected", count=len(plain), says=_SAYS_OFFSETS, samples=shown)] if plain else []
+    return _in_no_transaction(tables) + found
+
+
 def _judge(tables: Tables) -> Judged:
     findings = _in_no_transaction(tables)
     findings += finding(tables, "unprotected", _SAYS_OUTPUTS, _in_wrong_transaction(tables), partial(_output, tables))
@@ -84,5 +94,5 @@ CHECK = Check(
     claim=CLAIM,
     run=_judge,
     needs=(TRANSACTIONAL, LOG, COORDINATOR_LOG, KNOWN_TRANSACTIONS, COORDINATORS_TOPIC, OFFSETS_TOPIC),
-    by_presence=_in_no_transaction,
+    by_presence=_by_presence,
 )

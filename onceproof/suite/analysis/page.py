@@ -27,7 +27,7 @@ from onceproof.report.sequence import Diagram
 from onceproof.suite.analysis import conclusion, findings, limits, shared_faults, tables, words
 from onceproof.suite.analysis.findings import Problem
 from onceproof.suite.analysis.runs import Evidence, Run
-from onceproof.suite.analysis.ticket import Ticket
+from onceproof.suite.analysis.ticket import Ticket, blames_broker
 from onceproof.suite.hunt import kafka_ticket
 from onceproof.suite.hunt.kafka_ticket import KafkaTicket
 
@@ -78,8 +78,10 @@ class Section:
 
     @property
     def ticket(self) -> Ticket | None:
-        """Its ticket, if it is a finding in the commits of an application to a store."""
+        """Its ticket, if it is a finding of an existing cluster, or in the commits of an application to a store."""
         case = self.problem.example
+        if blames_broker(case) and not self.kafka_ticket:
+            return Ticket(case, "broker")
         told = case.findings and case.run.plan.scenario.app and self.problem.story.steps and case.scene.commits
         return Ticket(case) if told else None
 

@@ -118,7 +118,7 @@ def _table(heads: Sequence[str], rows: Sequence[Sequence[Cell]]) -> Table | None
 
 def _head(setup: Setup) -> str:
     version = setup.transaction_version and f"transaction version {setup.transaction_version}"
-    return ", ".join(filter(None, (f"Kafka {setup.kafka}", setup.client, version)))
+    return ", ".join(filter(None, (words.brokers([setup.kafka]), setup.client, version)))
 
 
 def _result(run: Run) -> str:

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Mapping
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.suite.analysis.runs import Run, Setup
+from onceproof.suite.analysis.runs import EXISTING, Run, Setup
 
 _PROCESSING = "{} processing"
 # Class → what its occurrences are called, and the guarantee that they break.
@@ -65,7 +65,14 @@ def _numbers(text: str) -> list[int]:
 
 def releases(runs: Iterable[Run]) -> str:
     """Return the Kafka releases of runs: `Kafka 3.9.2 and 4.3.1`."""
-    return f"Kafka {listed(each.kafka for each in sorted({run.setup for run in runs}, key=order))}"
+    return brokers(each.kafka for each in sorted({run.setup for run in runs}, key=order))
+
+
+def brokers(releases: Iterable[str]) -> str:
+    """Return releases in words. An existing cluster does not tell its release, and need not be Apache Kafka."""
+    named = list(releases)
+    known = listed(each for each in named if each != EXISTING)
+    return listed(filter(None, (f"Kafka {known}" * bool(known), "an existing cluster" * (EXISTING in named))))
 
 
 def setups(runs: Iterable[Run]) -> str:
@@ -75,6 +82,6 @@ def setups(runs: Iterable[Run]) -> str:
         clients.setdefault((each.kafka, each.transaction_version), []).append(each.client)
     alike = grouped(((listed(names), version), kafka) for (kafka, version), names in clients.items())
     return "; ".join(
-        f"Kafka {listed(kafka)}" + f" with {names}" * bool(names) + f" (transaction version {version})" * bool(version)
+        brokers(kafka) + f" with {names}" * bool(names) + f" (transaction version {version})" * bool(version)
         for (names, version), kafka in alike.items()
     )
