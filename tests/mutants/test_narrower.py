@@ -116,9 +116,8 @@ def test_only_a_confirmed_commit_of_a_new_offset_is_outside_the_transactions(spa
 @pytest.mark.long
 def test_the_manual_lists_what_it_does_not_find_and_it_raises_no_false_alarm(spark, tmp_path):
     expected = {name: each.make()[1] for name, each in MUTANTS.items()}
-    names = [
-        name for name, each in MUTANTS.items() if CLASSES & set(expected[name]) or (each.harmless and not each.alone)
-    ]
+    harmless = (name for name, each in MUTANTS.items() if each.harmless and not (each.model or each.described))
+    names = [*harmless, *(name for name in MUTANTS if CLASSES & set(expected[name]))]
     packs = Packs(tmp_path, names=names, change=lambda run: ended(narrowed(run)))
     found = {each.name: it.findings for pack in packs.each() for each, _, it in packs.judge(spark, pack)}
     assert {name: found[name] for name in names if found[name] and not expected[name]} == {}
