@@ -97,6 +97,7 @@ nav:
   - Test Kafka:
       - Running scenarios: running.md
       - Writing a scenario: writing-a-scenario.md
+      - Test another broker: other-brokers.md
       - Catalogue: catalogue.md
       - Hunt: hunt.md
   - Understand a result:
