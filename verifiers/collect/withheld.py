@@ -39,10 +39,10 @@ class Withheld:
         """
         spark, lane = batches.sparkSession, ["topic", "partition"]
         ends = small(spark, [(*each.place, each.end) for each in partitions], "topic string, partition int, end bigint")
-        places = [(each["topic"], each["partition"], each["first"], True) for each in self.dropped]
-        dropped = small(spark, places, "topic string, partition int, first bigint, dropped boolean")
+        places = [(each["topic"], each["partition"], each["first"], each["aborted_from"]) for each in self.dropped]
+        dropped = small(spark, places, "topic string, partition int, first bigint, aborted_from bigint")
         both = batches.join(F.broadcast(ends), lane, "left").join(F.broadcast(dropped), [*lane, "first"], "left")
-        fate = F.expr("IF(fate = 'open' AND last < end, IF(dropped, 'aborted', 'visible'), fate)")
+        fate = F.expr("IF(fate = 'open' AND last < end, IF(aborted_from IS NULL, 'visible', 'aborted'), fate)")
         return both.withColumn("fate", fate).select(*batches.columns)
 
 
