@@ -93,7 +93,7 @@ def test_a_flag_counts_only_where_the_broker_keeps_batches_as_they_were_sent(spa
     batch = run.batch_of(pick(run))
     sent = [{"crc": each["crc"]} for each in run.batches]
     batch |= {"transactional": False, "crc": batch["crc"] + (not as_sent)}
-    run.requests = [request(apis.PRODUCE, {"batches": sent}, {})]
+    run.requests = [request(apis.PRODUCE, {"batches": sent}, {"responses": []})]
     offsets = {(0, each) for each in range(batch["first"], batch["last"] + 1)}
     assert judged(spark, tmp_path, run, protection.CHECK)[0] == ({"unprotected": offsets} if as_sent else {})
 
