@@ -142,8 +142,15 @@ _OF_HISTORY = Anomaly(
     resembles="the same class among rows; here the rows of the table may be right while its changes are not",
     try_next="Compare the commits that a sample names, and the requests that made them.",
 )
+_OF_UNREADABLE = Anomaly(
+    right="A read_committed consumer gets every record of a transaction whose commit the broker has acknowledged.",
+    resembles="the verdict unknown: stalled, where a coordinator still has to end a transaction",
+    try_next="Compare the batches and markers around the sample with the broker's own log of that time.",
+)
 
 
 def anomaly_of(finding: Finding) -> Anomaly | None:
     """Return the answers for a finding's class; None for a class of the user's own."""
+    if any("unreadable" in each for each in finding.samples):
+        return _OF_UNREADABLE
     return _OF_HISTORY if any("commit" in each for each in finding.samples) else ANOMALIES.get(finding.cls)

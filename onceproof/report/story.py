@@ -40,6 +40,8 @@ def _extent(finding: Finding) -> str:
     if finding.samples and all("first_commit" in each for each in finding.samples):
         those = counted(finding.count, "commit|commits adds|add")
         return f"{those} a file or a batch again, so that readers of the changes get its rows twice"
+    if any("unreadable" in each for each in finding.samples):
+        return f"{finding.count:,} {finding.says}"
     if finding.cls == "aborted-read" and all("header" in each for each in finding.samples):
         return f"read_committed consumers get {counted(finding.count, 'record')} that they should not see"
     return f"{finding.says} ({counted(finding.count, 'occurrence')})"
