@@ -14,7 +14,7 @@ from pydantic import Field, TypeAdapter
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
-from onceproof.harness.record.results import BY_PROTOCOL, Finding, Lint, Reason, Results
+from onceproof.harness.record.results import BY_PROTOCOL, Finding, Lint, Proof, Reason, Results
 
 SCHEMA_VERSION = 1
 FILE = "campaign.json"
@@ -59,6 +59,7 @@ class Outcome(documents.Model):
     - `headline`: its result in one line.
     - `skipped_by`: what has left it out, if that is known.
     - `verdict`: that of its run; empty if it has none.
+    - `proof`: that of its run: `full`, or by the `client-protocol` alone.
     - `found`: its first finding or reason in a few words, with the name of the cause.
     - `classes`: the classes of its findings, and the kinds of its reasons.
     - `says`: its findings and reasons in whole with their advice, or why it is skipped.
@@ -80,6 +81,7 @@ class Outcome(documents.Model):
     headline: str = ""
     skipped_by: SkippedBy = ""
     verdict: str = ""
+    proof: Proof = "full"
     found: str = ""
     classes: list[str] = Field(default=[])
     says: list[str] = Field(default=[])
@@ -106,6 +108,7 @@ class Outcome(documents.Model):
             "status": STATUS_OF[results.verdict],
             "headline": results.headline,
             "verdict": results.verdict,
+            "proof": results.proof,
             "found": next((_in_short(each) for each in every if isinstance(each, Finding) or not results.findings), ""),
             "classes": sorted({each.cls if isinstance(each, Finding) else each.kind for each in every}),
             "says": [*(each.summary for each in every), *(f"What to do: {each}" for each in advice)],
@@ -213,7 +216,7 @@ class CampaignRecord(documents.Model):
         totals += [f"{count} {_WORDS.get(what, what)}" for what, count in sorted(counts.items())]
         if not_aimed := sum(bool(each.not_aimed) for each in self.outcomes.values()):
             totals.append(f"{not_aimed} not aimed")
-        narrower = f" ({BY_PROTOCOL})" * any(BY_PROTOCOL in each.headline for each in self.outcomes.values())
+        narrower = f" ({BY_PROTOCOL})" * any(each.proof == "client-protocol" for each in self.outcomes.values())
         self.headline = f"{self.result.upper()}: {found}; {', '.join(totals)}{narrower}"
 
 

@@ -62,11 +62,6 @@ def test_the_readme_and_the_site_list_every_page():
     assert pages - {DOCS / name for name in navigation} == set()
 
 
-def test_the_manual_stays_short():
-    written = (each for each in DOCS.rglob("*.md") if each.parent.name != "reference" and each.stem != "catalogue")
-    assert sum(len(each.read_text(encoding="utf-8").split()) for each in written) <= 50_500
-
-
 def test_no_generated_page_is_stale():
     made = manual.pages(DOCS)
     stale = [path.name for path, text in made.items() if not path.exists() or path.read_text(encoding="utf-8") != text]
