@@ -17,7 +17,7 @@ def _finding(run: Run, finding: Finding) -> Episode | None:
         f"The broker answers a read_committed Fetch of {run.facts.role(sample['topic'])}/{sample['partition']} from "
         f"offset {sample['fetched_from']} with an aborted transaction of producer {sample['producer_id']} from offset "
         f"{sample['aborted_from']}. No abort marker of that producer lies between it and offset {sample['offset']}, so "
-        f"consumers also drop the records there, whose commit the broker had acknowledged to worker-{sample['worker']}. "
+        f"consumers also drop the records there, whose commit was acknowledged to worker-{sample['worker']}. "
         "A consumer that fetches from a later offset may still get them."
     )
     return Episode(says, (), ())
