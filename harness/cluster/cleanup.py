@@ -14,7 +14,7 @@ from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import leftovers
 from onceproof.harness.cluster.docker import composed, containers, spark_master
-from onceproof.harness.cluster.external import existing
+from onceproof.harness.cluster.external import downed_brokers, existing
 from onceproof.harness.cluster.local import process_ids
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.cluster.local.process_ids import ProcessId
@@ -49,9 +49,11 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
 
     Clusters that a running process uses are left alone, and so is every container without the labels of this
     `ONCEPROOF_HOME`. With `dry_run`, only say what would be removed. Returns how much was removed. Raises HarnessError
-    when a cluster has containers and no Docker engine answers; everything else has then been removed.
+    when a cluster has containers and no Docker engine answers, or a broker of an existing cluster does not come back;
+    everything else has then been removed.
     """
     removed, without_engine = leftovers.remove(say, dry_run=dry_run), []
+    still_down = []
     with _engine() as client:
         for name in sorted(known() | _labelled(client)):
             with leftovers.unless_held(lease_file(name)) as free:
@@ -61,9 +63,13 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
                     without_engine.append(name)
                 elif dry_run:
                     say(f"would remove the cluster {name} with its processes, containers and networks")
+                    existing.say_commands(paths.clusters_dir() / name, say)
                     removed += 1
                 else:
                     removed += remove(name, client, say)
+                    still_down += [name] * downed_brokers.recorded(paths.clusters_dir() / name)
+    if still_down:
+        raise HarnessError(f"{', '.join(still_down)}: brokers that a run has taken down are not back")
     if without_engine:
         names = ", ".join(without_engine)
         raise HarnessError(f"the Docker engine does not answer, so the containers of {names} are not removed")

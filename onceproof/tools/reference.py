@@ -111,6 +111,7 @@ _DOCUMENTS: Mapping[str, type] = {
     "`explore`": exploration.Exploration,
     "A cell of `explore`": exploration.Cell,
     "`soak --hunt`": state.Hunt,
+    "The existing cluster of a hunt": state.ExistingTarget,
     "A run of a hunt": state.HuntRun,
     "A result of a hunt": state.HuntResult,
     "The triage of a result": state.Triage,

@@ -8,10 +8,11 @@ from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.model.spec import ClusterSpec
 from onceproof.harness.model.workload import Source
 from onceproof.suite.execution import lookup, preflight
 from onceproof.suite.hunt import ingredients
-from onceproof.suite.hunt.state import Hunt, HuntRun
+from onceproof.suite.hunt.state import ExistingTarget, Hunt, HuntRun
 from onceproof.suite.hunt.swarm import Swarm
 from onceproof.suite.shrinking import smaller
 from onceproof.workloads.clients import Batch
@@ -148,3 +149,36 @@ def test_the_first_round_has_each_theme_by_itself():
     retries = [each for each, chosen in runs if "theme: retries" in chosen]
     assert {fault.name for each in retries for fault in each.faults} == {"late-requests"}
     assert not any(each.workload.mix and each.workload.mix.timeouts for each in retries)
+
+
+def drawn_on(cluster, count=40, **features):
+    existing = ExistingTarget(bootstrap=cluster.bootstrap, brokers=1, features=features, left_out=[])
+    hunt = Hunt(kafka=cluster.version, previous=cluster.version, seed=1, existing=existing)
+    for number in range(count):
+        each, chosen = ingredients.draw_on(cluster, hunt, number)
+        hunt.runs.append(ran(chosen))
+        yield each
+
+
+@pytest.mark.parametrize(
+    ("commands", "of_nodes"),
+    [
+        ((), set()),
+        (("kill", "start"), {"kill"}),
+        (("kill", "start", "stop", "pause", "resume"), {"kill", "stop", "pause"}),
+    ],
+)
+def test_an_existing_cluster_gets_the_faults_of_its_commands_one_at_a_time(commands, of_nodes):
+    table = {"commands": {each: ["x", "{id}"] for each in commands}} if commands else {}
+    runs = list(drawn_on(cluster := ClusterSpec.model_validate({"bootstrap": "127.0.0.1:1", **table})))
+    anywhere = {"late-requests", "kill-worker", "pause-worker", "add-partitions"}
+    assert {fault.name for each in runs for fault in each.faults} == anywhere | of_nodes
+    for each in runs:
+        afters = [fault.after for fault in each.faults if fault.name in of_nodes]
+        assert each.cluster == cluster and afters == [None, 0, 1][: len(afters)]
+
+
+@pytest.mark.parametrize(("level", "protocols"), [(0, {"classic"}), (1, {"classic", "consumer"})])
+def test_an_existing_cluster_gets_the_group_protocols_that_it_has(level, protocols):
+    runs = drawn_on(ClusterSpec(bootstrap="127.0.0.1:1"), 16, **{"group.version": level})
+    assert {each.workload.group_protocol for each in runs} == protocols

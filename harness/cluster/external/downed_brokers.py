@@ -23,6 +23,11 @@ Undo = Literal["start", "resume"]
 _FILE = "downed.json"
 
 
+def recorded(folder: Path) -> bool:
+    """Return whether the folder of a cluster records brokers that may be down."""
+    return (folder / _FILE).exists()
+
+
 class _Record(BaseModel):
     commands: CommandsSpec
     place: Path
@@ -39,7 +44,7 @@ class DownedBrokers:
     def left_in(cls, folder: Path) -> "DownedBrokers | None":
         """Return what a session has left down; None if nothing. Raises HarnessError for a doubtful record."""
         file = folder / _FILE
-        if not file.exists():
+        if not recorded(folder):
             return None
         owners = {each.stat().st_uid for each in (folder, file)}
         if owners != {os.getuid()} or folder.stat().st_mode & (stat.S_IRWXG | stat.S_IRWXO):

@@ -220,6 +220,16 @@ def tidy(folder: Path, say: Callable[[str], None]) -> bool:
     return _delete_creations(folder, say) and back
 
 
+def say_commands(folder: Path, say: Callable[[str], None]) -> None:
+    """Say which of the user's commands `tidy` would run."""
+    try:
+        if downed := DownedBrokers.left_in(folder):
+            for broker in downed.brokers():
+                say(f"{folder.name}: would bring broker {broker} back: {downed.shown(broker)}")
+    except HarnessError as error:
+        say(f"{folder.name}: {error}")
+
+
 def _secured(folder: Path) -> Connection:
     where = json.loads((folder / _ADDRESS_FILE).read_text())
     return access.connection(where["bootstrap"], Path(where["command_config"]) if where["command_config"] else None)

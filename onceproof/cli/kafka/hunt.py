@@ -2,20 +2,28 @@
 
 import argparse
 from datetime import UTC, datetime
+from pathlib import Path
 
 from onceproof.cli import campaigns, commands, scenarios, values
 from onceproof.harness.artifacts import jars
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.spec import ClusterSpec
 from onceproof.suite.hunt import state
 
 _MINUTES = 30
-OPTIONS = ("kafka", "previous", "minutes", "triage_minutes")
+OPTIONS = ("cluster", "kafka", "previous", "minutes", "triage_minutes")
 
 
 def add_options(soak: argparse.ArgumentParser) -> None:
     """Add `--hunt` and its options."""
     soak.add_argument("--hunt", action="store_true", help="draw the scenarios too, and search a release for bugs")
+    soak.add_argument(
+        "--cluster",
+        type=Path,
+        metavar="FILE",
+        help="with --hunt: search the existing cluster of this file's table [cluster], in place of a release",
+    )
     soak.add_argument("--kafka", metavar="VERSION", help=f"with --hunt: {values.KAFKA} (default: {DEFAULT_KAFKA})")
     soak.add_argument(
         "--previous",
@@ -38,25 +46,32 @@ def add_options(soak: argparse.ArgumentParser) -> None:
 
 def command(options: argparse.Namespace) -> int:
     """Search, triage and write up. The exit status is 1 for something new, and else 3 for a run that is undecided."""
-    from onceproof.suite.hunt import search, triage, write_up
+    from onceproof.suite.hunt import existing_cluster, search, triage, write_up
 
     for name, given in (("a scenario", options.scenarios), ("--count", options.count), ("--hours", options.hours)):
         if given:
             raise BadInput(f"{name}: not with --hunt, which draws its scenarios; allowed: --kafka, --minutes")
     if (getattr(options, "jobs", None) or 1) > 1:
         raise BadInput(f"--jobs: {options.jobs}; allowed with --hunt: 1")
-    hunt, minutes = _hunt(options), options.minutes or _MINUTES
-    folder = options.resume or options.runs / f"hunt-{hunt.kafka}-{datetime.now(UTC):%Y%m%dT%H%M%S}"
+    file = getattr(options, "cluster", None)
+    described = existing_cluster.load(file) if file else None
+    cluster = described.cluster if described else None
+    hunt, minutes = _on_existing(options, cluster) if cluster else _hunt(options), options.minutes or _MINUTES
+    name = "existing" if cluster else hunt.kafka
+    folder = options.resume or options.runs / f"hunt-{name}-{datetime.now(UTC):%Y%m%dT%H%M%S}"
     runner, say = scenarios.runner(options, folder), campaigns.say(options)
     runner.jobs = 1  # each draw follows from the runs before it
     runner.check({})
-    strategy = search.HuntStrategy(runner, hunt, minutes=minutes, say=say)
-    say(f"hunting on Kafka {hunt.kafka}, whose previous release is {hunt.previous}; `--resume {folder}` continues")
+    strategy = search.HuntStrategy(runner, hunt, minutes=minutes, say=say, cluster=cluster)
+    previous = "" if cluster else f", whose previous release is {hunt.previous}"
+    say(f"hunting on {hunt.subject}{previous}; `--resume {folder}` continues")
+    for each in hunt.existing.left_out if hunt.existing else ():
+        say(f"left out: {each}")
     try:
         with campaigns.told_if_interrupted(options, strategy.journal), runner:
             if strategy.search():
                 limit = minutes if options.triage_minutes is None else options.triage_minutes
-                triage.triage(runner, hunt, minutes=limit, say=say)
+                triage.triage(runner, hunt, minutes=limit, say=say, secrets=described)
     finally:
         write_up.write(hunt, folder)
     rows = write_up.rows(hunt)
@@ -64,6 +79,20 @@ def command(options: argparse.Namespace) -> int:
     status = commands.FAILED if hunt.of_kind("undecided") or not hunt.runs else commands.AS_EXPECTED
     status = commands.NOT_AS_EXPECTED if hunt.of_kind("new") else status
     return campaigns.conclude(options, strategy.journal, hunt.model_dump(mode="json"), found, status)
+
+
+def _on_existing(options: argparse.Namespace, cluster: ClusterSpec) -> state.Hunt:
+    from onceproof.suite.hunt import existing_cluster
+
+    for name in ("kafka", "previous", "tiered"):
+        if getattr(options, name, None):
+            raise BadInput(f"--{name}: not with --cluster; allowed for a cluster that the hunt starts")
+    if not options.resume:
+        return existing_cluster.new_hunt(cluster, seed=options.seed)
+    hunt = state.read(options.resume)
+    if hunt.existing is None or hunt.existing.bootstrap != cluster.bootstrap:
+        raise BadInput(f"--cluster: {cluster.bootstrap}; allowed with --resume {options.resume}: {hunt.subject}")
+    return hunt
 
 
 def _hunt(options: argparse.Namespace) -> state.Hunt:
@@ -75,4 +104,6 @@ def _hunt(options: argparse.Namespace) -> state.Hunt:
     for name in ("kafka", "previous"):
         if (given := getattr(options, name)) and jars.release(given) != getattr(hunt, name):
             raise BadInput(f"--{name}: {given}; allowed with --resume {options.resume}: {getattr(hunt, name)}")
+    if hunt.existing:
+        raise BadInput(f"--resume: {options.resume} is a hunt on {hunt.subject}; allowed with --cluster FILE")
     return hunt

@@ -24,20 +24,24 @@ import random
 from collections.abc import Iterable, Iterator, Mapping
 
 from onceproof.harness.artifacts import clients, versions
-from onceproof.harness.model.plans import ingredients
+from onceproof.harness.model.plans import capabilities
 from onceproof.harness.model.plans.cases import Keys, Observed, supplied
 from onceproof.harness.model.plans.ingredients import LOAD_S, Slot
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.ageing import RETENTION
 from onceproof.harness.model.scenarios.scenario import Scenario
+from onceproof.harness.model.spec import ClusterSpec
 from onceproof.report.disturbed import DisturbedRequest
 from onceproof.suite.execution.preflight import why_no_consumer_protocol
+from onceproof.suite.hunt import existing_cluster
 from onceproof.suite.hunt.state import Hunt
 from onceproof.suite.hunt.swarm import PROTOCOL, THEME, Swarm
 
 _HELD_S, _RECORDS_PER_S = 10, 300
 _SHARED = ("retries", "retries", "delays", "time-outs", "outages", "operations")  # one cluster serves all of these
 _ALONE = ("ages", "upgrade", "ages")
+_ANYWHERE = ("retries", "retries", "delays", "time-outs", "operations")  # on any existing cluster
+_OF_COMMANDS = ("outages", "outages", "starts")
 _BESIDE = 0.15  # after the first round, the share of runs that also have a given other theme
 _SHARE_GROUPS = (4, 2, 0)
 _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
@@ -76,10 +80,32 @@ def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[S
         faults += _operations(swarm, work) if "operations" in themes else ()
     faults += _of_workers(swarm, work) if themes & {"time-outs", "operations", "ages"} else ()
     faults += _late_requests(swarm, work, themes)
+    return _scenario(swarm, cluster | {"settings": _SETTINGS | cluster.get("settings", {})}, work, faults)
+
+
+def draw_on(
+    cluster: ClusterSpec, hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()
+) -> tuple[Scenario, list[str]]:
+    """Do as `draw` does for an existing cluster, with the themes and the faults that it allows."""
+    swarm = Swarm(hunt, hunt.seed + number, unjudged, capabilities.system_of(cluster).capabilities)
+    possible = (*_ANYWHERE, *(_OF_COMMANDS if cluster.commands else ()))
+    rounds, place = divmod(number, len(possible))
+    theme = random.Random(f"round {hunt.seed} {rounds}").sample(possible, len(possible))[place]
+    swarm.add(THEME, theme)
+    beside = (each for each in dict.fromkeys(possible) if each in _SHARED)
+    themes = {theme, *(each for each in beside if rounds and swarm.dice.random() < _BESIDE)}
+    work = _workload(swarm, hunt, table := existing_cluster.table(cluster), themes)
+    faults = list(_starts(swarm) if theme == "starts" else _outages_in_turn(swarm) if "outages" in themes else ())
+    faults += _operations(swarm, work) if "operations" in themes and theme != "starts" else ()
+    faults += _of_workers(swarm, work) if themes & {"time-outs", "operations"} else ()
+    return _scenario(swarm, table, work, faults + _late_requests(swarm, work, themes))
+
+
+def _scenario(swarm: Swarm, cluster: Keys, work: Keys, faults: list[Keys]) -> tuple[Scenario, list[str]]:
     raw = {
         "name": "hunt",
         "about": "Drawn by a hunt.",
-        "cluster": cluster | {"settings": _SETTINGS | cluster.get("settings", {})},
+        "cluster": cluster,
         "workload": work,
         "faults": faults,
         "expect": {"commit_under_fault": False},
@@ -97,15 +123,15 @@ def _supplied(swarm: Swarm, drawn: Scenario) -> list[Keys]:
     return [keys | {"optional": True} for keys in cases[name].started(len(drawn.faults))] if name else []
 
 
-def _options(slot: Slot, *, transactional: bool = True) -> dict[str, float]:
+def _options(swarm: Swarm, slot: Slot, *, transactional: bool = True) -> dict[str, float]:
     """Return the share of each fault that can fill a slot."""
-    options = ingredients.of(slot).items()
+    options = swarm.options(slot).items()
     return {name: each.share for name, each in options if transactional or not each.needs_transactions}
 
 
 def _fault(swarm: Swarm, slot: Slot, name: str = "", *, transactional: bool = True) -> Keys:
     """Return the keys that a fault draws in a slot. Without a `name`, it is any of the slot."""
-    options = ingredients.of(slot)
+    options = swarm.options(slot)
     name = name or (swarm.dice.choice(list(options)) if len(options) > 1 else next(iter(options)))
     swarm.provoked.update(options[name].provokes)
     return {"name": name, **options[name].keys(swarm, transactional)}
@@ -131,7 +157,8 @@ def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys
     java = f"java=={hunt.previous if versions.is_local(hunt.kafka) else hunt.kafka}"
     shares = "shares" in themes
     client = swarm.one("client", {java: 1} if shares else {_OLD_JAVA: 1.5 * modern, java: 6, "librdkafka": 3})
-    in_force = clients.transaction_version(client, {"transaction.version": 2 if modern else 0})
+    features = hunt.existing.features if hunt.existing else {"transaction.version": 2 * modern, "group.version": 1}
+    in_force = clients.transaction_version(client, features)
     swarm.add(PROTOCOL, str(in_force))
     idempotent = "epochs" not in aged and "time-outs" not in themes
     plain = {"scatter": 4, "copy": 3, "copy-per-partition": 2, "produce": 2 * idempotent}
@@ -156,7 +183,7 @@ def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys
         return work | {"transaction_timeout_ms": 5_000, "message_timeout_ms": 5_000}
     if name == "produce":  # it promises nothing of a record that it has given up
         return work | {"transaction_timeout_ms": 60_000, "message_timeout_ms": 60_000}
-    consumer = not why_no_consumer_protocol(cluster["version"], client)
+    consumer = bool(features.get("group.version")) and not why_no_consumer_protocol(cluster["version"], client)
     work["group_protocol"] = swarm.one("group protocol", {"classic": 1, "consumer": consumer})
     work["mix"] = {key: dice.choice(of) for key, (share, of) in _MIX.items() if swarm.maybe("mix", key, share)}
     if swarm.maybe("mix", "timeouts", "time-outs" in themes):
@@ -181,6 +208,18 @@ def _outages(swarm: Swarm, *, long: bool) -> Iterator[Keys]:
         yield from _outage(swarm, shape, at_s, dice.uniform(8, 13), "broker")
 
 
+def _outages_in_turn(swarm: Swarm) -> Iterator[Keys]:
+    """Yield the first faults of a run: outages of which each waits until the broker before it answers again.
+
+    The brokers of an existing cluster may share a process, and nothing tells how many of them it can spare.
+    """
+    dice = swarm.dice
+    for number in range(3):
+        keys = {"target": f"broker-{dice.randint(1, 3)}", "at_s": round(dice.uniform(3, 6), 1)}
+        keys |= {"lasts_s": round(dice.uniform(1, 8), 1), **({"after": number - 1} if number else {})}
+        yield keys | _fault(swarm, "broker", swarm.one("machine", _options(swarm, "broker"), again=True))
+
+
 def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float, of_brokers: Slot) -> Iterator[Keys]:
     """Yield up to two faults of nodes. The second begins during the first, and a bad network is often a bad machine."""
     dice = swarm.dice
@@ -196,7 +235,7 @@ def _outage(swarm: Swarm, shape: str, at_s: float, lasts_s: float, of_brokers: S
             yield keys | _fault(swarm, "network")
         else:
             slot = of_brokers if node.startswith("broker") else "controller"
-            yield keys | _fault(swarm, slot, swarm.one("machine", _options(slot), again=True))
+            yield keys | _fault(swarm, slot, swarm.one("machine", _options(swarm, slot), again=True))
         at_s, lasts_s = at_s + lasts_s * dice.uniform(0.5, 0.95), dice.uniform(1, 5)
 
 
@@ -205,8 +244,9 @@ def _starts(swarm: Swarm) -> Iterator[Keys]:
     dice = swarm.dice
     first, other = (f"broker-{each}" for each in dice.sample((1, 2, 3), 2))
     keys = {"target": first, "from_start": True, "at_s": round(dice.uniform(0, 4), 1), "lasts_s": dice.randint(2, 8)}
-    yield keys | _fault(swarm, "at the start", swarm.one("at the start", _options("at the start")))
-    targets = {"the same broker": first, "another broker": other, "the controller": "controller-leader"}
+    yield keys | _fault(swarm, "at the start", swarm.one("at the start", _options(swarm, "at the start")))
+    targets = {"the same broker": first, "another broker": other}
+    targets |= {"the controller": "controller-leader"} if swarm.offers("node-names") else {}
     target = targets[swarm.one("in recovery", dict.fromkeys(targets, 1))]
     keys = {"target": target, "after": 0, "at_s": round(dice.uniform(2, 12), 1), "lasts_s": dice.randint(1, 5)}
     yield keys | _fault(swarm, "in recovery")
@@ -214,14 +254,14 @@ def _starts(swarm: Swarm) -> Iterator[Keys]:
 
 def _operations(swarm: Swarm, work: Keys) -> Iterator[Keys]:
     """Yield what an operator does to a topic."""
-    if name := swarm.one("operation", _options("operation", transactional="mix" in work)):
+    if name := swarm.one("operation", _options(swarm, "operation", transactional="mix" in work)):
         yield _fault(swarm, "operation", name, transactional="mix" in work)
 
 
 def _of_workers(swarm: Swarm, work: Keys) -> Iterator[Keys]:
     if work["name"] == "produce":
         return
-    name, at_s = swarm.one("workers", {"": 4, **_options("workers")}), swarm.dice.randint(2, 10)
+    name, at_s = swarm.one("workers", {"": 4, **_options(swarm, "workers")}), swarm.dice.randint(2, 10)
     if name:
         yield _fault(swarm, "workers", name) | {"target": "worker-0", "at_s": at_s, "lasts_s": swarm.dice.randint(1, 8)}
 
@@ -284,4 +324,5 @@ def _requests(swarm: Swarm, work: Keys) -> dict[str, float]:
             **dict.fromkeys(("Vote", "BeginQuorumEpoch"), _WRITES * ("node: controller" in swarm.chosen)),
         },
     }
-    return {f"{api} of {path}": share for path, apis in of_paths.items() for api, share in apis.items()}
+    paths = of_paths if swarm.offers("node-links") else ("clients",)
+    return {f"{api} of {path}": share for path in paths for api, share in of_paths[path].items()}

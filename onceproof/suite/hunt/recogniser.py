@@ -64,7 +64,8 @@ class Known:
     """A bug or a limit. `scenario` is its file in scenarios/bugs, which says where it is fixed; or else `fixed` does.
 
     Only one that is `lasting` explains the stalls that wait for its symptoms. Once it is found, the ingredients in
-    `avoid` are not drawn together again, nor are the requests that show it.
+    `avoid` are not drawn together again, nor are the requests that show it. One that is of a client or of the protocol
+    can be on `any_broker`; the others are of Kafka's code.
     """
 
     name: str
@@ -74,6 +75,7 @@ class Known:
     scenario: str = ""
     fixed: tuple[FixedSpec, ...] = ()
     lasting: bool = False
+    any_broker: bool = False
     avoid: Sequence[str] = ()
     diagnosis: Diagnosis | None = None
 
@@ -84,8 +86,13 @@ class Known:
         return shipped or BugSpec(issue=self.name, fixed=self.fixed)
 
     def affects(self, run: StoredRun) -> bool:
-        """Return whether a run had versions in which it is not fixed."""
+        """Return whether a run had versions in which it is not fixed.
+
+        An existing cluster counts as Kafka only if the run has read its coordinators' logs.
+        """
         planned, in_force = run.plan.scenario, run.transaction_version
+        if planned.cluster.bootstrap and not (self.any_broker or run.states):
+            return False
         releases, client = {planned.cluster.version, planned.newest_release}, planned.workload.client
         return any(self.bug.affects(kafka=each, client=client, transaction_version=in_force) for each in releases)
 

@@ -8,10 +8,12 @@ import itertools
 import shutil
 import time
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 
 from onceproof.harness.artifacts import jars, versions
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.spec import ClusterSpec
 from onceproof.harness.record.results import EXAMINED_MAX
 from onceproof.report.stored_run import StoredRun
 from onceproof.suite.campaigns.campaign import Campaign, Case, FinishedRun, Journal, Outcome, Runner, Say
@@ -33,18 +35,29 @@ def new_hunt(kafka: str, previous: str | None, *, seed: int) -> Hunt:
 
 
 class HuntStrategy:
-    """Starts runs until the hunt has searched for so many minutes in all, or has `enough`."""
+    """Starts runs until the hunt has searched for so many minutes in all, or has `enough`.
+
+    `cluster` is the table of a hunt on an existing cluster, which hunt.json does not have, since it may hold secrets.
+    """
 
     def __init__(
-        self, runner: Runner, hunt: Hunt, *, minutes: float, say: Say, enough: Callable[[], bool] = lambda: False
+        self,
+        runner: Runner,
+        hunt: Hunt,
+        *,
+        minutes: float,
+        say: Say,
+        enough: Callable[[], bool] = lambda: False,
+        cluster: ClusterSpec | None = None,
     ) -> None:
+        self._draw = partial(ingredients.draw_on, cluster) if cluster else ingredients.draw
         self._runner, self._hunt, self._minutes, self._enough = runner, hunt, minutes, enough
         self._began, runner.samples_max = time.monotonic() - hunt.seconds, EXAMINED_MAX
         self._drawn: dict[int, list[str]] = {}  # the ingredients of the runs that are not judged yet
         self.journal = Journal.open(
             runner.folder,
             "hunt",
-            f"Kafka {hunt.kafka}",
+            hunt.subject,
             resume=bool(hunt.runs),
             seed=hunt.seed,
             say=say,
@@ -66,7 +79,7 @@ class HuntStrategy:
             if self._enough() or not self.journal.may_go_on():
                 return
             seed = hunt.seed + number
-            scenario, self._drawn[seed] = ingredients.draw(hunt, number, self._drawn.values())
+            scenario, self._drawn[seed] = self._draw(hunt, number, self._drawn.values())
             runner.check({"the drawn scenario": scenario})
             runner.keep_clusters_of([(scenario, seed)])
             yield Case(id=f"seed {seed}", scenario=scenario, seed=seed)

@@ -10,7 +10,7 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.migration import old_sentences
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 2
+SCHEMA_VERSION = 3
 FILE = "hunt.json"
 Kind = Literal["new", "undecided", "known bug", "documented limit"]
 Name = Annotated[str, Field(pattern=r"^([a-z0-9][\w.-]*)?$")]  # in the hunt's folder
@@ -84,8 +84,23 @@ class HuntResult(documents.Model):
     triage: Triage | None = None
 
 
+class ExistingTarget(documents.Model):
+    """The existing cluster of a hunt.
+
+    - `bootstrap`: its address.
+    - `brokers`: the number of its brokers.
+    - `features`: its feature levels.
+    - `left_out`: what a hunt cannot draw there, and why.
+    """
+
+    bootstrap: str
+    brokers: int
+    features: dict[str, int]
+    left_out: list[str]
+
+
 class Hunt(documents.Model):
-    """A hunt on one release.
+    """A hunt on one release, or on an existing cluster.
 
     - `schema_version`: the version of this document.
     - `kafka`: the release.
@@ -96,6 +111,7 @@ class Hunt(documents.Model):
     - `results`: what they have shown, by signature.
     - `coverage`: how often each combination of path, API, delay, transaction state and answer was seen.
     - `avoided`: ingredients that are no longer drawn together, since they lead to a known bug.
+    - `existing`: null unless it has `--cluster`; then `kafka` and `previous` are the release of the Java client.
     """
 
     FILE = FILE
@@ -108,6 +124,12 @@ class Hunt(documents.Model):
     results: dict[str, HuntResult] = Field(default={})
     coverage: dict[str, int] = Field(default={})
     avoided: list[list[str]] = Field(default=[])
+    existing: ExistingTarget | None = None
+
+    @property
+    def subject(self) -> str:
+        """What it searches, in words."""
+        return f"the cluster at {self.existing.bootstrap}" if self.existing else f"Kafka {self.kafka}"
 
     def of_kind(self, kind: Kind) -> list[HuntResult]:
         """Return the results of a kind, in the order in which they were found."""
@@ -124,20 +146,22 @@ class Hunt(documents.Model):
         }
         found = [counted(len(each), noun) for kind, noun in nouns.items() if (each := self.of_kind(kind))]
         said = ", ".join(found if self.of_kind("new") else ["nothing new", *found])
-        return f"Kafka {self.kafka}: {said}, in {counted(len(self.runs), 'run')} and {self.seconds / 60:.0f} min"
+        return f"{self.subject}: {said}, in {counted(len(self.runs), 'run')} and {self.seconds / 60:.0f} min"
 
 
 def read(folder: Path) -> Hunt:
     """Return the hunt in a folder. Raises BadInput when there is none, or a damaged one."""
     path, missing = folder / FILE, "`onceproof soak --hunt` writes it"
-    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[old_sentences.HUNT_VERSION])
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[old_sentences.HUNT_VERSION, 2])
     hunt = documents.parse(path, raw, TypeAdapter(Hunt))
-    return hunt if hunt.schema_version == SCHEMA_VERSION else _migrated(hunt)
+    hunt = _migrated(hunt) if hunt.schema_version == old_sentences.HUNT_VERSION else hunt
+    hunt.schema_version = SCHEMA_VERSION
+    return hunt
 
 
 def _migrated(hunt: Hunt) -> Hunt:
     """Give an old hunt today's signatures. Of results that now have the same one, the first stays the example."""
-    old, hunt.results, hunt.schema_version = hunt.results, {}, SCHEMA_VERSION
+    old, hunt.results = hunt.results, {}
     for run in hunt.runs:
         run.verdict = old_sentences.verdict(run.headline)
         run.signatures = list(dict.fromkeys(map(old_sentences.signature, run.signatures)))

@@ -6,8 +6,11 @@ the ingredient reached a new combination in it, if it had another theme or trans
 """
 
 import random
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Set
 
+from onceproof.harness.model import registry
+from onceproof.harness.model.plans import ingredients
+from onceproof.harness.model.plans.ingredients import Ingredient, Slot
 from onceproof.suite.hunt.state import Hunt
 
 PROTOCOL, THEME = "transaction version", "theme"
@@ -19,13 +22,28 @@ _SHARPNESS = 4  # how surely the option is taken that is furthest behind its sha
 class Swarm:
     """The choices for the run with this seed. `chosen` has the ingredients so far, as `slot: option`."""
 
-    def __init__(self, hunt: Hunt, seed: int, unjudged: Iterable[list[str]] = ()) -> None:
-        """`unjudged` has the ingredients of runs that the hunt does not have yet."""
+    def __init__(
+        self, hunt: Hunt, seed: int, unjudged: Iterable[list[str]] = (), offered: Set[str] | None = None
+    ) -> None:
+        """`unjudged` has the ingredients of runs that the hunt does not have yet.
+
+        `offered` has the capabilities of an existing cluster. One that the hunt starts has all.
+        """
+        self._offered = offered
         self._earlier = [(each.ingredients, each.novel, min(1, 0.2 + each.transactions / _BUSY)) for each in hunt.runs]
         self._earlier += [(each, [], 1) for each in unjudged]
         self._hunt, self.dice = hunt, random.Random(f"hunt {seed}")
         self.chosen: list[str] = []
         self.provoked: set[str] = set()  # by the faults so far
+
+    def offers(self, *needs: str) -> bool:
+        """Return whether the cluster has these capabilities."""
+        return self._offered is None or self._offered >= set(needs)
+
+    def options(self, slot: Slot) -> dict[str, Ingredient]:
+        """Return the options of a slot that the cluster allows, by the names of their faults."""
+        every = ingredients.of(slot).items()
+        return {name: each for name, each in every if self.offers(*getattr(registry.fault(name), "needs", ()))}
 
     def one(self, slot: str, shares: Mapping[str, float], *, again: bool = False) -> str:
         """Choose an option that this run does not have yet, or may have `again`, and return it; empty if none is left.
@@ -62,8 +80,8 @@ class Swarm:
         """Return how much the hunt has seen of an option, in runs that are like this one."""
         ingredient, worn = f"{slot}: {option}", 0.0
         alike = {each for each in self.chosen if each.startswith((PROTOCOL, THEME))}
-        for ingredients, novel, busy in self._earlier:
-            left_out = not any(each.startswith(f"{slot}: ") for each in ingredients)
-            if ingredient in ingredients or (left_out and not option):
-                worn += busy * (1 if alike.issubset(ingredients) else _OTHER) * (_NOVEL if ingredient in novel else 1)
+        for had, novel, busy in self._earlier:
+            left_out = not any(each.startswith(f"{slot}: ") for each in had)
+            if ingredient in had or (left_out and not option):
+                worn += busy * (1 if alike.issubset(had) else _OTHER) * (_NOVEL if ingredient in novel else 1)
         return worn

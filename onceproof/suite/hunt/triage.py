@@ -23,23 +23,28 @@ from onceproof.suite.shrinking.shrink import Bounds, shrink
 _SHRINKING = 0.6  # the share of a result's time; the rest is for the previous release
 
 
-def triage(runner: Runner, hunt: Hunt, *, minutes: float, say: Say) -> None:
-    """Triage the new results that have no triage yet. They share so many minutes, after which no run starts."""
+def triage(runner: Runner, hunt: Hunt, *, minutes: float, say: Say, secrets: Scenario | None = None) -> None:
+    """Triage the new results that have no triage yet. They share so many minutes, after which no run starts.
+
+    `secrets` is a scenario with the table of an existing cluster, whose secrets the plans of the runs lack.
+    """
     end, runner.samples_max = time.monotonic() + minutes * 60, EXAMINED_MAX
     waiting = [each for each in hunt.of_kind("new") if each.triage is None]
     for number, result in enumerate(waiting):
         if (seconds := (end - time.monotonic()) / (len(waiting) - number)) <= 0:
             return
         say(f"triage {number + 1} of {len(waiting)}, for {seconds / 60:.0f} min: {result.signature}")
-        result.triage = _of_result(runner, hunt, result, seconds, say)
+        result.triage = _of_result(runner, hunt, result, seconds, say, secrets)
         hunt.write(runner.folder)
 
 
-def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, say: Say) -> Triage:
+def _of_result(
+    runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, say: Say, secrets: Scenario | None
+) -> Triage:
     end, run = time.monotonic() + seconds, StoredRun(runner.folder / result.folder)
-    planned, seed = replay.plan_of(run.path)
+    planned, seed = replay.plan_of(run.path, explicit=secrets)
     player = partial(Replayer, runner, cls=result.signature, seed=seed, say=say, read=_by_signature)
-    play, bounds = player(), Bounds(minutes=round(seconds * _SHRINKING / 60, 1))
+    play, bounds = player(), Bounds(minutes=round(seconds * (1 if hunt.existing else _SHRINKING) / 60, 1))
     done = shrink(planned, cls=result.signature, cones=_cones(run), play=play, bounds=bounds, say=say)
     if done.interrupted:
         raise KeyboardInterrupt
@@ -57,6 +62,8 @@ def _of_result(runner: Runner, hunt: Hunt, result: HuntResult, seconds: float, s
     ended = f", when the search ended after {done.cut_short}" if done.cut_short else ""
     found.shrinking = f"{result.faults} of {counted(len(planned.faults), 'fault')} left{ended}; {done.smallest.says}"
     found.scenario = file.name
+    if hunt.existing:
+        return found
     # A search that was cut short may have seen its smallest plan fail only once.
     surest = min(done.smallest, done.original, key=lambda each: each.passes_needed)
     if before := _on_previous(surest.scenario, hunt):

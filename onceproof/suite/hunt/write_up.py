@@ -95,6 +95,8 @@ def _section(hunt: Hunt, number: int, result: HuntResult, folder: Path) -> _Sect
 
 
 def _releases(hunt: Hunt, result: HuntResult) -> str:
+    if hunt.existing:
+        return "not known of an existing cluster"
     if entry := _KNOWN.get(result.signature):
         fixed = "; nor with ".join(each.says for each in entry.bug.fixed)
         return f"{hunt.kafka}; not with {fixed}" if fixed else f"{hunt.kafka}; no fix is known"

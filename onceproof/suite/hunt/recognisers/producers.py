@@ -60,6 +60,7 @@ KNOWN = (
         name="the expiry in an abort",
         about="After a batch has expired during an abort, the Java producer can begin no transaction.",
         scenario="expiry-in-abort",
+        any_broker=True,
         shown=_expiry_in_abort,
         diagnosis=Diagnosis(
             expected="After abortTransaction has returned, beginTransaction succeeds.",
@@ -76,6 +77,7 @@ KNOWN = (
         name="librdkafka#4849",
         about="The abort of a transaction of which the coordinator knows nothing is fatal for the producer.",
         scenario="abort-of-nothing",
+        any_broker=True,
         shown=_abort_of_nothing,
     ),
     Known(
