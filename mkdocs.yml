@@ -91,6 +91,7 @@ nav:
       - Test each pull request: ci.md
   - Examine a cluster:
       - Existing clusters: existing-clusters.md
+      - Kill your brokers: your-nodes.md
       - Reconcile: reconcile.md
       - Watching pipelines: watching.md
       - Audit: audit.md
