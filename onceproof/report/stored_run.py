@@ -173,11 +173,11 @@ class StoredRun:
 
     @cached_property
     def markers(self) -> list[requests.Marker]:
-        """The markers in its partitions, each of one replica; none if it has no states."""
+        """The markers in its partitions, each of one replica; none if they cannot be dated."""
         file, ending = self.path / "tables" / "batches.parquet", ds.field("control").isin(["commit", "abort"])
         rows = (
             pq.read_table(file, schema=BATCHES.arrow, filters=ending).to_pylist()
-            if self.states and file.exists()
+            if (self.states or (self.plan.scenario.cluster.bootstrap and self.has_logs)) and file.exists()
             else ()
         )
         once = {(each["topic"], each["partition"], each["first"]): each for each in rows if each["timestamp_ms"]}
