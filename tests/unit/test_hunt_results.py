@@ -105,6 +105,30 @@ def test_a_finding_is_new_if_the_late_request_cannot_have_caused_it(runs, change
     assert "KAFKA-17754" not in kinds(run)
 
 
+def as_of_another_broker(folder):
+    """Return a run as if its cluster had existed, with no logs of its coordinators or its nodes."""
+    run = StoredRun(folder)
+    cluster = run.plan.scenario.cluster.model_copy(update={"bootstrap": "127.0.0.1:1"})
+    run.plan = replace(run.plan, scenario=run.plan.scenario.model_copy(update={"cluster": cluster}))
+    run.states, run.errors = [], []
+    return run
+
+
+@pytest.mark.parametrize("name", SHOWN)
+def test_another_broker_is_excused_only_by_what_its_clients_and_its_markers_show(runs, name):
+    anywhere = {"the expiry in an abort", *["KAFKA-17754"] * (name != "late-end")}  # which was kept without markers
+    excused = {
+        each for each, kind in kinds(as_of_another_broker(runs / name)).items() if kind not in ("new", "undecided")
+    }
+    assert excused == anywhere & SHOWN[name].keys()
+
+
+def test_on_another_broker_a_late_end_needs_its_marker(runs):
+    run = as_of_another_broker(runs / "reported-late")
+    run.markers = []
+    assert kinds(run)["aborted-read"] == "new" and "KAFKA-17754" not in kinds(run)
+
+
 def quiet_transaction(run):
     """The committed transaction with outputs that is furthest from all late requests and power failures."""
     times = [at for each in run.late if each.overtaken for at in (each.sent, each.arrived)] or [0.0]

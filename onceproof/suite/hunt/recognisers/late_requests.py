@@ -3,7 +3,9 @@
 from functools import partial
 
 from onceproof.harness.artifacts import versions
+from onceproof.report.disturbed import LAG_S
 from onceproof.suite.hunt.recogniser import (
+    NEAR_S,
     OF_TRANSACTIONS,
     WRONG_STATE,
     DisturbedRequest,
@@ -27,6 +29,24 @@ def _accepted_late(run: StoredRun, symptom: Symptom, *apis: str) -> list[Disturb
     if symptom.kind != "finding" or not symptom.transactions:
         return found
     return [each for each in found if any(run.has_reached(each, one) for one in symptom.transactions)]
+
+
+def _has_marked(run: StoredRun, symptom: Symptom, end: DisturbedRequest) -> bool:
+    """Return whether an EndTxn has left a marker in a later transaction of a symptom, before its worker ended that."""
+    own = (each for each in symptom.transactions if each.source == end.sender)
+    spans = [(it.begin, it.asked or it.end) for it in own if end.sent < it.begin < end.arrived < (it.asked or it.end)]
+    marked = (each.at for each in run.markers if each.producer in end.producers)
+    at_arrival = [at for at in marked if end.arrived - LAG_S < at < end.arrived + NEAR_S] if spans else []
+    return any(first < at < last for first, last in spans for at in at_arrival)
+
+
+def _late_end(run: StoredRun, symptom: Symptom) -> Shown:
+    """Without a coordinator's log, as on a broker that is not Kafka, only the markers show what an EndTxn has done."""
+    if run.states or not run.plan.scenario.cluster.bootstrap:
+        return _ends_next(run, symptom, api="EndTxn")
+    accepted = (each for each in run.late if each.api == "EndTxn" and each.held and each.accepted)
+    fits = symptom.cls in OF_TRANSACTIONS and not symptom.node
+    return fits and [each for each in accepted if _has_marked(run, symptom, each)]
 
 
 def _ends_next(run: StoredRun, symptom: Symptom, *, api: str) -> Shown:
@@ -60,7 +80,8 @@ KNOWN = (
         name="KAFKA-17754",
         about="An EndTxn that arrives late ends the next transaction.",
         scenario="late-end-txn",
-        shown=partial(_ends_next, api="EndTxn"),
+        any_broker=True,
+        shown=_late_end,
     ),
     Known(
         name="a late marker ends the next transaction",

@@ -77,7 +77,6 @@ KNOWN = (
         name="librdkafka#4849",
         about="The abort of a transaction of which the coordinator knows nothing is fatal for the producer.",
         scenario="abort-of-nothing",
-        any_broker=True,
         shown=_abort_of_nothing,
     ),
     Known(
