@@ -89,9 +89,8 @@ class CommandsSpec(Strict):
 
     @model_validator(mode="after")
     def _complete(self) -> "CommandsSpec":
-        for name in ("kill", "start", "stop", "pause", "resume"):
-            words = getattr(self, name)
-            if (words or name in ("kill", "start")) and not (words and words[0]):
+        for name, words in (each for each in self if isinstance(each[1], list)):
+            if (words or type(self).model_fields[name].is_required()) and not (words and words[0]):
                 raise ValueError(f"{name}: no program; allowed: a program with its arguments")
             if other := next(filter(None, map(_OTHER_PLACEHOLDER.search, words)), None):
                 raise ValueError(f"{name}: {other[0]:.60}; allowed: the placeholder {{id}}")
