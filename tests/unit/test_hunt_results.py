@@ -129,6 +129,18 @@ def test_on_another_broker_a_late_end_needs_its_marker(runs):
     assert kinds(run)["aborted-read"] == "new" and "KAFKA-17754" not in kinds(run)
 
 
+def test_the_page_of_an_existing_cluster_names_no_release_and_says_what_was_left_out(runs, tmp_path):
+    shutil.copytree(runs / "stale-commit", tmp_path / "stale-commit")
+    hunt = hunted(tmp_path, "stale-commit")
+    hunt.existing = state.ExistingTarget(
+        bootstrap="127.0.0.1:1", brokers=1, features={}, left_out=["pause: no command"]
+    )
+    hunt.write(tmp_path)
+    page = write_up.write(state.read(tmp_path), tmp_path).read_text()
+    assert "<h1>A hunt on the cluster at 127.0.0.1:1</h1>" in page and "Left out: pause: no command." in page
+    assert "of 1 broker," in page and "three controllers" not in page and hunt.previous not in page
+
+
 def quiet_transaction(run):
     """The committed transaction with outputs that is furthest from all late requests and power failures."""
     times = [at for each in run.late if each.overtaken for at in (each.sent, each.arrived)] or [0.0]
