@@ -105,6 +105,42 @@ def test_a_finding_is_new_if_the_late_request_cannot_have_caused_it(runs, change
     assert "KAFKA-17754" not in kinds(run)
 
 
+def as_of_another_broker(folder):
+    """Return a run as if its cluster had existed, with no logs of its coordinators or its nodes."""
+    run = StoredRun(folder)
+    cluster = run.plan.scenario.cluster.model_copy(update={"bootstrap": "127.0.0.1:1"})
+    run.plan = replace(run.plan, scenario=run.plan.scenario.model_copy(update={"cluster": cluster}))
+    run.states, run.errors = [], []
+    return run
+
+
+@pytest.mark.parametrize("name", SHOWN)
+def test_another_broker_is_excused_only_by_what_its_clients_and_its_markers_show(runs, name):
+    anywhere = {"the expiry in an abort", *["KAFKA-17754"] * (name != "late-end")}  # which was kept without markers
+    excused = {
+        each for each, kind in kinds(as_of_another_broker(runs / name)).items() if kind not in ("new", "undecided")
+    }
+    assert excused == anywhere & SHOWN[name].keys()
+
+
+def test_on_another_broker_a_late_end_needs_its_marker(runs):
+    run = as_of_another_broker(runs / "reported-late")
+    run.markers = []
+    assert kinds(run)["aborted-read"] == "new" and "KAFKA-17754" not in kinds(run)
+
+
+def test_the_page_of_an_existing_cluster_names_no_release_and_says_what_was_left_out(runs, tmp_path):
+    shutil.copytree(runs / "stale-commit", tmp_path / "stale-commit")
+    hunt = hunted(tmp_path, "stale-commit")
+    hunt.existing = state.ExistingTarget(
+        bootstrap="127.0.0.1:1", brokers=1, features={}, left_out=["pause: no command"]
+    )
+    hunt.write(tmp_path)
+    page = write_up.write(state.read(tmp_path), tmp_path).read_text()
+    assert "<h1>A hunt on the cluster at 127.0.0.1:1</h1>" in page and "Left out: pause: no command." in page
+    assert "of 1 broker," in page and "three controllers" not in page and hunt.previous not in page
+
+
 def quiet_transaction(run):
     """The committed transaction with outputs that is furthest from all late requests and power failures."""
     times = [at for each in run.late if each.overtaken for at in (each.sent, each.arrived)] or [0.0]
