@@ -132,7 +132,10 @@ services:
       HEAP: 512m
       KAFKA_NODE_ID: 1
       KAFKA_ADVERTISED_LISTENERS: "LINK://toxiproxy:29101,LANE0://127.0.0.1:${ONCEPROOF_PORTS:-190}01,LANE1://127.0.0.1:${ONCEPROOF_PORTS:-190}11,LANE2://127.0.0.1:${ONCEPROOF_PORTS:-190}21,LANE3://127.0.0.1:${ONCEPROOF_PORTS:-190}31,LANE4://127.0.0.1:${ONCEPROOF_PORTS:-190}41,LANE5://127.0.0.1:${ONCEPROOF_PORTS:-190}51,LANE6://127.0.0.1:${ONCEPROOF_PORTS:-190}61,LANE7://127.0.0.1:${ONCEPROOF_PORTS:-190}71,LANE8://127.0.0.1:${ONCEPROOF_PORTS:-190}81,APP://toxiproxy:29301,DIRECT://${ONCEPROOF_SUBNET:-10.213.0}.46:9220"
-    volumes: ["./kafka/broker.properties:/etc/kafka/common.properties:ro,z", "${ONCEPROOF_DATA:-./data}/broker1:/data:z"]
+    volumes:
+      - "./kafka/broker.properties:/etc/kafka/common.properties:ro,z"
+      - "${ONCEPROOF_DATA:-./data}/broker1:/data:z"
+      - "${ONCEPROOF_DATA:-./data}/remote:/remote:z"  # the remote store of tiered storage, which all brokers share
     networks: {broker1: {ipv4_address: "${ONCEPROOF_SUBNET:-10.213.0}.46"}}
 
   broker2:
@@ -143,7 +146,10 @@ services:
       HEAP: 512m
       KAFKA_NODE_ID: 2
       KAFKA_ADVERTISED_LISTENERS: "LINK://toxiproxy:29102,LANE0://127.0.0.1:${ONCEPROOF_PORTS:-190}02,LANE1://127.0.0.1:${ONCEPROOF_PORTS:-190}12,LANE2://127.0.0.1:${ONCEPROOF_PORTS:-190}22,LANE3://127.0.0.1:${ONCEPROOF_PORTS:-190}32,LANE4://127.0.0.1:${ONCEPROOF_PORTS:-190}42,LANE5://127.0.0.1:${ONCEPROOF_PORTS:-190}52,LANE6://127.0.0.1:${ONCEPROOF_PORTS:-190}62,LANE7://127.0.0.1:${ONCEPROOF_PORTS:-190}72,LANE8://127.0.0.1:${ONCEPROOF_PORTS:-190}82,APP://toxiproxy:29302,DIRECT://${ONCEPROOF_SUBNET:-10.213.0}.62:9220"
-    volumes: ["./kafka/broker.properties:/etc/kafka/common.properties:ro,z", "${ONCEPROOF_DATA:-./data}/broker2:/data:z"]
+    volumes:
+      - "./kafka/broker.properties:/etc/kafka/common.properties:ro,z"
+      - "${ONCEPROOF_DATA:-./data}/broker2:/data:z"
+      - "${ONCEPROOF_DATA:-./data}/remote:/remote:z"
     networks: {broker2: {ipv4_address: "${ONCEPROOF_SUBNET:-10.213.0}.62"}}
 
   broker3:
@@ -154,7 +160,10 @@ services:
       HEAP: 512m
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: "LINK://toxiproxy:29103,LANE0://127.0.0.1:${ONCEPROOF_PORTS:-190}03,LANE1://127.0.0.1:${ONCEPROOF_PORTS:-190}13,LANE2://127.0.0.1:${ONCEPROOF_PORTS:-190}23,LANE3://127.0.0.1:${ONCEPROOF_PORTS:-190}33,LANE4://127.0.0.1:${ONCEPROOF_PORTS:-190}43,LANE5://127.0.0.1:${ONCEPROOF_PORTS:-190}53,LANE6://127.0.0.1:${ONCEPROOF_PORTS:-190}63,LANE7://127.0.0.1:${ONCEPROOF_PORTS:-190}73,LANE8://127.0.0.1:${ONCEPROOF_PORTS:-190}83,APP://toxiproxy:29303,DIRECT://${ONCEPROOF_SUBNET:-10.213.0}.78:9220"
-    volumes: ["./kafka/broker.properties:/etc/kafka/common.properties:ro,z", "${ONCEPROOF_DATA:-./data}/broker3:/data:z"]
+    volumes:
+      - "./kafka/broker.properties:/etc/kafka/common.properties:ro,z"
+      - "${ONCEPROOF_DATA:-./data}/broker3:/data:z"
+      - "${ONCEPROOF_DATA:-./data}/remote:/remote:z"
     networks: {broker3: {ipv4_address: "${ONCEPROOF_SUBNET:-10.213.0}.78"}}
 
 networks:

@@ -104,6 +104,7 @@ def _write_snapshot(folder: Path, path: Path, service: Pipeline) -> None:
         services=None,
         open_transactions=own(whole.open_transactions),
         compacted=own(whole.compacted),
+        tiered=own(whole.tiered),
         rows=replace(whole.rows, outputs=sum(outputs), **sizes),
     ).write(path)
 

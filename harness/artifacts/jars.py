@@ -56,6 +56,7 @@ _COMPILE = ("-source", "17", "-target", "17", "-proc:none", "-nowarn")
 _POSTGRESQL = "42.7.7"
 _SQLITE = "3.50.3.0"
 _PROTOBUF = "4.33.0"
+_FIXTURES_SINCE = "4.4.0"
 COMPILER = f"ecj-{_ECJ}"
 _log = logging.getLogger(__name__)
 
@@ -83,6 +84,16 @@ def kafka(version: str) -> Path:
     else:
         coordinates += ["org.slf4j:slf4j-reload4j:1.7.36", "ch.qos.reload4j:reload4j:1.2.25"]
     return _fetch(f"kafka-{version}", coordinates)
+
+
+def tiered_storage(version: str) -> Path:
+    """Return the jar with Kafka's `LocalTieredStorage` for a release. Raises as `single` does.
+
+    A local build has none, and gets that of a release: the plugin uses only the public interface of KIP-405.
+    """
+    version = _FIXTURES_SINCE if versions.is_local(version) else version
+    kind = "test-fixtures" if versions.numbers(version) >= versions.numbers(_FIXTURES_SINCE) else "test"
+    return single(f"kafka-storage-{version}-{kind}", f"org.apache.kafka:kafka-storage:{version}:{kind}")
 
 
 def artifacts(coordinates: Sequence[str]) -> Path:

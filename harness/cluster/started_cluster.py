@@ -28,7 +28,7 @@ from onceproof.harness.cluster.network.links import Proxies
 from onceproof.harness.cluster.network.request_proxy import Wire
 from onceproof.harness.cluster.properties import properties
 from onceproof.harness.cluster.protocols import Cluster, Database, Nodes, OnEvent, Services
-from onceproof.harness.cluster.storage import disks, formatted
+from onceproof.harness.cluster.storage import disks, formatted, remote_store
 from onceproof.harness.model.plans import capabilities
 from onceproof.harness.model.scenarios import ageing
 from onceproof.harness.model.spec import ClusterSpec
@@ -90,11 +90,17 @@ class StartedCluster(Cluster, Nodes, Database):
     def write_files(self) -> None:
         """Write what the runtime needs, and `cluster.json` for processes that reuse the cluster."""
         self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        remote_store.of_cluster(self.folder).mkdir(parents=True, exist_ok=True)  # Docker would make it as root
         for node in topology.NODES:
             (self.folder / "data" / node).mkdir(parents=True, exist_ok=True)
             if self.spec.disk_mb is not None and node in self.log_dirs():
                 disks.mount(self.folder / "data" / node, self.spec.disk_mb)
             settings = {**(ageing.settings(self.spec.aged) if node in self.log_dirs() else {}), **self.spec.settings}
+            if self._is_tiered(node):
+                store = remote_store.of_cluster(self.folder)
+                remote_store.install(store, node, self.spec.version)
+                seen_at = remote_store.IN_CONTAINERS if self.runtime == "docker" else store
+                settings = {**remote_store.settings(seen_at, node), **settings}
             if node in self.log_dirs() and self.spec.system == "kafka":
                 settings |= _with_all_listeners(settings)
             # A file, since no value of a scenario may become a part of Compose's environment.
@@ -108,6 +114,9 @@ class StartedCluster(Cluster, Nodes, Database):
             "runtime": self.runtime,
         }
         (self.folder / "cluster.json").write_text(json.dumps(described, indent=1, sort_keys=True) + "\n")
+
+    def _is_tiered(self, node: str) -> bool:
+        return "tiered" in self.spec.aged and node in self.log_dirs()
 
     def up(self) -> None:
         """Start all services. An error says which nodes do not run, with their last lines, and where the logs are."""
@@ -264,6 +273,8 @@ class StartedCluster(Cluster, Nodes, Database):
     def replace(self, node: str, version: str) -> None:
         self.used_up = True
         self.stop(node)
+        if self._is_tiered(node):
+            remote_store.install(remote_store.of_cluster(self.folder), node, version)
         self._services.replace(node, version)
 
     def take_log_directory(self, broker: str) -> None:

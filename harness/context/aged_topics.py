@@ -1,5 +1,7 @@
-"""Which topics of a run an aged cluster compacts, and which ones it cuts."""
+"""Which topics of a run an aged cluster compacts, which ones it cuts, and which ones it moves to remote storage."""
 
+from onceproof.harness.cluster.admin_api.described import Partition
+from onceproof.harness.cluster.storage.tiers import Tiers
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.model.plans.plan import Plan
@@ -36,3 +38,16 @@ def cut(plan: Plan, pipeline: Pipeline) -> list[str]:
     spared = {*deleted, *compacted(plan, pipeline), *(each.name for each in pipeline.sources if not each.tracked)}
     topics = {each.name for each in pipeline.on_cluster.values()}
     return [name for name in dict.fromkeys(pipeline.read_topics) if name in topics and name not in spared]
+
+
+def tiered(plan: Plan, pipeline: Pipeline) -> list[str]:
+    """Return the names of the topics whose segments move to remote storage. Kafka refuses that for compacted ones."""
+    if "tiered" not in plan.scenario.cluster.aged:
+        return []
+    return [each.name for each in pipeline.on_cluster.values() if each.name not in compacted(plan, pipeline)]
+
+
+def tiers(context: FaultContext, place: Partition) -> Tiers:
+    """Return the files of a partition of a `tiered` topic."""
+    cluster = context.cluster
+    return Tiers(folder=cluster.folder, directories=cluster.log_dirs(), topic=place[0], partition=place[1])

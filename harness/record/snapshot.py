@@ -14,7 +14,7 @@ from onceproof.harness.record.examination import OffsetRange
 from onceproof.harness.record.progress_ranges import ProgressRange, by_partition, of_offset
 from onceproof.harness.record.results import Mode
 from onceproof.harness.record.tables import READ_AS_THEY_ARE, SCHEMA_VERSION
-from onceproof.harness.record.transaction_index import IndexedRange
+from onceproof.harness.record.transaction_index import IndexedRange, Shadowed
 
 FILE = "tables/collect.json"
 COORDINATORS, OFFSETS = "__transaction_state", "__consumer_offsets"
@@ -55,6 +55,16 @@ class InternalSnapshot(PartitionSnapshot):
     def removed(self) -> int:
         """The number of records that are gone."""
         return self.start + self.compacted
+
+
+@dataclass(frozen=True, kw_only=True)
+class TieredPartition:
+    """A partition with remote storage: its log start at rest, and the aborts that its indexes may have hidden."""
+
+    topic: str
+    partition: _Count
+    start: _Count
+    shadowed: Sequence[Shadowed]
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -121,6 +131,7 @@ class Snapshot:
     `compacted`          those in the table `at_rest`; None unless the cluster has aged
     `indexed`            the replicas in the table `transaction_index`; None if the brokers' files were not read
     `expired`            the offsets that retention by time or size has removed; None unless it has run
+    `tiered`             the partitions with remote storage; None unless the cluster has that
     `open_transactions`  None if the system does not report them
     `moved`              the offsets that changed while the topics were read
     `migrated_from`      the version of tables that were migrated when they were opened; no stored file has it
@@ -144,6 +155,7 @@ class Snapshot:
     unread: Sequence[str] | None = None
     narrower: str | None = None
     unserved: Sequence[Unserved] | None = None
+    tiered: Sequence[TieredPartition] | None = None
 
     def of_internal(self, topic: str) -> list[InternalSnapshot]:
         """Return the partitions of an internal topic that were read."""

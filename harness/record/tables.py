@@ -38,6 +38,7 @@ _ARROW = {
     "bigint": pa.int64(),
     "double": pa.float64(),
     "array<string>": pa.list_(pa.string()),
+    "array<bigint>": pa.list_(pa.int64()),
     "binary": pa.binary(),
     _CONTENTS: pa.list_(pa.struct([("offset", pa.int64()), ("key", pa.binary()), ("digest", pa.int64())])),
 }
@@ -123,6 +124,14 @@ CONTENTS = _table("contents", "topic string, partition int, offset bigint, key b
 RESTED = Table("rested", CONTENTS.columns)
 # The output records that the live observer read during the run; `at` is the time of reading.
 OBSERVED = _table("observed", "topic string, partition int, offset bigint, number bigint, digest bigint, at double")
+# The reads under read_committed from chosen offsets of tiered partitions. Each went from `first` to before `reached`,
+# with Fetches of `fetch_bytes` from the leader `broker`, and got the records at `offsets`. No broker had an offset
+# below `local_start` on its disk when it began. If it was `refused`, the broker called `reached` out of range.
+READS = _table(
+    "reads",
+    "topic string, partition int, first bigint, reached bigint, local_start bigint, broker string, fetch_bytes int, "
+    "refused boolean, at double, offsets array<bigint>, digests array<bigint>",
+)
 # The headers of the record batches of every replica, with their first and last offsets. `producer_id` is -1 without an
 # idempotent producer. `control` is "commit" or "abort" for a transaction marker, otherwise null. `fate` is "visible",
 # "aborted", "control" or "open", and `marker` the offset of the marker that decided it. `intact` says whether the bytes

@@ -8,9 +8,11 @@ end of the response (`TransactionIndex.collectAbortedTxns`). So a last stable of
 import os
 import struct
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 from typing import NamedTuple
 
@@ -43,6 +45,35 @@ class IndexedRange:
     end: int
     settled_start: int
     settled_end: int
+
+
+@dataclass(frozen=True, kw_only=True, order=True)
+class Shadowed:
+    """The offsets of an aborted transaction, up to before `end`, behind which an earlier entry has its stable offset.
+
+    That entry is in a file that was `uploaded` to remote storage, or else only in one that a broker had.
+    """
+
+    first: int
+    end: int
+    producer_id: int
+    marker: int
+    uploaded: bool
+
+
+def shadowed(uploaded: Iterable[Path], local: Iterable[Path]) -> list[Shadowed]:
+    """Return what a Fetch may not be told of, if its search passes through any of these files. Raises OSError."""
+    remote = {each for path in uploaded for each in _unpacked(path, _ENTRY)}
+    every = remote | {each for path in local for each in _unpacked(path, _ENTRY)}
+    found, highest, highest_remote = set(), 0, 0
+    for _, same in groupby(sorted(every, key=itemgetter(3)), key=itemgetter(3)):
+        copies = list(same)
+        for _, producer, first, marker, _ in (each for each in copies if each[2] < highest):
+            end, is_uploaded = min(marker, highest), first < highest_remote
+            found.add(Shadowed(first=first, end=end, producer_id=producer, marker=marker, uploaded=is_uploaded))
+        highest = max(highest, *(each[4] for each in copies))
+        highest_remote = max([highest_remote, *(each[4] for each in copies if each in remote)])
+    return sorted(found)
 
 
 def indexed_from(folder: Path) -> int | None:

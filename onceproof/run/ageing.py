@@ -4,12 +4,14 @@
 
 The brokers do most of it by their settings (`harness/model/scenarios/ageing.py`). `retention` is done here: segments
 are deleted below the offsets that their readers have committed. So that something expires although the workers are
-busy, a bystander commits one transaction with an offset before the run, and nothing afterwards.
+busy, a bystander commits one transaction with an offset before the run, and nothing afterwards. `tiered`
+counts when a reader has got records from remote storage (`random_reads.py`).
 """
 
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from pathlib import Path
 
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
@@ -24,8 +26,9 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import committed
 from onceproof.harness.model.scenarios import ageing
 from onceproof.harness.record import checkpoint_file
-from onceproof.harness.record.events import Aged, AgeingAwaited, HarnessFailed
+from onceproof.harness.record.events import Aged, AgeingAwaited, DeletedEarly, HarnessFailed
 from onceproof.run import last_epochs, ready
+from onceproof.run.random_reads import RandomReads
 
 _EVERY_S = 1.0
 _DEADLINE_S = 90.0
@@ -36,10 +39,11 @@ Seen = Iterator[tuple[str, int, str]]  # what ages, how far it has got, and that
 
 
 class Ageing:
-    """Two threads: one links segments, and one deletes them and watches. On a young cluster it does nothing."""
+    """Threads that link segments, delete them and watch, and read tiers. On a young cluster it does nothing."""
 
-    def __init__(self, context: FaultContext) -> None:
-        self._context, self._parts = context, context.plan.scenario.cluster.aged
+    def __init__(self, context: FaultContext, folder: Path) -> None:
+        self._context, self._folder, self._parts = context, folder, context.plan.scenario.cluster.aged
+        self._reads: RandomReads | None = None
         self._stopped, self._lock = threading.Event(), threading.Lock()
         self._threads: list[threading.Thread] = []
         self._archive: SegmentArchive | None = None
@@ -68,6 +72,9 @@ class Ageing:
 
     def start(self) -> None:
         """Begin to delete and to watch, when the run's topics are there."""
+        if "tiered" in self._parts:
+            self._reads = RandomReads(self._context, self._folder)
+            self._begin(self._read)
         if self._parts:
             self._begin(self._watch)
 
@@ -86,6 +93,13 @@ class Ageing:
         for each in self._threads:
             each.join(_DEADLINE_S)
 
+    def finish(self) -> None:
+        """End the threads at rest, with the last segments kept and the last reads done. Raises OSError."""
+        self.stop()
+        self.link()
+        if self._reads is not None:
+            self._reads.finish()
+
     def link(self) -> None:
         """Keep the segments that are new. Raises OSError when that is not possible."""
         with self._lock:
@@ -103,6 +117,13 @@ class Ageing:
         except OSError as error:
             self._context.history.append("harness", HarnessFailed.of(error, f"segments could not be kept: {error}"))
 
+    def _read(self) -> None:
+        assert self._reads is not None
+        try:
+            self._reads.run(self._stopped.wait)
+        except Exception as error:  # a run whose reads have ended must not be valid
+            self._context.history.append("harness", HarnessFailed.of(error, f"the random reads failed: {error}"))
+
     def _watch(self) -> None:
         steps = {
             "segments": self._rolled,
@@ -110,6 +131,7 @@ class Ageing:
             "retention": self._delete,
             "expiry": self._expired,
             "epochs": self._epochs,
+            "tiered": self._read_remotely,
             **dict.fromkeys(ageing.RETENTION, self._retained),
         }
         while not self._stopped.wait(_EVERY_S):
@@ -163,8 +185,35 @@ class Ageing:
     def _retained(self) -> Seen:
         admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
         for name in ageing.expiring(self._parts, pipeline):
-            offsets = sum(admin.offsets(pipeline.partitions(name), "earliest", "read_uncommitted").values())
+            starts = admin.offsets(pipeline.partitions(name), "earliest", "read_uncommitted")
+            if "tiered" in self._parts and "retention-time" not in self._parts:
+                self._weigh(starts)
+            offsets = sum(starts.values())
             yield name, offsets, f"retention has removed the first {offsets:,} offsets of {name}"
+
+    def _weigh(self, starts: dict[Partition, int]) -> None:
+        """Record the partitions whose start has advanced, and which have less than `retention.bytes` left."""
+        for place, start in (each for each in starts.items() if each[1] > self._cut.get(each[0], 0)):
+            self.link()
+            limit = int(self._context.cluster.admin.topic_setting(place[0], "retention.bytes"))
+            if short := aged_topics.tiers(self._context, place).shortfall(start, limit):
+                early = DeletedEarly(
+                    topic=place[0], partition=place[1], start=start, retention_bytes=limit, **vars(short)
+                )
+                self._context.history.append("harness", early)
+            self._cut[place] = start
+
+    def _read_remotely(self) -> Seen:
+        """Each topic with records counts, unless it loses its oldest ones, perhaps before a reader has come to them."""
+        assert self._reads is not None
+        plan, pipeline, remote = self._context.plan, self._context.names.pipeline, dict(self._reads.remote)
+        shrinking = {*aged_topics.cut(plan, pipeline), *ageing.expiring(self._parts, pipeline)}
+        shrinking |= {each.traits.topic for each in plan.faults if each.traits.deletes_records}
+        yield "the run's topics", any(remote.values()), "a reader has got offsets that only remote storage has"
+        for topic in sorted(self._reads.with_records()):
+            name, offsets = pipeline.name_of(topic), remote.get(topic, 0)
+            if offsets or name not in shrinking:
+                yield name, offsets, f"readers have got {offsets:,} offsets of {name} from remote storage"
 
     def _expired(self) -> Seen:
         admin = self._context.cluster.admin

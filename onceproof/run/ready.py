@@ -89,7 +89,9 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
             config |= {"cleanup.policy": each.config.get("cleanup.policy", "compact")}
             config |= {} if "compaction" in context.plan.scenario.cluster.aged else _COMPACTION_HELD_OFF
         if each.name in ageing.expiring(context.plan.scenario.cluster.aged, pipeline):
-            config |= ageing.retention(context.plan.scenario.cluster.aged)
+            config |= ageing.retention(context.plan.scenario.cluster.aged, context.plan.scenario.cluster.settings)
+        if each.name in aged_topics.tiered(context.plan, pipeline):
+            config = {"remote.storage.enable": "true"} | config
         alike.setdefault((each.partitions, tuple(config.items())), []).append(topic)
     for (count, settings), topics in alike.items():
         context.created.add(topics)

@@ -156,7 +156,7 @@ class Run:
         self._serving = [each for each in self.context.stores.values() if isinstance(each, Serving)]
         self._nemesis = Nemesis(self.context, LossTraces(self.context, self.folder, self._master))
         self._monitor = Monitor(self.context, self.progress)
-        self._ageing = Ageing(self.context)
+        self._ageing = Ageing(self.context, self.folder)
         self.history.listen(Pacing(self.context))
         self._exits: Watch | None = None
         self._started_wall = time.time()
@@ -455,8 +455,7 @@ class Run:
             self.history.append("harness", HarnessFailed(reason=crash, code="process-crash"))
         for witnessed in vacuity.witnessed(self.plan, self.history.events()):
             self.history.append("harness", witnessed)
-        self._ageing.stop()
-        self._ageing.link()
+        self._ageing.finish()
         if self.names.pipeline != pipeline_file.read(self.folder):  # it has further partitions, or other groups
             pipeline_file.write(self.names.pipeline, self.folder)
         self.history.forget()  # it may take as much memory as all else of the harness

@@ -27,6 +27,7 @@ def source_of(context: FaultContext, folder: Path) -> RunSource:
             aged=ageing.changes_logs(scenario.cluster.aged),
             cut=[*map(context.names.topic, aged_topics.cut(context.plan, context.names.pipeline)), *expiring],
             expiring=expiring,
+            tiered=list(map(context.names.topic, aged_topics.tiered(context.plan, context.names.pipeline))),
         )
 
     def on_hung() -> None:

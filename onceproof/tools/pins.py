@@ -15,10 +15,20 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from onceproof.harness.artifacts import conda_forge, iceberg_catalog, jars, java, pins, spark_modules, toxiproxy
+from onceproof.harness.artifacts import (
+    conda_forge,
+    iceberg_catalog,
+    jars,
+    java,
+    pins,
+    spark_modules,
+    toxiproxy,
+    versions,
+)
 from onceproof.harness.base import programs
 from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.paths import jars_dir
+from onceproof.harness.model.scenarios import ageing
 
 KAFKA = ("3.5.2", "3.7.0", "3.9.0", "3.9.2", "4.0.2", "4.1.0", "4.1.2", "4.2.0", "4.2.1", "4.3.1", "4.3.2", "4.4.0")
 SPARK = ("4.0.0", "4.3.0")
@@ -40,6 +50,8 @@ def main(arguments: Sequence[str]) -> int:
         pins.kept().update(releases=[], jars={})  # the hashes of today do not judge those that replace them
         for version in KAFKA:
             jars.kafka(version)
+            if versions.numbers(version) >= ageing.TIERED_SINCE:
+                jars.tiered_storage(version)
         jars.compiler()
         jars.jdbc()
         jars.protobuf()

@@ -12,6 +12,7 @@ from onceproof.harness.judge import power_failures
 from onceproof.harness.model import registry
 from onceproof.verifiers.causes import mistakes
 from onceproof.verifiers.causes.mistake import Mistake
+from onceproof.verifiers.evidence import early_deletions, random_reads
 from onceproof.verifiers.served import findings, indexes
 
 _MODULES = [import_module(each.name) for each in iter_modules(mistakes.__path__, f"{mistakes.__name__}.")]
@@ -22,6 +23,8 @@ OF_KAFKA = (
     findings.CLEANED_TOMBSTONE,
     indexes.WRONG_INDEX,
     indexes.SHADOWED_ABORT,
+    random_reads.UPLOADED_INDEX,
+    early_deletions.EARLY_RETENTION,
     power_failures.CAUSE,
 )
 ADVICE = {each.name: each.advice for kind in (MISTAKES, OF_KAFKA) for each in kind}

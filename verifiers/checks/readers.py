@@ -9,12 +9,14 @@ The observer reads under read_committed with a client of the other family. A rec
 proves nothing, since the observer may have been late. If it read nothing of a topic that has outputs, the run is
 vacuous. A record of an aborted transaction that it read is `aborted-read`. A record is called missing or skipped only
 if its partition is complete, which it is not if its records were deleted.
+
+With tiered storage, the reads from random offsets are compared too (`evidence/random_reads.py`).
 """
 
 from functools import partial
 from typing import Any
 
-from onceproof.verifiers.evidence import fingerprints, inconsistent_reads
+from onceproof.verifiers.evidence import fingerprints, inconsistent_reads, random_reads
 from onceproof.verifiers.evidence.check import LOG, OBSERVER, Check, Judged, Reason, Sample, Tables, finding, place
 
 CLAIM = "every record that the live observer read is unchanged at its offset when the run is at rest"
@@ -26,7 +28,12 @@ def _judge(tables: Tables) -> Judged:
     findings = finding(tables, "inconsistent-read", says, wrong, partial(_sample, tables))
     says = "the live observer did not get committed records, although it got later ones of their partitions"
     findings += finding(tables, "inconsistent-read", says, skipped, partial(_skipped, tables))
-    return Judged(compared=tables.sizes("observed"), findings=findings, reasons=_unwatched(tables))
+    tiered = random_reads.judge(tables)
+    return Judged(
+        compared={**tables.sizes("observed"), **tiered.compared},
+        findings=[*findings, *tiered.findings],
+        reasons=[*_unwatched(tables), *tiered.reasons],
+    )
 
 
 def _unwatched(tables: Tables) -> list[Reason]:

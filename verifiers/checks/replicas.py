@@ -12,7 +12,8 @@ outside of the ISR may lag, so it is not compared, and the verdict is `unknown` 
 On an aged cluster these are the batches as they were written. What the cleaner has left of them on each replica must
 then give a read_committed consumer the last value of each key that was committed, and no record that was aborted:
 `verifiers/served` has the classes `aborted-read`, `lost`, `returned-key` and `hung-transaction` for that.
-Each replica's `.txnindex` must list exactly the transactions that its markers abort.
+Each replica's `.txnindex` must list exactly the transactions that its markers abort. Committed records that brokers
+have deleted from a tiered partition before `retention.bytes` allowed it are `lost` (`evidence/early_deletions.py`).
 """
 
 from collections.abc import Mapping
@@ -20,7 +21,13 @@ from collections.abc import Mapping
 from pyspark.sql import functions as F
 
 from onceproof.harness.record.snapshot import PartitionSnapshot
-from onceproof.verifiers.evidence import fingerprints, indexed_aborts, replica_divergence, served_records
+from onceproof.verifiers.evidence import (
+    early_deletions,
+    fingerprints,
+    indexed_aborts,
+    replica_divergence,
+    served_records,
+)
 from onceproof.verifiers.evidence.check import LOG, Check, Judged, Need, Reason, Tables, finding
 from onceproof.verifiers.evidence.fingerprints import Fingerprint
 from onceproof.verifiers.spark.frames import small
@@ -45,7 +52,7 @@ def _judge(tables: Tables) -> Judged:
     findings, reasons, keys = served_records.judge(tables)
     return Judged(
         compared={**judged.compared, "keys": keys},
-        findings=[*judged.findings, *findings],
+        findings=[*judged.findings, *findings, *early_deletions.judge(tables)],
         reasons=[*judged.reasons, *reasons],
     )
 

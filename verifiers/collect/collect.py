@@ -144,7 +144,7 @@ def write_tables(
     ]
     gone = (each for each in partitions if each.topic in expiring)
     expired = [OffsetRange(topic=each.topic, partition=each.partition, start=0, end=each.start) for each in gone]
-    found = replace(found, moved=moved, expired=expired or None)
+    found = replace(found, moved=moved, expired=expired or None, tiered=logs.tiered(source.logs, partitions))
     found.write(folder)
     manifest.seal(folder)
     summaries.keep()

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pyspark.sql import SparkSession
 
+from onceproof.harness.cluster.storage.tiers import Tiers
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.record.snapshot import (
     AS_WRITTEN,
@@ -15,6 +16,7 @@ from onceproof.harness.record.snapshot import (
     OFFSETS,
     InternalSnapshot,
     PartitionSnapshot,
+    TieredPartition,
     Unserved,
 )
 from onceproof.harness.record.tables import AT_REST, COMMITS, DROPPED, write_rows
@@ -196,6 +198,23 @@ def stored(
         return []
     topics = {*logs.cut, *(each.topic for each in compacted)}
     return [restored_logs.restored(logs).replica(each) for each in own if each.topic in topics]
+
+
+def tiered(logs: BrokerLogs | None, own: Sequence[PartitionSnapshot]) -> list[TieredPartition] | None:
+    """Return those of the `own` partitions that have remote storage; None if none has."""
+    if logs is None or not logs.tiered:
+        return None
+    files = partial(Tiers, folder=logs.folder, directories=logs.directories)
+    return [
+        TieredPartition(
+            topic=each.topic,
+            partition=each.partition,
+            start=each.start,
+            shadowed=files(topic=each.topic, partition=each.partition).shadowed(),
+        )
+        for each in own
+        if each.topic in logs.tiered
+    ]
 
 
 def _since(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], earlier: str) -> str:

@@ -44,7 +44,7 @@ def restore(logs: BrokerLogs, partitions: Sequence[PartitionSnapshot], compacted
             directory = logs.directories[broker]
             segment_archive.freeze(directory / name, at_rest(directory) / name)
         kept = {broker: segment_archive.kept(directory) / name for broker, directory in logs.directories.items()}
-        earlier = _kept_batches(kept, each.replicas) if each.topic in {*compacted, *logs.cut} else {}
+        earlier = _kept_batches(kept, each.replicas) if each.topic in {*compacted, *logs.cut, *logs.tiered} else {}
         files = {it: sorted((at_rest(logs.directories[it]) / name).glob("*.log")) for it in each.replicas}
         held = {
             broker: {batch.first: batch for segment in segments for batch in segment_file.batches(segment)}

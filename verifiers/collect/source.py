@@ -25,6 +25,7 @@ class BrokerLogs:
     `aged`     whether the cluster has aged, so that their segments were kept (`restored_logs`)
     `cut`      the topics of which that has deleted the oldest segments
     `expiring` those of them in which retention by time or size goes on
+    `tiered`   the topics whose oldest segments only remote storage has
     """
 
     folder: Path
@@ -35,6 +36,7 @@ class BrokerLogs:
     aged: bool = False
     cut: Collection[str] = ()
     expiring: Collection[str] = ()
+    tiered: Collection[str] = ()
 
     def replica(self, each: PartitionSnapshot, broker: str = "") -> Replica:
         """Return the replica of a partition on a broker; by default on its leader, or on any if it has none."""

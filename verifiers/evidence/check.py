@@ -231,6 +231,8 @@ KNOWN_TRANSACTIONS = Need(
 OBSERVER = Need(
     says="no live observer read the outputs during the run",
     met=lambda tables: (
-        tables.observed is not None or (tables.plan.scenario.workload.observer and bool(tables.pipeline.judged))
+        tables.observed is not None
+        or (tables.plan.scenario.workload.observer and bool(tables.pipeline.judged))
+        or bool(tables.snapshot.tiered)
     ),
 )

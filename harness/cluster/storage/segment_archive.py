@@ -4,7 +4,8 @@
     data/broker1/kept/output-0/<time>-00000000000000000040.log    the same file, with the time of the link
 
 A broker renames a segment to `.log.deleted` a minute before it deletes it, so a look every second misses none. Each
-version of `leader-epoch-checkpoint` is kept too: it tells which batches the broker has truncated since.
+version of `leader-epoch-checkpoint` is kept too: it tells which batches the broker has truncated since. Each
+`.txnindex` is kept as well, to explain what a reader was served from it.
 """
 
 import os
@@ -45,7 +46,7 @@ class SegmentArchive:
         target = kept(replica.parent) / replica.name
         for each in _entries(replica):
             name = each.name.removesuffix(".deleted")
-            if (name.endswith(".log") or name == EPOCHS) and (broker, each.inode()) not in self._linked:
+            if (name.endswith((".log", ".txnindex")) or name == EPOCHS) and (broker, each.inode()) not in self._linked:
                 target.mkdir(parents=True, exist_ok=True)
                 link = target / f"{time.monotonic_ns():020}-{name}"
                 with suppress(FileNotFoundError):  # it has just been renamed, and is linked by its new name

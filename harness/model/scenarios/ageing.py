@@ -5,16 +5,17 @@ from typing import Literal, Protocol, get_args
 
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 
-Part = Literal["segments", "compaction", "retention", "expiry", "epochs", "retention-time", "retention-size"]
+Part = Literal["segments", "compaction", "retention", "expiry", "epochs", "retention-time", "retention-size", "tiered"]
 ALL_PARTS: tuple[Part, ...] = get_args(Part)
 # The settings of the topics that no worker reads, from which the brokers then delete segments by themselves.
 RETENTION: Mapping[Part, Mapping[str, str]] = {
     "retention-time": {"retention.ms": "5000"},
     "retention-size": {"retention.bytes": "8192"},
 }
-PARTS = tuple(each for each in ALL_PARTS if each not in RETENTION)  # those of `aged = true`
+PARTS = tuple(each for each in ALL_PARTS if each not in (*RETENTION, "tiered"))  # those of `aged = true`
+TIERED_SINCE = (3, 9)  # before it, tiered storage was in early access
 _DAY_MS = 30_000
-_SETTINGS: Mapping[Part, Mapping[str, int | float]] = {
+_SETTINGS: Mapping[Part, Mapping[str, str | int | float]] = {
     "segments": {"log.roll.ms": 1_000, "log.index.size.max.bytes": 1 << 18},
     "compaction": {
         "log.cleaner.backoff.ms": 500,
@@ -31,6 +32,13 @@ _SETTINGS: Mapping[Part, Mapping[str, int | float]] = {
         "offsets.retention.check.interval.ms": 1_000,
     },
     "epochs": {},  # `run/last_epochs.py` writes them
+    "tiered": {  # `cluster/storage/remote_store.py` has the settings that name its files
+        "remote.log.storage.system.enable": True,
+        "remote.log.metadata.manager.listener.name": "LINK",
+        "rlmm.config.remote.log.metadata.topic.num.partitions": 2,
+        "remote.log.manager.task.interval.ms": 500,
+        "log.local.retention.ms": 3_000,
+    },
 }
 
 
@@ -54,23 +62,24 @@ def known_ids(pipeline: Pipeline, workers: int, app: _App | None) -> list[str]:
 
 
 def parts(given: object) -> object:
-    """Return the value of the key as parts, in their order. Compaction and retention need segments that roll."""
+    """Return the value of the key as parts, in their order. Compaction, retention and tiers need segments that roll."""
     if isinstance(given, bool):
         return PARTS if given else ()
     if not isinstance(given, list | tuple) or any(each not in ALL_PARTS for each in given):
         raise ValueError(f"allowed: true, false, or a list of {', '.join(ALL_PARTS)}")
-    rolls = any(each in given for each in ("compaction", "retention", *RETENTION))
+    rolls = any(each in given for each in ("compaction", "retention", "tiered", *RETENTION))
     return tuple(each for each in ALL_PARTS if each in given or (each == "segments" and rolls))
 
 
-def settings(aged: Iterable[Part]) -> dict[str, int | float]:
+def settings(aged: Iterable[Part]) -> dict[str, str | int | float]:
     """Return the brokers' settings for these parts."""
     return {name: value for part in aged for name, value in _SETTINGS.get(part, {}).items()}
 
 
-def retention(aged: Iterable[Part]) -> dict[str, str]:
-    """Return the settings of the `expiring` topics."""
-    return {name: value for part in aged for name, value in RETENTION.get(part, {}).items()}
+def retention(aged: Iterable[Part], of_brokers: Mapping[str, object] | None = None) -> dict[str, str]:
+    """Return the settings of the `expiring` topics. Those `of_brokers`, such as `log.retention.bytes`, replace them."""
+    limits = (each for part in aged for each in RETENTION.get(part, {}).items())
+    return {name: str((of_brokers or {}).get(f"log.{name}", value)) for name, value in limits}
 
 
 def expiring(aged: Iterable[Part], pipeline: Pipeline) -> list[str]:

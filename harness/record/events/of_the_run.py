@@ -103,9 +103,26 @@ class Aged(Event):
     """A `part` of the ageing has got further with its `subject`, such as a topic."""
 
     kind: ClassVar = "aged"
-    part: Literal["segments", "compaction", "retention", "expiry", "epochs", "retention-time", "retention-size"]
+    part: Literal[
+        "segments", "compaction", "retention", "expiry", "epochs", "retention-time", "retention-size", "tiered"
+    ]
     subject: str
     says: str
+
+
+class DeletedEarly(Event):
+    """The log start of a tiered partition has advanced to `start`, and both tiers have only `stored_bytes` left.
+
+    With `retention_bytes`, the offsets from `first` on had to stay.
+    """
+
+    kind: ClassVar = "deleted-early"
+    topic: str
+    partition: int
+    first: int
+    start: int
+    stored_bytes: int
+    retention_bytes: int
 
 
 class AgeingAwaited(Event):

@@ -1,0 +1,40 @@
+"""The remote store of a cluster with tiered storage: one folder, which the `LocalTieredStorage` of each broker uses.
+
+    data/remote/kafka-tiered-storage/output-0-<topic id>/00000000000000000040-<segment id>.log
+    data/remote/broker1.jar          the plugin of that broker's release
+
+The plugin has a class path of its own, so that the images and the archives of classes are those of any other cluster.
+"""
+
+import shutil
+from pathlib import Path
+
+from onceproof.harness.artifacts import jars
+
+NAME = "remote"
+IN_CONTAINERS = Path("/remote")  # as in compose/cluster.yaml
+_TOPIC_ID = "?" * 22
+
+
+def install(store: Path, broker: str, version: str) -> None:
+    """Give a broker that does not run the plugin of a release. Raises as `jars.tiered_storage` does."""
+    shutil.copyfile(jars.tiered_storage(version), store / f"{broker}.jar")
+
+
+def settings(store: Path, broker: str) -> dict[str, str]:
+    """Return the settings of a broker that sees the store at this path."""
+    return {
+        "remote.log.storage.manager.class.name": "org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
+        "remote.log.storage.manager.class.path": str(store / f"{broker}.jar"),
+        "rsm.config.dir": str(store),
+    }
+
+
+def of_cluster(folder: Path) -> Path:
+    """Return the store of the cluster with this folder."""
+    return folder / "data" / NAME
+
+
+def files(store: Path, topic: str, partition: int, suffix: str) -> list[Path]:
+    """Return the files of one kind that were uploaded of a partition, also those of uploads that have not finished."""
+    return sorted(store.glob(f"kafka-tiered-storage/{topic}-{partition}-{_TOPIC_ID}/*{suffix}"))
