@@ -119,8 +119,9 @@ class ClusterSpec(Extended):
     - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
       they share the machine's. It is in memory, and needs root and the runtime `docker`.
     - `aged`: `true` lets days pass in seconds; or a list of what ages: `segments`, `compaction`, `retention`, `expiry`,
-      `epochs`. A list may also have `retention-time` and `retention-size`, for the outputs of a workload. A run counts
-      only if each part was seen to happen. Unless only `epochs` age, it has a cluster of its own.
+      `epochs`. A list may also have `retention-time` and `retention-size`, for the outputs of a workload, and
+      `tiered`, for tiered storage. A run counts only if each part was seen to happen. Unless only `epochs` age, it has
+      a cluster of its own.
     - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
       `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
     """

@@ -2,15 +2,16 @@
 
 Half of the reads begin just below the oldest offset that a broker has on its disk, and so cross from one tier into the
 other. The size of their Fetches varies, since a broker seeks aborted transactions only up to the end of its response.
+Some are aimed at the aborted transactions that an uploaded index may hide, so that they meet several leaders.
 
-At rest, collect reads each topic through both tiers in large Fetches. What that cannot show is read here once more: the
-aborted transactions that an uploaded index may hide from a small Fetch, and the topics that collect takes from files.
+At rest, collect reads each topic through both tiers in large Fetches. What that cannot show is read here once more: all
+of those transactions, one batch to a Fetch, and the topics that collect takes from files.
 """
 
 import random
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 from onceproof.harness.cluster.admin_api.admin import AdminError
@@ -26,7 +27,7 @@ from onceproof.workloads.processes.parts import Parts
 _ONE_BATCH, _LARGE = 1, 1 << 20
 _FETCH_BYTES = (_ONE_BATCH, 4_096, _LARGE)
 _OFFSETS = 100  # of a read
-_PAUSE_S, _SILENCE_S = 0.15, 1.5
+_PAUSE_S, _SILENCE_S, _LOOK_S = 0.15, 1.5, 2.0
 _AT_REST_S, _SILENCE_AT_REST_S = 60.0, 15.0
 _PART_READS = 1_000
 
@@ -38,7 +39,8 @@ class RandomReads:
         self._context, self._dice = context, random.Random(f"reads {context.plan.seed}")
         self._parts = Parts(folder / "ledger", "reads", READS.arrow, most=_PART_READS)
         self._ranges: dict[Partition, range] = {}
-        self._looked = 0.0
+        self._suspects: list[tuple[Partition, range]] = []
+        self._next_look = 0.0
         self.remote: dict[str, int] = {}
 
     def run(self, wait: Callable[[float], bool]) -> None:
@@ -54,7 +56,7 @@ class RandomReads:
         """Read what collect does not, for a minute at most, and write the table. Call it at rest, after `run`."""
         end = time.monotonic() + _AT_REST_S
         self._look()
-        for size, stretches in ((_ONE_BATCH, self._shadowed()), (_LARGE, self._not_collected())):
+        for size, stretches in ((_ONE_BATCH, self._suspects), (_LARGE, self._not_collected())):
             with self._reader(size) as reader:
                 for each in stretches:
                     self._read(
@@ -73,16 +75,18 @@ class RandomReads:
         """Learn the offsets that a consumer can read. Those from before stay if a fault is in the way."""
         admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
         places = pipeline.partitions(*aged_topics.tiered(self._context.plan, pipeline))
-        try:
+        with suppress(AdminError):
             starts, ends = (admin.offsets(places, each, "read_committed") for each in ("earliest", "latest"))
             self._ranges = {each: range(starts[each], ends[each]) for each in places}
-        except AdminError:
-            pass
-        self._looked = time.monotonic()
+        began = time.monotonic()
+        self._suspects = list(self._shadowed())
+        self._next_look = time.monotonic() + max(_LOOK_S, 20 * (time.monotonic() - began))  # a long run has many files
 
     def _draw(self) -> tuple[Partition, range] | None:
-        if time.monotonic() > self._looked + 2:
+        if time.monotonic() > self._next_look:
             self._look()
+        if self._suspects and self._dice.random() < 0.3:
+            return self._dice.choice(self._suspects)
         if not (readable := [each for each in self._ranges.items() if each[1]]):
             return None
         place, offsets = self._dice.choice(readable)

@@ -37,8 +37,8 @@ def judge(tables: Tables) -> list[Finding]:
     lost = within.selectExpr("topic", "partition", "explode(sequence(first, last)) AS offset").dropDuplicates(PLACE)
     one = min(early, key=lambda each: (each.topic, each.partition, each.start))
     says = (
-        f"The log start of {one.topic}/{one.partition} advanced to {one.start}, and both tiers had {one.stored_bytes:,} "
-        f"bytes left, although retention.bytes is {one.retention_bytes:,}."
+        f"The log start of {one.topic}/{one.partition} advanced to {one.start}, and both tiers had "
+        f"{one.stored_bytes:,} bytes left, although retention.bytes is {one.retention_bytes:,}."
     )
     found = finding(tables, "lost", _SAYS, lost, partial(place, tables))
     return [replace(each, cause=replace(EARLY_RETENTION, says=says)) for each in found]

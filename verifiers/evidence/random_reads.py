@@ -126,11 +126,9 @@ def _sample(tables: Tables, row: Any) -> Sample:
 
 def _not_read(tables: Tables, done: list[dict[str, Any]]) -> list[Reason]:
     """Return a reason for each partition with an abort that an uploaded index may hide, and that nobody has read."""
-    reasons = []
+    reasons, by_batch = [], [each for each in done if each["fetch_bytes"] == 1]
     for each in tables.snapshot.tiered or ():
-        own = [
-            it for it in done if (it["topic"], it["partition"], it["fetch_bytes"]) == (each.topic, each.partition, 1)
-        ]
+        own = [it for it in by_batch if (it["topic"], it["partition"]) == (each.topic, each.partition)]
         unread = [
             span.first
             for span in each.shadowed

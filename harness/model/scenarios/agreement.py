@@ -89,6 +89,9 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     if retained and (scenario.app or not ageing.expiring(scenario.cluster.aged, workload)):
         says = "allowed without [app], with a workload that has an output topic which it does not read or compact"
         raise BadInput(f"{where}: cluster.aged: {retained}; {says}")
+    policies = (each.config.get("cleanup.policy", "") for each in workload.on_cluster.values())
+    if "tiered" in scenario.cluster.aged and all("compact" in each for each in policies):
+        raise BadInput(f"{where}: cluster.aged: tiered; allowed with a topic that is not compacted")
     if work.static_member and workload.share_stages:
         raise BadInput(f"{where}: workload.static_member: not with a share group, which has no static members")
     in_transactions = workload.wiring.transactional and workload.wiring.position == "in-transaction"

@@ -10,7 +10,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.suite.hunt import state
 
 _MINUTES = 30
-OPTIONS = ("kafka", "previous", "minutes", "triage_minutes")
+OPTIONS = ("kafka", "previous", "minutes", "triage_minutes", "tiered")
 
 
 def add_options(soak: argparse.ArgumentParser) -> None:
@@ -22,6 +22,7 @@ def add_options(soak: argparse.ArgumentParser) -> None:
         metavar="VERSION",
         help="with --hunt: the release to upgrade from and to compare with (default: the one before)",
     )
+    soak.add_argument("--tiered", action="store_true", default=None, help="with --hunt: tiered storage in every run")
     soak.add_argument(
         "--minutes",
         type=values.positive,
@@ -69,9 +70,12 @@ def command(options: argparse.Namespace) -> int:
 def _hunt(options: argparse.Namespace) -> state.Hunt:
     from onceproof.suite.hunt import search
 
+    tiered = bool(getattr(options, "tiered", None))
     if not options.resume:
-        return search.new_hunt(options.kafka or DEFAULT_KAFKA, options.previous, seed=options.seed)
+        return search.new_hunt(options.kafka or DEFAULT_KAFKA, options.previous, seed=options.seed, tiered=tiered)
     hunt = state.read(options.resume)
+    if tiered and not hunt.tiered:
+        raise BadInput(f"--tiered: not with --resume {options.resume}, which was begun without it")
     for name in ("kafka", "previous"):
         if (given := getattr(options, name)) and jars.release(given) != getattr(hunt, name):
             raise BadInput(f"--{name}: {given}; allowed with --resume {options.resume}: {getattr(hunt, name)}")

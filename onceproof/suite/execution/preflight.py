@@ -33,6 +33,7 @@ from onceproof.harness.model.pipelines.numbering import BAIT, ODD
 from onceproof.harness.model.plans import odd_loads, traits
 from onceproof.harness.model.plans.plan import TAIL_S
 from onceproof.harness.model.scenarios import secret_keys
+from onceproof.harness.model.scenarios.ageing import TIERED_SINCE
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores import databases
 from onceproof.suite.execution import load_ids, provision
@@ -209,6 +210,10 @@ def _releases(scenario: Scenario) -> str:
             except BadInput as error:
                 allowed = "" if versions.is_local(version) else "; allowed: releases that Maven Central has"
                 return f"{key}: {version}: {error}{allowed}"
+            if "tiered" in scenario.cluster.aged:
+                if versions.numbers(version) < TIERED_SINCE:
+                    raise Unavailable(f"{key}: {version}; allowed with the age tiered: 3.9.0 or later")
+                jars.tiered_storage(version)
     try:
         clients.prepare(scenario.workload.client)
     except BadInput as error:

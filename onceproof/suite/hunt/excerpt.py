@@ -1,5 +1,6 @@
 """The story of a result of a hunt: what the hunt knows of its symptom beyond the verdict."""
 
+from onceproof.harness.cluster.properties import properties
 from onceproof.harness.record.results import Finding, Reason
 from onceproof.report.node_errors import NodeError
 from onceproof.report.scene import MARKERS_S, Scene
@@ -42,3 +43,10 @@ def refusals(run: StoredRun, sighting: Sighting) -> list[NodeError]:
     failed = (each for each in sighting.symptoms.values() if each.kind == "client")
     found = [each for symptom in failed for each in recogniser.logged(run, symptom) if each.expected]
     return list({each.exception: each for each in reversed(found)}.values())
+
+
+def settings(run: StoredRun) -> str:
+    """Return the settings that a run's scenario gives its brokers, and whether they have tiered storage."""
+    cluster = run.plan.scenario.cluster
+    named = properties(cluster.described()["settings"]).splitlines()
+    return ", ".join(named + ["tiered storage in LocalTieredStorage"] * ("tiered" in cluster.aged))

@@ -18,6 +18,9 @@ requests that could race. Each round has all themes.
     starts       requests and nodes fail while the workers start, and again while a node recovers
     shares       the workers are members of a share group, from Kafka 4.2 on
     upgrade      the nodes are upgraded from the previous release
+
+Some `ages` have tiered storage, and every run of a hunt that is `tiered`. Each cluster has a few drawn settings
+(`broker_settings.py`), but for the one that the first round shares.
 """
 
 import random
@@ -28,10 +31,11 @@ from onceproof.harness.model.plans import ingredients
 from onceproof.harness.model.plans.cases import Keys, Observed, supplied
 from onceproof.harness.model.plans.ingredients import LOAD_S, Slot
 from onceproof.harness.model.scenarios import scenario
-from onceproof.harness.model.scenarios.ageing import RETENTION
+from onceproof.harness.model.scenarios.ageing import RETENTION, TIERED_SINCE, changes_logs
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.report.disturbed import DisturbedRequest
 from onceproof.suite.execution.preflight import why_no_consumer_protocol
+from onceproof.suite.hunt import broker_settings
 from onceproof.suite.hunt.state import Hunt
 from onceproof.suite.hunt.swarm import PROTOCOL, THEME, Swarm
 
@@ -39,6 +43,7 @@ _HELD_S, _RECORDS_PER_S = 10, 300
 _SHARED = ("retries", "retries", "delays", "time-outs", "outages", "operations")  # one cluster serves all of these
 _ALONE = ("ages", "upgrade", "ages")
 _BESIDE = 0.15  # after the first round, the share of runs that also have a given other theme
+_TIERED = 0.5  # the share of the `ages` without compaction
 _SHARE_GROUPS = (4, 2, 0)
 _OLD_JAVA = "java==3.9.2"  # the last one without transaction version 2
 _SETTINGS = {
@@ -76,6 +81,7 @@ def draw(hunt: Hunt, number: int, unjudged: Iterable[list[str]] = ()) -> tuple[S
         faults += _operations(swarm, work) if "operations" in themes else ()
     faults += _of_workers(swarm, work) if themes & {"time-outs", "operations", "ages"} else ()
     faults += _late_requests(swarm, work, themes)
+    cluster = _configured(swarm, hunt, cluster, number=number, rounds=rounds)
     raw = {
         "name": "hunt",
         "about": "Drawn by a hunt.",
@@ -119,11 +125,34 @@ def _cluster(swarm: Swarm, hunt: Hunt, theme: str) -> Keys:
     if theme in _SHARED:
         ends_go_wrong = theme in ("time-outs", "operations")  # an epoch matters when a transaction ends
         return {"version": hunt.kafka, "aged": ["epochs"] * swarm.maybe("age", "epochs", 0.8 if ends_go_wrong else 0.2)}
-    kind = swarm.one("age", {"compaction": 6, "retention": 1.5, "expiry": 1, **dict.fromkeys(RETENTION, 2.5)})
-    beside = ("retention", "epochs") if kind in RETENTION else ("compaction", "retention", "epochs")
+    cleans = not hunt.tiered  # Kafka tiers no compacted topic
+    kind = swarm.one("age", {"compaction": 6 * cleans, "retention": 1.5, "expiry": 1, **dict.fromkeys(RETENTION, 2.5)})
+    beside = ("compaction", "retention", "epochs") if cleans and kind not in RETENTION else ("retention", "epochs")
     aged = [kind, *(each for each in beside if swarm.maybe("age", each, 0.25))]
     markers_ms = swarm.dice.choice((1_000, 3_000))
     return {"version": hunt.kafka, "aged": aged, "settings": {"log.cleaner.delete.retention.ms": markers_ms}}
+
+
+def _configured(swarm: Swarm, hunt: Hunt, cluster: Keys, *, number: int, rounds: int) -> Keys:
+    """Return a cluster with its drawn settings, and perhaps tiered storage. They leave the other draws as they are.
+
+    The runs of a round that share a cluster get the same settings.
+    """
+    dice, aged = random.Random(f"tiers {hunt.seed + number}"), cluster.get("aged", [])
+    may = changes_logs(aged) and "compaction" not in aged and versions.numbers(cluster["version"]) >= TIERED_SINCE
+    tiered = hunt.tiered or (may and dice.random() < _TIERED)
+    settings = broker_settings.Settings()
+    if tiered or changes_logs(aged) or cluster["version"] != hunt.kafka:
+        settings = broker_settings.draw(f"of run {hunt.seed + number}")
+    elif rounds:
+        settings = broker_settings.draw(f"of round {hunt.seed} {rounds}")
+    if tiered:
+        swarm.add("age", "tiered")
+        cluster = cluster | {"aged": [*aged, "tiered"]}
+        settings |= broker_settings.of_tiers(dice, by_size="retention-size" in aged and "retention-time" not in aged)
+    for name, value in sorted(settings.items()):
+        swarm.add(broker_settings.SLOT, f"{name}={str(value).lower()}")
+    return cluster | {"settings": cluster.get("settings", {}) | settings}
 
 
 def _workload(swarm: Swarm, hunt: Hunt, cluster: Keys, themes: set[str]) -> Keys:

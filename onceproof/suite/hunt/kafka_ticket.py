@@ -47,6 +47,7 @@ class KafkaTicket:
             run=run,
             sighting=sighting,
             repeats=self.repeats,
+            settings=excerpt.settings(run),
             expected=" ".join(dict.fromkeys(rights)),
             refusals=excerpt.refusals(run, sighting),
             story=excerpt.story(run, sighting),

@@ -20,6 +20,7 @@ from onceproof.suite.hunt.recognisers import (
     producers,
     replicas,
     stale_coordinator,
+    tiered,
     verification,
 )
 from onceproof.suite.hunt.state import Kind
@@ -33,6 +34,7 @@ _MODULES = (
     last_epochs,
     producers,
     replicas,
+    tiered,
     controllers,
     power_loss,
 )

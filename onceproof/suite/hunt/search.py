@@ -12,6 +12,7 @@ from pathlib import Path
 
 from onceproof.harness.artifacts import jars, versions
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.scenarios.ageing import TIERED_SINCE
 from onceproof.harness.record.results import EXAMINED_MAX
 from onceproof.report.stored_run import StoredRun
 from onceproof.suite.campaigns.campaign import Campaign, Case, FinishedRun, Journal, Outcome, Runner, Say
@@ -21,15 +22,17 @@ from onceproof.suite.hunt.state import Hunt, HuntResult, HuntRun
 from onceproof.suite.hunt.swarm import PROTOCOL
 
 
-def new_hunt(kafka: str, previous: str | None, *, seed: int) -> Hunt:
+def new_hunt(kafka: str, previous: str | None, *, seed: int, tiered: bool = False) -> Hunt:
     """Return a hunt without runs. Raises BadInput when a release does not exist, or `previous` is not older."""
     kafka = jars.release(kafka)
     jars.kafka(kafka)
     previous = jars.release(previous) if previous else jars.before(kafka)
     if versions.is_local(previous) or versions.order(previous) >= versions.order(kafka):
         raise BadInput(f"--previous: {previous}; allowed: a published release before {kafka}")
+    if tiered and versions.numbers(previous) < TIERED_SINCE:
+        raise BadInput(f"--tiered: not with an upgrade from {previous}; allowed: --kafka and --previous from 3.9.0 on")
     jars.kafka(previous)
-    return Hunt(kafka=kafka, previous=previous, seed=seed)
+    return Hunt(kafka=kafka, previous=previous, seed=seed, tiered=tiered)
 
 
 class HuntStrategy:

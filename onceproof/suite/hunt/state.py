@@ -10,7 +10,7 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.migration import old_sentences
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 2
+SCHEMA_VERSION = 3
 FILE = "hunt.json"
 Kind = Literal["new", "undecided", "known bug", "documented limit"]
 Name = Annotated[str, Field(pattern=r"^([a-z0-9][\w.-]*)?$")]  # in the hunt's folder
@@ -91,6 +91,7 @@ class Hunt(documents.Model):
     - `kafka`: the release.
     - `previous`: the release before it.
     - `seed`: the seed of the first run.
+    - `tiered`: whether every run has tiered storage.
     - `seconds`: how long it has searched, without triage.
     - `runs`: its runs.
     - `results`: what they have shown, by signature.
@@ -103,6 +104,7 @@ class Hunt(documents.Model):
     kafka: Version
     previous: Version
     seed: int
+    tiered: bool = False
     seconds: float = 0.0
     runs: list[HuntRun] = Field(default=[])
     results: dict[str, HuntResult] = Field(default={})
@@ -130,14 +132,16 @@ class Hunt(documents.Model):
 def read(folder: Path) -> Hunt:
     """Return the hunt in a folder. Raises BadInput when there is none, or a damaged one."""
     path, missing = folder / FILE, "`onceproof soak --hunt` writes it"
-    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[old_sentences.HUNT_VERSION])
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[old_sentences.HUNT_VERSION, 2])
     hunt = documents.parse(path, raw, TypeAdapter(Hunt))
-    return hunt if hunt.schema_version == SCHEMA_VERSION else _migrated(hunt)
+    hunt = _migrated(hunt) if hunt.schema_version == old_sentences.HUNT_VERSION else hunt
+    hunt.schema_version = SCHEMA_VERSION
+    return hunt
 
 
 def _migrated(hunt: Hunt) -> Hunt:
     """Give an old hunt today's signatures. Of results that now have the same one, the first stays the example."""
-    old, hunt.results, hunt.schema_version = hunt.results, {}, SCHEMA_VERSION
+    old, hunt.results = hunt.results, {}
     for run in hunt.runs:
         run.verdict = old_sentences.verdict(run.headline)
         run.signatures = list(dict.fromkeys(map(old_sentences.signature, run.signatures)))

@@ -30,6 +30,7 @@ class _Section:
     known: Known | None
     releases: str
     client: str = ""
+    settings: str = ""
     ticket: str = ""
     others: list[str] = field(default_factory=list)
     history: list[Step] = field(default_factory=list)
@@ -83,6 +84,7 @@ def _section(hunt: Hunt, number: int, result: HuntResult, folder: Path) -> _Sect
         run = StoredRun(folder / result.folder)
         in_force = run.described.get("transaction.version", "not known")
         section.client = f"{run.plan.scenario.workload.client}, transaction version {in_force}"
+        section.settings = excerpt.settings(run)
         if sighting := known.with_signature(run, result.signature):
             story = excerpt.story(run, sighting)
             section.history, section.diagram = story.steps, story.diagram

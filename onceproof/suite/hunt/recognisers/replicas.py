@@ -10,10 +10,13 @@ def _of_replica(run: StoredRun, symptom: Symptom, *, cause: str) -> Shown:
     """Return whether a replica that was behind has this cause; or has it for the same records, and has come to lead."""
     if symptom.node:
         return symptom.cause == cause and _was_behind(run, symptom.node)
+    if symptom.cause == cause:  # a reader of a tiered partition was served from an index that is gone by now
+        return True
     caused = (
         each for each in run.results.findings if each.cls == symptom.cls and each.cause and each.cause.name == cause
     )
-    here = (it for each in caused for it in each.samples if (it["topic"], it["partition"]) in symptom.partitions)
+    of_replicas = (it for each in caused for it in each.samples if "replica" in it)
+    here = (it for it in of_replicas if (it["topic"], it["partition"]) in symptom.partitions)
     spans = [range(it["offset"], it.get("marker", it["offset"] + 1)) for it in here if _was_behind(run, it["replica"])]
     return bool(spans) and all(any(each["offset"] in span for span in spans) for each in symptom.samples)
 
