@@ -95,7 +95,9 @@ class StartedCluster(Cluster, Nodes, Database):
             (self.folder / "data" / node).mkdir(parents=True, exist_ok=True)
             if self.spec.disk_mb is not None and node in self.log_dirs():
                 disks.mount(self.folder / "data" / node, self.spec.disk_mb)
-            settings = {**(ageing.settings(self.spec.aged) if node in self.log_dirs() else {}), **self.spec.settings}
+            # A controller refuses a tiered topic unless it has remote storage enabled too.
+            aged = (each for each in self.spec.aged if node in self.log_dirs() or each == "tiered")
+            settings = {**ageing.settings(aged), **self.spec.settings}
             if self._is_tiered(node):
                 store = remote_store.of_cluster(self.folder)
                 remote_store.install(store, node, self.spec.version)

@@ -41,6 +41,7 @@ _TESTS: Mapping[str, tuple[str, ...]] = {
     **dict.fromkeys(
         ("evidence.unreadable_commits", "evidence.sent_batches", "evidence.plain_commits"), ("mutants/test_narrower",)
     ),
+    **dict.fromkeys(("evidence.random_reads", "evidence.early_deletions"), ("unit/test_random_reads",)),
     "evidence.intermediate": ("unit/test_intermediate",),
     "description_hints": ("chaos/test_contradictions",),
     "examining": ("unit/test_audit*",),

@@ -381,7 +381,7 @@ def test_the_results_of_a_hunt_of_version_1_are_found_again_in_their_runs(runs, 
     for old, new in OLD_SIGNATURES.values():
         assert new in today.results
         text = text.replace(json.dumps(new), json.dumps(old))
-    (runs / "hunt.json").write_text(text.replace('"schema_version":2', '"schema_version":1'))
+    (runs / "hunt.json").write_text(text.replace(f'"schema_version":{state.SCHEMA_VERSION}', '"schema_version":1'))
     assert state.read(runs) == today
 
 

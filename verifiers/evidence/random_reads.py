@@ -96,8 +96,8 @@ def _aborted(tables: Tables, served: DataFrame) -> list[Finding]:
         for each in tables.snapshot.tiered or ()
         for it in each.shadowed
     ]
-    shadowed = small(tables.spark, spans, "topic string, partition int, marker bigint, end bigint, uploaded int")
-    index = "CASE WHEN end IS NULL OR offset >= end THEN '' WHEN uploaded = 1 THEN 'uploaded' ELSE 'own' END"
+    shadowed = small(tables.spark, spans, "topic string, partition int, marker bigint, behind bigint, uploaded int")
+    index = "CASE WHEN behind IS NULL OR offset >= behind THEN '' WHEN uploaded = 1 THEN 'uploaded' ELSE 'own' END"
     by_index = served.join(shadowed.dropDuplicates([*_LANE, "marker"]), [*_LANE, "marker"], "left")
     if (wrong := tables.unless_empty(by_index.withColumn("index", F.expr(index)))) is None:
         return []
