@@ -99,6 +99,7 @@ nav:
       - Writing a scenario: writing-a-scenario.md
       - Test another broker: other-brokers.md
       - Catalogue: catalogue.md
+      - Tiered storage: tiered-storage.md
       - Hunt: hunt.md
   - Understand a result:
       - The verdict: concepts/verdict.md
