@@ -79,13 +79,15 @@ def shadowed(uploaded: Iterable[Path], local: Iterable[Path]) -> list[Shadowed]:
 def indexed_from(folder: Path) -> int | None:
     """Return the offset from which all segments of a replica have their indexes; None if the last one has none.
 
-    A broker that loads a segment without an offset index rebuilds all of its indexes.
+    A broker that loads a segment without an offset index rebuilds all of its indexes. The empty segment at the end,
+    which retention rolls in an idle partition, has none yet and needs none.
     """
     start = None
     for base in reversed(_bases(folder)):
-        if not (folder / f"{base:020}.index").exists():
+        if (folder / f"{base:020}.index").exists():
+            start = base
+        elif start is not None or any(_unpacked(folder / f"{base:020}.log", _POSITION)):
             break
-        start = base
     return start
 
 

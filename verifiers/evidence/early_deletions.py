@@ -18,8 +18,8 @@ _SAYS = "brokers deleted committed records that retention.bytes requires them to
 EARLY_RETENTION = Cause(
     name="early-retention",
     says="The log start of a tiered partition advanced until both tiers had less than `retention.bytes`.",
-    advice="This is a bug of Kafka. Before 4.3.2, a leader that has just started may count its local segments twice "
-    "(KAFKA-20732). Upgrade, or raise retention.bytes by the size of the local log.",
+    advice="This is a bug of Kafka. A new leader may count segments twice that are in both tiers, before 4.3.2 all of "
+    "them (KAFKA-20732). Raise retention.bytes by the size of the local log.",
 )
 
 

@@ -1,21 +1,36 @@
 """The bugs of tiered storage. They reach the records of a partition on every broker."""
 
-from onceproof.harness.record.events import DeletedEarly, FaultBegins, NodeState, Reassigned
+from itertools import pairwise
+
+from onceproof.harness.record.events import DeletedEarly, ReplicasChanged
 from onceproof.suite.hunt.recogniser import Diagnosis, Known, Shown, StoredRun, Symptom
+
+_SEEN_LATE_S = 3.0  # the monitor may see an election after the deletion that it has led to
+_FIRST_TASK_S = 45.0  # a new leader's first task may wait for its metadata, and for the default interval
+
+
+def _before_deletion(run: StoredRun, symptom: Symptom) -> list[ReplicasChanged]:
+    """Return the states of a partition up to its first early deletion, if it got another leader shortly before that."""
+    early = [each for each in run.events.of(DeletedEarly) if (each.topic, each.partition) in symptom.partitions]
+    if symptom.cause != "early-retention" or not early:
+        return []
+    one = next((each for each in early if each.first <= symptom.samples[0]["offset"] < each.start), early[0])
+    own = run.events.of(ReplicasChanged, topic=run.pipeline.name_of(one.topic), partition=one.partition)
+    states = [each for each in own if each.at < one.at + _SEEN_LATE_S]
+    elected = (now.at for before, now in pairwise(states) if now.leader != before.leader)
+    return states if any(one.at - at < _FIRST_TASK_S for at in elected) else []
 
 
 def _counted_twice(run: StoredRun, symptom: Symptom) -> Shown:
-    """Return whether retention came too early after a broker was started again, or had got a new replica.
+    """Return whether the new leader had been out of the ISR, as a restarted broker and a new replica have."""
+    states = _before_deletion(run, symptom)
+    return any(states[-1].leader not in each.isr for each in states)
 
-    Only then can a replica lead without knowing how far its log was uploaded.
-    """
-    if symptom.cause != "early-retention":
-        return False
-    early = [each.at for each in run.events.of(DeletedEarly) if (each.topic, each.partition) in symptom.partitions]
-    ended = {each.fault for each in run.events.of(NodeState, state="exited") if each.node.startswith("broker")}
-    fresh = ended | {each.fault for each in run.events.of(Reassigned)}
-    began = [each.at for each in run.events.of(FaultBegins) if each.fault in fresh]
-    return bool(early and began) and min(began) < min(early)
+
+def _deleted_again(run: StoredRun, symptom: Symptom) -> Shown:
+    """Return whether a broker got an update for a remote segment that is gone, in a run that deletes such segments."""
+    deletes = any(each.start for each in run.snapshot.tiered or ()) if run.has_tables else False
+    return deletes and symptom.threw("RemoteResourceNotFoundException", "Error occurred while updating the remote log")
 
 
 def _uploaded(run: StoredRun, symptom: Symptom) -> Shown:
@@ -33,6 +48,24 @@ KNOWN = (
         about="A new leader of a tiered partition counts its local segments twice, and deletes records too early.",
         scenario="size-counted-twice",
         shown=_counted_twice,
+    ),
+    Known(
+        name="the stale remote offset",
+        about="A new leader counts the segments twice that were uploaded since it last looked, and deletes too early.",
+        scenario="stale-remote-offset",
+        shown=lambda run, symptom: bool(_before_deletion(run, symptom)),
+        diagnosis=Diagnosis(
+            expected="Retention by size leaves retention.bytes of a tiered partition, whoever leads it.",
+            source="In 4.3.1, RemoteLogManager.cleanupExpiredRemoteLogSegments adds the remote segments to "
+            "UnifiedLog.onlyLocalLogSegmentsSize, which goes by highestOffsetInRemoteStorage. A follower renews that "
+            "once in remote.log.manager.task.interval.ms, and a new leader in its copy task, which races its "
+            "expiration task. The fix of KAFKA-20732 renews it only if it is -1.",
+        ),
+    ),
+    Known(
+        name="the repeated remote deletion",
+        about="Two leaders in turn delete the same remote segment. Brokers log the second deletion, and ignore it.",
+        shown=_deleted_again,
     ),
     Known(
         name="the uploaded shadowed abort",
