@@ -79,7 +79,7 @@ class Reassign:
         admin = context.cluster.admin
         before = admin.partitions(topic)
         context.note(FaultTarget(fault=fault.id, role=role, node=topic, partitions=sorted(before)))
-        taken = _reassign(admin, topic, {number: state.replicas[1:] for number, state in before.items()})
+        taken = move_replicas(admin, topic, {number: state.replicas[1:] for number, state in before.items()})
 
         def note(step: str, now: States) -> None:
             moved = sum(now[number].leader != state.leader for number, state in before.items())
@@ -90,7 +90,7 @@ class Reassign:
 
         def undo() -> None:
             wanted = {number: (*state.replicas[1:], state.replicas[0]) for number, state in before.items()}
-            _reassign(admin, topic, wanted)
+            move_replicas(admin, topic, wanted)
             admin.elect_preferred(topic)
 
             def preferred(number: int, state: PartitionState) -> bool:
@@ -132,7 +132,7 @@ def _if_all(admin: Admin, topic: str, wanted: Callable[[int, PartitionState], bo
     return states if all(wanted(number, state) for number, state in states.items()) else {}
 
 
-def _reassign(admin: Admin, topic: str, wanted: Mapping[int, tuple[int, ...]]) -> States:
+def move_replicas(admin: Admin, topic: str, wanted: Mapping[int, tuple[int, ...]]) -> States:
     """Reassign the partitions, and wait until all of the wanted replicas are in sync and no other is left."""
 
     def done(number: int, state: PartitionState) -> bool:
