@@ -2,9 +2,10 @@
 
     [[faults]]
     name = "delete-records"
-    to = "behind"                # or "up-to", or "past"
+    to = "behind"                # or "up-to", or "past"; with `reassign`, "up-to" or "end"
     topic = "input"              # default; or the intermediate topic of a chain
     at_s = 6
+    reassign = false             # default
 
 In each partition, `to = "behind"` deletes half of the records below the committed offset, and `to = "up-to"` deletes
 all of them, as Kafka Streams does with its repartition topics. Neither may lose anything. `to = "past"` deletes half of
@@ -17,6 +18,12 @@ the fault deletes nothing is vacuous.
 
 The history records the committed offsets before the deletion, and the low watermarks that the brokers returned. They
 bound which inputs `reset-skip` and `reset-reprocess` may explain. The deletion is not undone.
+
+With `reassign = true`, the topic's producer waits: the generator, or for an intermediate topic the worker of `when`.
+Once the group has read everything, the records are deleted, and each leader's replica is replaced by a new one, which
+leads again. It has copied none of the producer's batches. `to = "up-to"` leaves it the last transaction's marker, and
+`to = "end"` deletes that too. The run is vacuous unless DescribeProducers shows that the new leader lacks the
+producer's sequence number, or with `end` the whole producer, and that leader then accepts or refuses its next batch.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,6 +31,7 @@ from contextlib import suppress
 from typing import Annotated, Any, ClassVar, Literal
 
 from onceproof.faults._cases import first_input, plan
+from onceproof.faults.data import _new_leaders
 from onceproof.harness.cluster.admin_api.described import Partition
 from onceproof.harness.context import settled
 from onceproof.harness.context.fault import (
@@ -44,6 +52,7 @@ from onceproof.harness.context.fault import (
     Undo,
     until,
 )
+from onceproof.harness.model.system import Capability
 from onceproof.harness.record.events import DeletedTo, RecordsDeleted
 
 _OFFSETS_DEADLINE_S = 30.0
@@ -52,21 +61,36 @@ _OFFSETS_DEADLINE_S = 30.0
 class DeleteRecordsSpec(FaultSpec):
     """The keys of `delete-records`.
 
-    - `to`: how far records are deleted: `behind`, `up-to` or `past` the committed offset.
+    - `to`: how far records are deleted: `behind`, `up-to` or `past` the committed offset, or with `reassign` to the
+      `end` of the log.
     - `topic`: the topic, by the workload's name for it: `input` (default), or the intermediate topic of a chain.
+    - `reassign`: whether the topic's producer waits until its last records are deleted and a new replica leads, which
+      lacks its state. For an intermediate topic, `when` names the worker that writes it, at `polled` or `begun`.
     """
 
-    to: Literal["behind", "up-to", "past"]
+    to: Literal["behind", "up-to", "past", "end"]
     topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "input"
+    reassign: bool = False
+    _later_keys = ("from_start", "reassign")
 
     def topics(self, workload: Pipeline) -> Sequence[str]:
         """Return the topics that a group reads; others have no committed offset to delete up to."""
         return workload.read_topics
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
-        """Refuse an application that commits no offsets."""
-        without_offsets = app and not pipeline.claim.records_progress
-        return f"name: {self.name}: needs the offsets that a group commits" if without_offsets else ""
+        """Refuse an application that commits no offsets, and keys with which the producer would not wait."""
+        if app and not pipeline.claim.records_progress:
+            return f"name: {self.name}: needs the offsets that a group commits"
+        if not self.reassign:
+            return "to: end; allowed without reassign: behind, up-to, past" if self.to == "end" else ""
+        if self.to not in ("up-to", "end"):
+            return f"to: {self.to}; allowed with reassign: up-to, end"
+        if self.topic in (each.name for each in pipeline.sources):
+            return "when: not with reassign of an input, which the workers must read to its end" if self.when else ""
+        if app:
+            return f"topic: {self.topic}; allowed with reassign and [app]: an input"
+        waits = self.when is not None and self.when.phase in ("polled", "begun")
+        return "" if waits else f"reassign: needs when, with the worker that writes {self.topic} at polled or begun"
 
 
 class DeleteRecords:
@@ -78,7 +102,8 @@ class DeleteRecords:
 
     def traits(self, spec: DeleteRecordsSpec, /) -> FaultTraits:
         """Return which topic loses records."""
-        return FaultTraits(topic=spec.topic, deletes_records=True, moves_offsets=True)
+        needs: tuple[Capability, ...] = ("settings", "transaction-state") if spec.reassign else ()
+        return FaultTraits(needs=needs, topic=spec.topic, deletes_records=True, moves_offsets=True)
 
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield the deletion of processed inputs, if a group tells which these are."""
@@ -86,6 +111,16 @@ class DeleteRecords:
         yield plan("delete-records", 200, keys, suits=observed.pipeline.sources[0].tracked)
 
     def inject(self, context: FaultContext, fault: PlannedFault[DeleteRecordsSpec]) -> Undo:
+        """Delete the records; with `reassign`, replace the leaders' replicas before the producer goes on."""
+        if not fault.spec.reassign:
+            self._delete(context, fault)
+            return lambda: None
+        with _new_leaders.producer_waiting(context, fault, fault.spec.topic):
+            self._delete(context, fault)
+            _new_leaders.replace(context, fault.id, fault.spec.topic, wholly=fault.spec.to == "end")
+        return lambda: None
+
+    def _delete(self, context: FaultContext, fault: PlannedFault[DeleteRecordsSpec]) -> None:
         """Delete the records, and record the low watermarks that the brokers returned.
 
         Raises DeadlineError when the group has no committed offset 30 s after the workers' own time-outs, and
@@ -118,6 +153,7 @@ class DeleteRecords:
                 "behind": (starts[each] + position) // 2,
                 "up-to": position,
                 "past": position + (ends[each] - position + 1) // 2,
+                "end": ends[each],
             }[fault.spec.to]
             for each, position in stable.items()
         }
@@ -135,10 +171,11 @@ class DeleteRecords:
                 ],
             )
         )
-        return lambda: None
 
     def hold(self, context: FaultContext, fault: PlannedFault[DeleteRecordsSpec], _undo: Undo) -> None:
-        """Return at once, since a deletion is not undone."""
+        """Return at once, since a deletion is not undone; with `reassign`, when the producer has written again."""
+        if fault.spec.reassign:
+            _new_leaders.await_producer(context, fault, fault.spec.topic)
 
     def draw(self, chance: Chance) -> Mapping[str, Any] | None:
         """Return the keys of a random deletion: always `up-to`, which must harm no pipeline.
@@ -149,14 +186,14 @@ class DeleteRecords:
         return None if chance.workload.in_database else {"to": "up-to", "topic": first}
 
     def missing(self, fault: PlannedFault[DeleteRecordsSpec], events: Events) -> str | None:
-        """Return a message unless records were deleted, for `past` beyond a committed offset."""
+        """Return a message unless records were deleted, for `past` beyond a committed offset, or as `reassign` says."""
         marks = [mark for event in events.of(RecordsDeleted, fault=fault.id) for mark in event.partitions]
         if fault.spec.to == "past":
             if not any(mark.low_watermark > mark.position for mark in marks):
                 return "no partition's low watermark passed its committed offset"
         elif not any(mark.low_watermark > mark.start for mark in marks):
             return "no record was deleted"
-        return None
+        return _new_leaders.missing(fault.id, events) if fault.spec.reassign else None
 
 
 FAULT = DeleteRecords()

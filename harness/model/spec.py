@@ -308,7 +308,7 @@ class FaultSpec(Extended):
     lasts_s: Annotated[float, Field(gt=0, le=600)] = 5.0
     recover: bool = False
     optional: bool = False
-    _later_keys = ("from_start",)
+    _later_keys: ClassVar[tuple[str, ...]] = ("from_start",)
 
     @property
     def stops(self) -> Mapping[str, When]:

@@ -133,7 +133,8 @@ class Monitor:
                 hit = event.node or f"incarnation {event.incarnation}"
                 return f"fault {event.fault}: its target {event.role} is {hit}"
             case RecordsDeleted():
-                return f"fault {event.fault}: deleted records of {event.topic} ({event.to} the committed offset)"
+                far = f"{event.to} the committed offset" if event.to in ("behind", "up-to", "past") else "all of them"
+                return f"fault {event.fault}: deleted records of {event.topic} ({far})"
             case PartitionsAdded():
                 return f"fault {event.fault}: {event.topic} has {event.partitions[-1] + 1} partitions"
             case TopicRecreated():

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.context.fault import Prepared, Witness
 from onceproof.harness.context.fault import fault as fault_named
@@ -114,6 +115,36 @@ def test_records_must_have_been_deleted(to: str, mark: int, enough: bool) -> Non
     there = {"partition": 0, "position": 8, "low_watermark": mark}
     assert (missing(fault, {"event": "records-deleted", "partitions": [{**there, "start": 0}]}) is None) == enough
     assert to == "past" or missing(fault, {"event": "records-deleted", "partitions": [{**there, "start": mark}]})
+
+
+@pytest.mark.parametrize(
+    ("noted", "says"),
+    [
+        (["forgotten", "accepted"], None),
+        (["forgotten", "refused"], None),
+        (["forgotten"], "no producer wrote to a new leader that lacked its state"),
+        ([], "no new leader lacked the state of a producer"),
+    ],
+)
+def test_a_forgotten_producer_must_have_written_again(noted: list[str], says: str | None) -> None:
+    fault = planned(name="delete-records", to="end", reassign=True, at_s=1)
+    deleted = {"event": "records-deleted", "partitions": [{"partition": 0, "position": 8, "low_watermark": 9}]}
+    assert missing(fault, deleted, *({"event": "noted", "what": f"producer-{each}"} for each in noted)) == says
+
+
+@pytest.mark.parametrize(
+    ("keys", "says"),
+    [
+        ({"to": "end", "reassign": False, "at_s": 1}, "to: end; allowed without reassign"),
+        ({"to": "past", "at_s": 1}, "to: past; allowed with reassign: up-to, end"),
+        ({"when": AT}, "when: not with reassign of an input"),
+        ({"topic": "middle", "at_s": 1}, "needs when, with the worker that writes middle"),
+        ({"topic": "middle", "when": AT}, "at polled or begun"),
+    ],
+)
+def test_a_producer_that_would_not_wait_for_new_leaders_is_refused(keys: dict[str, Any], says: str) -> None:
+    with pytest.raises(BadInput, match=says):
+        planned("chain", **{"name": "delete-records", "to": "end", "reassign": True, **keys})
 
 
 @pytest.mark.parametrize(

@@ -27,6 +27,7 @@ from onceproof.harness.cluster.admin_api.described import (
     OpenProducer,
     Partition,
     PartitionState,
+    ProducerState,
     Topic,
     Transaction,
 )
@@ -393,6 +394,18 @@ class Admin:
         """Return the producer ids of which the leaders of these partitions know (DescribeProducers, KIP-664)."""
         described = self._producers(partitions)
         return {int(each.producerId()) for entry in described.entrySet() for each in entry.getValue().activeProducers()}
+
+    def producer_states(self, partition: Partition, broker: int) -> dict[int, ProducerState]:
+        """Return what the replica on a broker knows, by producer id (DescribeProducers, KIP-664).
+
+        The broker is named since followers answer too, so that the client would keep asking a former leader.
+        """
+        place, options = self._tp(partition), self._admin_package.DescribeProducersOptions().brokerId(broker)
+        described = self._get(self._client.describeProducers(jpype.java.util.List.of(place), options).all())
+        return {
+            int(it.producerId()): ProducerState(epoch=int(it.producerEpoch()), last_sequence=int(it.lastSequence()))
+            for it in described.get(place).activeProducers()
+        }
 
     def open_producers(self, partitions: Iterable[Partition]) -> list[OpenProducer]:
         """Return the producers with an open transaction in these partitions (DescribeProducers, KIP-664)."""

@@ -63,6 +63,14 @@ class OpenProducer:
 
 
 @dataclass(frozen=True, kw_only=True)
+class ProducerState:
+    """What a replica knows of a producer. `last_sequence` is -1 if it knows no batch of that epoch."""
+
+    epoch: int
+    last_sequence: int
+
+
+@dataclass(frozen=True, kw_only=True)
 class Member:
     """A member of a consumer group, and the partitions that are assigned to it."""
 
