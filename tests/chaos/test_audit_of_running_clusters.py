@@ -205,5 +205,5 @@ def test_a_hung_transaction_and_late_markers_are_found(theirs, tmp_path, capsys)
 
     reading = ["audit", "--bootstrap", theirs.bootstrap(), "--command-config", str(theirs.file("reader"))]
     assert main.main([*reading, "--topics", "plan*", "--since", "1s", "--rate", "100k", "--runs", str(tmp_path)]) == 1
-    assert "planted/0 offset 0" in capsys.readouterr().out
-    assert "planted/0 offset 0" in next(tmp_path.glob("audit-*/report.html")).read_text()
+    for shown in (capsys.readouterr().out, next(tmp_path.glob("audit-*/report.html")).read_text()):
+        assert "planted/0 offset 0" in shown and ".txnindex was read, so a replica" in shown

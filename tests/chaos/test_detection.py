@@ -305,6 +305,7 @@ def test_log_directories_of_a_run_are_audited(chaos: Chaos, tmp_path: Path) -> N
     assert done.compared["decisions"] > 20 and done.compared["replicas"] >= 3 * 12
     by_run = audit.audit(copies.of_run(run.folder, spark.session))
     assert (by_run.verdict, by_run.findings) == ("valid", [])
+    assert by_run.compared["transaction indexes"] >= 3 * 12
 
 
 @contextmanager

@@ -50,7 +50,9 @@ def test_a_recorded_run_is_valid_and_has_a_report(spark, unpack, release, name):
 def test_the_logs_of_a_recorded_run_are_audited(spark, unpack, capsys, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert main.main(["audit", "--run", str(unpack("09c7219") / "tests/mutants/runs/zombie")]) == 0
-    assert "valid" in capsys.readouterr().out
+    said = capsys.readouterr().out
+    assert "valid" in said and "note: no .txnindex was read" in said and "by an earlier release" in said
+    assert ".txnindex was read" in next(tmp_path.glob("runs/audit-*/report.html")).read_text()
 
 
 @pytest.mark.parametrize(("release", "name"), EACH)

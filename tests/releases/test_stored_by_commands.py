@@ -47,6 +47,7 @@ def test_a_folder_has_the_same_verdict(spark, stored, name):
     assert (now.headline, now.findings, now.reasons) == (HEADLINES[name], then.findings, [])
     assert then.counts.items() <= now.counts.items()
     assert tables() == before
+    assert any("Kafka's protocol does not serve these files" in it.says for it in now.limits) == (name == "audit")
 
 
 def series(text):

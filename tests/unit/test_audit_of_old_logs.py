@@ -21,6 +21,11 @@ def judged(path, *, stopped=True):
     return audit.audit(copies.of_directories([path], session, stopped=stopped))
 
 
+def notes(done):
+    """The limits, but for the one that each of these copies has."""
+    return [each.says for each in done.limits if not each.says.startswith("no .txnindex was read")]
+
+
 def places(done):
     return sorted((each.cls, sample["topic"], sample["offset"]) for each in done.findings for sample in each.samples)
 
@@ -66,7 +71,7 @@ def test_a_late_marker_behind_the_cut_is_found_by_times_or_by_epochs(tmp_path):
     cut = [(history("old", late=3)[0], 4), (history("new", 2, late=3)[0], 4), (history("well")[0], 3)]
     late = [("torn-transaction", "new", 7), ("torn-transaction", "old", 7)]
     done = judged(written(tmp_path / "timed", cut))
-    assert (places(done), done.limits, done.window.since) == (late, [], "2026-09-21T14:13:20Z")
+    assert (places(done), notes(done), done.window.since) == (late, [], "2026-09-21T14:13:20Z")
     assert [(each.topic, each.start, each.end) for each in done.window.partitions][-1] == ("well", 3, 12)
     done = judged(written(tmp_path / "untimed", cut, timed=False))
     assert places(done) == late[:1]
@@ -85,7 +90,7 @@ def test_an_abort_by_hand_is_a_finding_only_in_a_transaction_that_was_committed(
     live.transaction("live", *of_live)
     done = judged(written(tmp_path / "b1", [(hung, 0), (live, 0)]))
     assert places(done) == [("torn-transaction", "live", 13)]
-    assert [each.says.rpartition(": ")[2] for each in done.limits] == ["hung/0 offset 12"]
+    assert [each.rpartition(": ")[2] for each in notes(done)] == ["hung/0 offset 12"]
 
 
 def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):

@@ -1,4 +1,4 @@
-"""The transaction index of each replica against its markers, in copies of log directories."""
+"""The transaction index of each replica against its markers, in copied log directories and in runs."""
 
 import struct
 from dataclasses import replace
@@ -9,6 +9,9 @@ import onceproof
 from onceproof.cli import main
 from tests import cleaned_logs
 from tests.cleaned_logs import Log
+from tests.mutants import of_replicas
+from tests.mutants.catalogue import ABORTS, MUTANTS, RUNS
+from tests.rundata import RunData
 
 pytestmark = pytest.mark.usefixtures("spark")
 # Offsets 0 to 2 and 5 to 7 are aborted, 3 and 8 committed, and 10 is open.
@@ -94,3 +97,62 @@ def test_a_marker_that_the_cleaner_has_emptied_ends_no_transaction(tmp_path):
     (folder / "t-0" / f"{0:020}.txnindex").write_bytes(struct.pack(">hqqqq", 0, 1, 4, 5, 6))
     done = onceproof.audit(tmp_path, stopped=True)
     assert (places(done), undecided(done), done.compared["transaction indexes"]) == ([], [], 1)
+    assert of_indexes(done) == []
+
+
+def of_indexes(done):
+    return [each.says for each in done.limits if ".txnindex" in each.says]
+
+
+def test_copies_without_indexes_say_so(tmp_path):
+    cleaned_logs.write(tmp_path, {"t": [LOG]})
+    [says] = of_indexes(onceproof.audit(tmp_path, stopped=True))
+    assert says.startswith("no .txnindex was read") and says.endswith("the .index file of each segment")
+
+
+def audited(folder, capsys):
+    """Audit a run with the command, and return the results in the audit's folder and the output."""
+    main.main(["audit", "--run", str(folder), "--runs", str(folder.with_name("audits"))])
+    [own] = folder.with_name("audits").glob("audit-*")
+    return onceproof.read_results(own), capsys.readouterr().out
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("mutant", "cause"),
+    [("index-entry-shadowed", "shadowed-abort"), ("index-entry-begins-early", "wrong-transaction-index")],
+)
+def test_the_wrong_index_of_a_run_is_found(tmp_path, capsys, mutant, cause):
+    run, expected = MUTANTS[mutant].make()
+    done, said = audited(run.write(tmp_path / "run"), capsys)
+    [finding] = done.findings
+    found = {(it["topic"].removeprefix(run.prefix), it["partition"], it["offset"]) for it in finding.samples}
+    assert ({finding.cls: found}, {it["replica"] for it in finding.samples}) == (expected, {"broker2"})
+    assert f"what to do ({cause})" in said
+
+
+@pytest.mark.long
+def test_the_right_index_of_a_run_is_valid_also_if_a_later_marker_has_no_entry_yet(tmp_path):
+    run = RunData.read(RUNS / ABORTS)
+    entry, _ = of_replicas.indexed(run)
+    run.index_entries.remove(entry)
+    run.indexed[1] |= {"end": entry["marker"], "settled_end": entry["marker"]}
+    done = onceproof.audit(run=run.write(tmp_path))
+    assert (done.verdict, done.compared["transaction indexes"], of_indexes(done)) == ("valid", 3, [])
+
+
+@pytest.mark.long
+def test_the_index_of_a_cleaned_replica_is_not_compared_with_the_log_as_written(tmp_path):
+    run, _ = MUTANTS["index-of-a-cleaned-replica"].make()
+    done = onceproof.audit(run=run.write(tmp_path))
+    assert done.verdict == "valid"
+    assert of_indexes(done) == [
+        f"the .txnindex files of compacted partitions are compared only by `onceproof verify`: {run.prefix}stock/0"
+    ]
+
+
+def test_a_run_whose_index_is_gone_is_refused(tmp_path, capsys):
+    folder = MUTANTS["index-entry-missing"].make()[0].write(tmp_path)
+    (folder / "tables" / "transaction_index.parquet").unlink()
+    assert main.main(["audit", "--run", str(folder)]) == 2
+    assert "transaction_index.parquet: no such file, although" in capsys.readouterr().err

@@ -149,7 +149,14 @@ def _audit(copies: LogCopies, count: int) -> Audit:
         *logs.uncompared(copies, held, ranges),
     ]
     reasons += coordinators.overdue(transactions)
-    limits = [*found.limits, *_compacted(judged), *unkeyed, *copies.limits, *_ids_left_out(ids)]
+    limits = [
+        *found.limits,
+        *_compacted(judged),
+        *unkeyed,
+        *copies.limits,
+        *indexes.unread(copies),
+        *_ids_left_out(ids),
+    ]
     if any(log.holed for log in judged.values()) and all(log.whole_from > log.last for log in judged.values()):
         says = "no marker and no sequence number was judged, since the cleaner has reached the end of each partition"
         if copies.keys:

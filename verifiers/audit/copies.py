@@ -1,7 +1,8 @@
 """Read what an audit judges: copies of brokers' log directories, or the tables that a run's logs were read into.
 
     of_directories([path, …], start)     directories with a meta.properties each, or folders that contain such ones
-    of_run(folder, start)                tables/batches.parquet and tables/states.parquet of a run, without its history
+    of_run(folder, start)                tables/batches.parquet and tables/states.parquet of a run, without its history;
+                                         and tables/transaction_index.parquet, if the run has read the brokers' files
 
 A partition has one log for each broker that holds a replica. Batches are read by Spark's tasks, so the executors must
 see the directories at the same paths. `start` starts Spark, once it is known that there is something to read.
@@ -18,10 +19,12 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import manifest, snapshot
 from onceproof.harness.record.results import Limit, Reason
 from onceproof.harness.record.snapshot import COORDINATORS
-from onceproof.harness.record.tables import BATCHES, DAMAGE, STATES
+from onceproof.harness.record.tables import BATCHES, DAMAGE, STATES, TRANSACTION_INDEX
+from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.audit import directories
 from onceproof.verifiers.audit.checkpoints import Checkpoints, Place
 from onceproof.verifiers.collect import commits, segments
+from onceproof.verifiers.markers.findings import first_of
 from onceproof.verifiers.spark.frames import rows
 
 LEADERS_ONLY = "--leaders-only judges without the followers"
@@ -44,6 +47,7 @@ class LogCopies:
     `batches`    the batches of all replicas, `state_rows` their records of __transaction_state, and `damage` what could
                  not be read, each with the columns of its table
     `index_entries`  the table `transaction_index`; None if no index was read
+    `indexed`    the ranges of a run's replicas that are compared with it; None if `noted` tells them, or no index
     `size`       the number of bytes that are read, about
     `noted`      what is known of each replica, which may have no batch
     `stopped`    whether the logs end at one moment, so that nothing is missing at an end
@@ -78,6 +82,7 @@ class LogCopies:
     read_keys: Callable[[Mapping[Place, Sequence[str]]], Reading] | None = None
     differences: DataFrame | None = None
     index_entries: DataFrame | None = None
+    indexed: Sequence[IndexedRange] | None = None
     keys: int = 0
     overwritten: int = 0
     reasons: list[Reason] = field(default_factory=list)
@@ -124,17 +129,37 @@ def of_run(folder: Path, start: Start) -> LogCopies:
     found = snapshot.parse(folder) if (folder / snapshot.FILE).exists() else None
     if found and found.rows.batches not in (0, count):
         raise BadInput(f"{batches}: {count} rows; expected {found.rows.batches}, as collect.json says")
+    entries, (indexed, limits) = batches.with_name("transaction_index.parquet"), _indexed(found)
+    read = indexed is not None
+    if read and not TRANSACTION_INDEX.check(folder.glob(f"tables/{entries.name}")):
+        raise BadInput(f"{entries}: no such file, although collect.json says that the indexes were read")
     spark = start(records=count)
     frame = spark.read.schema(BATCHES.spark).parquet(str(batches.absolute()))
     return LogCopies(
         batches=frame.fillna({"timestamp_ms": 0, "leader_epoch": -1, "rewritten": False}),
         state_rows=spark.read.schema(STATES.spark).parquet(str(known.absolute())).fillna({"timestamp_ms": 0}),
+        index_entries=spark.read.schema(TRANSACTION_INDEX.spark).parquet(str(entries.absolute())) if read else None,
+        indexed=indexed,
+        limits=limits,
         size=sum(path.stat().st_size for path in footers),
         stopped=True,
         own=True,
         committers=commits.producers(folder) if batches.with_name("commits.parquet").exists() else (),
         removed={each.partition: each.removed for each in (found.of_internal(COORDINATORS) if found else ())},
     )
+
+
+def _indexed(found: snapshot.Snapshot | None) -> tuple[list[IndexedRange] | None, list[Limit]]:
+    """Return the replicas of a run whose indexes can be compared with `batches`, and a note on the others.
+
+    Of an aged cluster, that table has the compacted partitions as they were written, and the indexes as cleaned.
+    """
+    if found is None or not found.indexed:
+        return None, []
+    read, compacted = found.indexed, {each.place for each in found.compacted or ()}
+    names = sorted({f"{each.topic}/{each.partition}" for each in read if (each.topic, each.partition) in compacted})
+    says = f"the .txnindex files of compacted partitions are compared only by `onceproof verify`: {first_of(names)}"
+    return [each for each in read if (each.topic, each.partition) not in compacted], [Limit(says=says)] * bool(names)
 
 
 def of_directories(

@@ -2,7 +2,7 @@
 
 tables/batches.parquet, states.parquet, damage.parquet     no key and no value of any record is in them,
 tables/differences.parquet                                 nor in this one, which is there if replicas differ
-tables/transaction_index.parquet                           if the copies of log directories have indexes
+tables/transaction_index.parquet                           if the log directories, or the run, have indexes
 tables/logs.json                                           `LogSnapshot`
 manifest.json
 """
@@ -26,6 +26,7 @@ from onceproof.harness.record.tables import (
     STATES,
     TRANSACTION_INDEX,
 )
+from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.audit.checkpoints import Checkpoints
 from onceproof.verifiers.audit.copies import LogCopies, Start
 from onceproof.verifiers.collect import parquet
@@ -66,6 +67,7 @@ class LogSnapshot:
     overwritten: int = 0
     differ: bool = False
     command_config: str = ""
+    indexed: Sequence[IndexedRange] | None = None
 
 
 _SHARED = {each.name for each in fields(LogSnapshot)} & {each.name for each in fields(LogCopies)}
@@ -94,7 +96,7 @@ def snapshot(folder: Path) -> LogSnapshot:
 
 def read(folder: Path, found: LogSnapshot, start: Start, *, at: str) -> LogCopies:
     """Return the logs in a folder, which Spark reads below the URI `at`. Raises BadInput when a table is damaged."""
-    indexed = any(checkpoints.indexed_from is not None for *_, checkpoints in found.replicas)
+    indexed = found.indexed is not None or any(each.indexed_from is not None for *_, each in found.replicas)
     absent = {"damage": found.own, "differences": not found.differ, "index_entries": not indexed}
     tables = {name: table for name, table in _TABLES.items() if not absent.get(name)}
     footers = {name: table.check([folder / "tables" / f"{table.name}.parquet"]) for name, table in tables.items()}

@@ -1,11 +1,11 @@
-"""Compare the transaction indexes in copies of log directories with their markers (`served/indexes.py`)."""
+"""Compare the transaction indexes of copied log directories, or of a run, with their markers (`served/indexes.py`)."""
 
 from collections.abc import Iterator
 
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
-from onceproof.harness.record.results import SAMPLES_MAX, Finding, Reason
+from onceproof.harness.record.results import SAMPLES_MAX, Finding, Limit, Reason
 from onceproof.harness.record.transaction_index import IndexedRange
 from onceproof.verifiers.audit import logs
 from onceproof.verifiers.audit.copies import LogCopies
@@ -18,8 +18,22 @@ def judge(copies: LogCopies, held: logs.Held) -> tuple[list[Finding], list[Reaso
     """Return where they disagree, where that may be due to the copying, and the number of compared replicas."""
     if copies.index_entries is None:
         return [], [], 0
-    ranges = list(_ranges(copies, copies.index_entries, held))
+    ranges = list(_ranges(copies, copies.index_entries, held)) if copies.indexed is None else copies.indexed
     return *indexes.judge(copies.batches, copies.index_entries, ranges, samples_max=SAMPLES_MAX), len(ranges)
+
+
+def unread(copies: LogCopies) -> Iterator[Limit]:
+    """Yield a note if no index was read: right markers do not show that a broker tells its consumers the same."""
+    if copies.index_entries is not None:
+        return
+    if copies.bootstrap:
+        why = "Kafka's protocol does not serve these files, but an audit of copied log directories reads them"
+    elif copies.own:
+        why = "the run's folder has none, as after a run on an existing cluster or by an earlier release"
+    else:
+        why = "a copy needs them, and the .index file of each segment"
+    unseen = "a replica whose wrong index serves aborted records, or hides committed ones, is not seen"
+    yield Limit(says=f"no .txnindex was read, so {unseen}; {why}")
 
 
 def _ranges(copies: LogCopies, entries: DataFrame, held: logs.Held) -> Iterator[IndexedRange]:
