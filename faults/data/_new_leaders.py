@@ -9,13 +9,23 @@ The history has what DescribeProducers said, as events `noted`:
 """
 
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from typing import Any
 
 from onceproof.faults.brokers.reassign import move_replicas
+from onceproof.harness.cluster.admin_api.admin import Admin
+from onceproof.harness.cluster.admin_api.described import Partition, ProducerState
 from onceproof.harness.context import settled
-from onceproof.harness.context.fault import DeadlineError, Events, FaultContext, PlannedFault, until, until_none
+from onceproof.harness.context.fault import (
+    DeadlineError,
+    Events,
+    FaultContext,
+    PlannedFault,
+    topology,
+    until,
+    until_none,
+)
 from onceproof.harness.record.events import ClientError, FaultInjected, Noted, Outcome
 
 FORGOTTEN, ACCEPTED, REFUSED = "producer-forgotten", "producer-accepted", "producer-refused"
@@ -42,15 +52,21 @@ def producer_waiting(context: FaultContext, fault: PlannedFault[Any], role: str)
         yield
 
 
+def _states(context: FaultContext, place: Partition, broker: int) -> dict[int, ProducerState]:
+    """Ask one broker for its producers, with a client that knows no former leader."""
+    with closing(Admin(context.cluster.connection(topology.OBSERVER_LANE), name="producers", patient=True)) as admin:
+        return admin.producer_states(place, broker)
+
+
 def replace(context: FaultContext, fault: str, role: str, *, wholly: bool) -> None:
     """Replace each leader's replica by a new one on its broker, elect that, and record which producers it lacks.
 
     With `wholly`, a producer whose epoch it knows from a marker does not count. Raises DeadlineError.
     """
     admin, topic = context.cluster.admin, context.names.topic(role)
-    states, placed = context.cluster.patient_admin.producer_states, admin.partitions(topic)
+    placed = admin.partitions(topic)
     leaders = {number: each.leader or each.replicas[0] for number, each in placed.items()}
-    before = {number: states((topic, number), leader) for number, leader in leaders.items()}
+    before = {number: _states(context, (topic, number), leader) for number, leader in leaders.items()}
     others = {number: tuple(it for it in each.replicas if it != leaders[number]) for number, each in placed.items()}
     move_replicas(admin, topic, others)
     move_replicas(admin, topic, {number: (leaders[number], *each) for number, each in others.items()})
@@ -61,7 +77,7 @@ def replace(context: FaultContext, fault: str, role: str, *, wholly: bool) -> No
 
     until(f"the new replicas of {topic} to lead", elected, deadline_s=_DEADLINE_S, abort=context.check_aborted)
     for number, leader in leaders.items():
-        now = states((topic, number), leader)
+        now = _states(context, (topic, number), leader)
         for producer, old in before[number].items():
             if producer not in now or (now[producer].last_sequence < 0 and not wholly):
                 where = {"partition": number, "leader": leader, "producer_id": producer}
@@ -96,12 +112,12 @@ def await_producer(context: FaultContext, fault: PlannedFault[Any], role: str) -
 
 
 def _accepted(context: FaultContext, role: str, forgotten: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return a forgotten producer of which the same leader now knows a batch, or the marker of a later epoch."""
+    """Return a forgotten producer of which the same leader now knows a later batch, or the marker of a later epoch."""
     admin, topic = context.cluster.admin, context.names.topic(role)
     for each in forgotten:
-        now = admin.producer_states((topic, each["partition"]), each["leader"]).get(each["producer_id"])
+        now = _states(context, (topic, each["partition"]), each["leader"]).get(each["producer_id"])
         leads = admin.partitions(topic)[each["partition"]].leader == each["leader"]
-        if now is not None and leads and (now.last_sequence >= 0 or now.epoch > each["epoch"]):
+        if now is not None and leads and (now.epoch, now.last_sequence) > (each["epoch"], each["sequence"]):
             where = {key: each[key] for key in ("partition", "leader", "producer_id")}
             return {**where, "epoch": now.epoch, "sequence": now.last_sequence}
     return {}

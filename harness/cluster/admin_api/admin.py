@@ -398,7 +398,8 @@ class Admin:
     def producer_states(self, partition: Partition, broker: int) -> dict[int, ProducerState]:
         """Return what the replica on a broker knows, by producer id (DescribeProducers, KIP-664).
 
-        The broker is named since followers answer too, so that the client would keep asking a former leader.
+        Use a client that has not looked up the partition's leader. The Java client of 4.3.1 asks a leader that it has
+        cached in place of this broker, and a former leader still answers.
         """
         place, options = self._tp(partition), self._admin_package.DescribeProducersOptions().brokerId(broker)
         described = self._get(self._client.describeProducers(jpype.java.util.List.of(place), options).all())
