@@ -58,8 +58,8 @@ class LateRequestsSpec(FaultSpec):
 
     - `path`: whose requests: of `clients`, which are the workers; of `brokers` to brokers; or of any node to
       `controllers`.
-    - `api`: their API. Brokers send each other `Fetch`, `WriteTxnMarkers` and, to verify a transaction,
-      `AddPartitionsToTxn`. Controllers get `Fetch`, and the APIs from `Vote` on.
+    - `api`: their API. Brokers send each other `Fetch`, `WriteTxnMarkers`, `WriteShareGroupState` and, to verify a
+      transaction, `AddPartitionsToTxn`. Controllers get `Fetch`, and the APIs from `Vote` on.
     - `how`: what may happen to a request, as described above.
     - `delay_max_s`: the longest delay in seconds. Up to half as long passes before the next request is taken.
     """

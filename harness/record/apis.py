@@ -53,6 +53,7 @@ AnyApi = Literal[
     "ListOffsets",
     "Metadata",
     "OffsetForLeaderEpoch",
+    "WriteShareGroupState",
     "Vote",
     "BeginQuorumEpoch",
     "EndQuorumEpoch",
@@ -75,6 +76,7 @@ ALL_KEYS: Mapping[AnyApi, int] = {
     "BrokerRegistration": 62,
     "BrokerHeartbeat": 63,
     "AllocateProducerIds": 67,
+    "WriteShareGroupState": 85,
 }
 ALL_NAMES: Mapping[int, str] = {key: name for name, key in ALL_KEYS.items()}
 PRODUCE, FETCH, OFFSET_COMMIT, OFFSET_FETCH, JOIN_GROUP, SYNC_GROUP, CREATE_TOPICS = 0, 1, 8, 9, 11, 14, 19
