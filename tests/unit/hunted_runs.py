@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pyarrow.parquet as pq
 
+from onceproof.harness.record import share_states
 from onceproof.suite.hunt import known
 from tests.unit.mistaken_runs import DOCUMENTS, content
 
@@ -43,7 +44,8 @@ def kinds(run):
 def files(folder):
     command = json.dumps(json.loads((folder / "results.json").read_text())["command"]).encode()
     states = [each for each in folder.glob("tables/**/*.parquet") if "states" in str(each) and each.is_file()]
-    for path in (*(folder / name for name in DOCUMENTS), *states):
+    of_members = list(folder.glob("tables/requests.parquet")) * (folder / share_states.FILE).exists()
+    for path in (*(folder / name for name in DOCUMENTS), *states, *of_members):
         yield path, content(path, folder).replace(command, b'"onceproof run hunt.toml"')
     plain, path = io.BytesIO(), folder / "tables" / "batches.parquet"
     pq.write_table(pq.read_table(path, columns=BATCH, filters=OF_ONE_REPLICA), plain, compression="none")

@@ -47,6 +47,7 @@ SHOWN = {
     },
     "fence-race": {"the commit during a fence": "known bug"},  # although a power failure has hit that run too
     "stale-commit": {"the stale commit": "known bug"},
+    "share-start": {"apache/kafka#23074": "known bug"},
     "shadowed-abort": {"the shadowed abort": "known bug"},
     "shutdown": {"the shadowed abort": "known bug", "the request during a shutdown": "known bug"},
     "reported-late": {

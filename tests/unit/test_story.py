@@ -74,7 +74,7 @@ def test_a_lag_of_the_proxy_changes_no_result_of_a_hunt(hunted_runs, name):
 
 def test_a_story_names_no_late_request_that_the_hunt_does_not_blame(hunted_runs):
     named = 0
-    for run in (StoredRun(hunted_runs / name) for name in SHOWN):
+    for run in (StoredRun(hunted_runs / name) for name in SHOWN if name != "share-start"):  # it has no transactions
         blamed = [it for each in known.sightings(run).values() for it in each.requests]
         for story in (Story.of(run, each) for each in run.findings):
             named += story.late is not None

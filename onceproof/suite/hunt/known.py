@@ -19,6 +19,7 @@ from onceproof.suite.hunt.recognisers import (
     power_loss,
     producers,
     replicas,
+    share_groups,
     stale_coordinator,
     verification,
 )
@@ -33,6 +34,7 @@ _MODULES = (
     last_epochs,
     producers,
     replicas,
+    share_groups,
     controllers,
     power_loss,
 )
