@@ -19,6 +19,7 @@ from onceproof.suite.hunt.recognisers import (
     power_loss,
     producers,
     replicas,
+    share_groups,
     stale_coordinator,
     tiered,
     verification,
@@ -35,6 +36,7 @@ _MODULES = (
     producers,
     replicas,
     tiered,
+    share_groups,
     controllers,
     power_loss,
 )
