@@ -84,53 +84,55 @@ def test_commits_that_a_crash_hides_are_lost_and_get_a_ticket(program, tmp_path,
     assert tomllib.loads(Path("written/ticket-1.toml").read_text())["faults"][0]["name"] == "kill"
 
 
-class TestKfake:
-    @pytest.fixture(scope="class")
-    def kfake(self, program, tmp_path_factory):
-        with kfake_broker.started(program, tmp_path_factory.mktemp("three")) as started:
-            yield started
-
-    @pytest.mark.parametrize("name", [each for each in CONTROLS if each not in NEED_MORE])
-    def test_a_control_is_found(self, kfake, chaos, name):
-        assert chaos.check(control(name, {"bootstrap": kfake.bootstrap})).headline.endswith(NARROWER)
-
-    def test_a_quick_battery_tries_its_plans(self, kfake, capsys):
-        file = copier(f'\n[cluster]\nbootstrap = "{kfake.bootstrap}"\n')
-        assert main.main(["battery", str(file), "--quick", "--seed", "1", "--allow-writes"]) == 0
-        last = capsys.readouterr().out.splitlines()[-1]
-        assert int(re.search(r"(\d+) plans passed", last)[1]) > 10 and "client protocol" in last
+@pytest.fixture(scope="module")
+def kfake(program, tmp_path_factory):
+    with kfake_broker.started(program, tmp_path_factory.mktemp("three")) as started:
+        yield started
 
 
-class TestHiddenTopics:
-    @pytest.fixture(scope="class")
-    def theirs(self, tmp_path_factory):
-        quick = {
-            "group.initial.rebalance.delay.ms": 0,
-            "transaction.abort.timed.out.transaction.cleanup.interval.ms": 1000,
-        }
-        quick |= {"offsets.topic.num.partitions": 4, "transaction.state.log.num.partitions": 4}
-        with their_cluster.started(tmp_path_factory.mktemp("theirs"), (0,), **quick) as cluster:
-            for user in ("tester", "narrow"):
-                for kind in ("TOPIC", "GROUP", "TRANSACTIONAL_ID"):
-                    cluster.allow(user, "ALL", kind, "op-", prefixed=True)
-            cluster.allow("narrow", "READ", "TOPIC", "__consumer_offsets")
-            yield cluster
+@pytest.mark.parametrize("name", [each for each in CONTROLS if each not in NEED_MORE])
+def test_a_control_is_found_on_kfake(kfake, chaos, name):
+    assert chaos.check(control(name, {"bootstrap": kfake.bootstrap})).headline.endswith(NARROWER)
 
-    def table(self, theirs, user="tester", **more):
-        return {"bootstrap": theirs.bootstrap(), "command_config": str(theirs.file(user)), **more}
 
-    @pytest.mark.parametrize("name", [each for each in CONTROLS if each not in NEED_MORE])
-    def test_a_control_is_found(self, theirs, chaos, name):
-        assert chaos.check(control(name, self.table(theirs, proof="client-protocol"))).headline.endswith(NARROWER)
+def test_a_quick_battery_tries_its_plans(kfake, capsys):
+    file = copier(f'\n[cluster]\nbootstrap = "{kfake.bootstrap}"\n')
+    assert main.main(["battery", str(file), "--quick", "--seed", "1", "--allow-writes"]) == 0
+    last = capsys.readouterr().out.splitlines()[-1]
+    assert int(re.search(r"(\d+) plans passed", last)[1]) > 10 and "client protocol" in last
 
-    def test_the_narrower_proof_is_valid(self, theirs, chaos):
-        table = tomli_w.dumps({"cluster": self.table(theirs, proof="client-protocol")})
-        assert chaos.run(copier(f"\n{table}{KILLED}")).headline == f"valid {NARROWER}"
 
-    def test_unasked_a_hidden_topic_leaves_its_own_checks_unknown(self, theirs, chaos):
-        results = chaos.run(copier(f"\n{tomli_w.dumps({'cluster': self.table(theirs, 'narrow')})}{KILLED}"))
-        assert results.headline == "unknown: indeterminate"
-        assert [each.says.split()[2] for each in results.reasons] == ["coordinator", "offsets", "protection"]
-        assert all(
-            "__transaction_state" in it.says and 'proof = "client-protocol"' in it.says for it in results.reasons
-        )
+@pytest.fixture(scope="module")
+def theirs(tmp_path_factory):
+    quick = {
+        "group.initial.rebalance.delay.ms": 0,
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms": 1000,
+    }
+    quick |= {"offsets.topic.num.partitions": 4, "transaction.state.log.num.partitions": 4}
+    with their_cluster.started(tmp_path_factory.mktemp("theirs"), (0,), **quick) as cluster:
+        for user in ("tester", "narrow"):
+            for kind in ("TOPIC", "GROUP", "TRANSACTIONAL_ID"):
+                cluster.allow(user, "ALL", kind, "op-", prefixed=True)
+        cluster.allow("narrow", "READ", "TOPIC", "__consumer_offsets")
+        yield cluster
+
+
+def access(theirs, user="tester", **more):
+    return {"bootstrap": theirs.bootstrap(), "command_config": str(theirs.file(user)), **more}
+
+
+@pytest.mark.parametrize("name", [each for each in CONTROLS if each not in NEED_MORE])
+def test_a_control_is_found_without_the_internal_topics(theirs, chaos, name):
+    assert chaos.check(control(name, access(theirs, proof="client-protocol"))).headline.endswith(NARROWER)
+
+
+def test_the_narrower_proof_is_valid(theirs, chaos):
+    table = tomli_w.dumps({"cluster": access(theirs, proof="client-protocol")})
+    assert chaos.run(copier(f"\n{table}{KILLED}")).headline == f"valid {NARROWER}"
+
+
+def test_unasked_a_hidden_topic_leaves_its_own_checks_unknown(theirs, chaos):
+    results = chaos.run(copier(f"\n{tomli_w.dumps({'cluster': access(theirs, 'narrow')})}{KILLED}"))
+    assert results.headline == "unknown: indeterminate"
+    assert [each.says.split()[2] for each in results.reasons] == ["coordinator", "offsets", "protection"]
+    assert all("__transaction_state" in it.says and 'proof = "client-protocol"' in it.says for it in results.reasons)
