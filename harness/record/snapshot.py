@@ -127,6 +127,7 @@ class Snapshot:
     `internal`           those of __consumer_offsets and __transaction_state that were read; None if no log was
     `unread`             the internal topics that are no evidence; None if both are
     `narrower`           why the proof is by the client protocol alone; None for the full proof
+    `uncompacted`        under that proof, the topics that the broker says it does not compact
     `unserved`           where partitions cannot be read on; each has that offset as its `end`
     `compacted`          those in the table `at_rest`; None unless the cluster has aged
     `indexed`            the replicas in the table `transaction_index`; None if the brokers' files were not read
@@ -154,6 +155,7 @@ class Snapshot:
     expired: Sequence[OffsetRange] | None = None
     unread: Sequence[str] | None = None
     narrower: str | None = None
+    uncompacted: Sequence[str] | None = None
     unserved: Sequence[Unserved] | None = None
     tiered: Sequence[TieredPartition] | None = None
 

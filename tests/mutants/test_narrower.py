@@ -7,7 +7,7 @@ import pytest
 from onceproof.harness.record import apis
 from onceproof.verifiers.checks import acknowledged, protection
 from tests import packing
-from tests.mutants.catalogue import ABORTS, MUTANTS, ZOMBIE, pick, recorded
+from tests.mutants.catalogue import ABORTS, MUTANTS, ZOMBIE, pick, recorded, same_transaction
 from tests.mutants.narrower import UNSEEN, narrowed
 from tests.mutants.run import Packs
 
@@ -79,6 +79,23 @@ def test_a_commit_behind_the_end_of_what_can_be_read(spark, tmp_path, how, cls):
             {**place, "producer_id": 1, "producer_epoch": 0, "start_offset": first, "known_as": "a"}
         ]
     assert judged(spark, tmp_path, run)[0] == ({cls: {(0, first)}} if cls else {})
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("compacted", "lose"), [(False, False), (False, True), (True, False)])
+def test_a_gap_in_the_offsets_hides_nothing_unless_the_topic_is_compacted(spark, tmp_path, compacted, lose):
+    run = narrowed(recorded(ZOMBIE))
+    run.facts["uncompacted"] = [] if compacted else [f"{run.prefix}output"]
+    gone = [each for each in run.log("output", 0) if each["fate"] == "aborted"]
+    assert gone
+    if lose:
+        gone += part_of(run, row := pick(run))
+        run.outputs = [each for each in run.outputs if each["partition"] or not same_transaction(each, row)]
+        run.observed = []
+    run.batches = [each for each in run.batches if each not in gone]
+    [found] = packing.judge(run.write(tmp_path), spark, 1)
+    assert found.incomplete == ({("output", 0)} if compacted else set())
+    assert bool(found.findings) == lose and (lose or compacted or not found.reasons), found
 
 
 def request(api, body, response, at=1.0):

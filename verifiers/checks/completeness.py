@@ -11,6 +11,9 @@ An input partition may start at the low watermark that a fault's delete-records 
 committed offsets must be the last ones that its partition of __consumer_offsets shows as committed, and compaction
 must not have removed any record of that partition.
 
+The client protocol allows gaps between offsets. Under the proof by it, the leader was asked for each offset, so a gap
+in a topic that is not compacted is one for every reader, and the partition is complete.
+
 Ledger mode does not read the input topic, so the batches alone decide whether its partitions are complete.
 """
 

@@ -33,6 +33,7 @@ import shutil
 from collections import Counter
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial, reduce
 from pathlib import Path
@@ -44,6 +45,7 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.harness.base.errors import HarnessError, in_a_line
+from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.context.store import Salvaging
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.record import history_table, manifest, snapshot
@@ -127,11 +129,8 @@ def write_tables(
     if source.shared and source.logs and not source.logs.fetched:
         still = final_offsets.open_transactions(pipeline, source, places, commits.producers(folder))
         found = replace(found, open_transactions=found.open_transactions or still)
-    if found.narrower and found.open_transactions:  # what the broker says of its producers counts if readers meet it
-        held = {each.place for each in partitions if each.end < each.high_watermark}
-        found = replace(
-            found, open_transactions=[it for it in found.open_transactions if (it.topic, it.partition) in held]
-        )
+    if found.narrower:
+        found = _as_clients_see_it(found, partitions, source)
     store_rows.write_calls(source, folder / "tables" / "calls.parquet")
     _write_histories(pipeline, source, folder, master)
     schemas.store(pipeline, source.schema_registry, folder, master)
@@ -149,6 +148,16 @@ def write_tables(
     manifest.seal(folder)
     summaries.keep()
     return found
+
+
+def _as_clients_see_it(found: Snapshot, partitions: Sequence[PartitionSnapshot], source: RunSource) -> Snapshot:
+    """Return the snapshot with its uncompacted topics, and only those open transactions that hold readers up."""
+    held, uncompacted = {each.place for each in partitions if each.end < each.high_watermark}, []
+    for topic in sorted({each.topic for each in partitions}):
+        with suppress(AdminError):  # then a gap in its offsets stays unexplained
+            uncompacted += [topic] * (source.admin.topic_setting(topic, "cleanup.policy") == "delete")
+    still = found.open_transactions and [it for it in found.open_transactions if (it.topic, it.partition) in held]
+    return replace(found, open_transactions=still, uncompacted=uncompacted)
 
 
 def _fill(

@@ -27,9 +27,7 @@ def problems(tables: Tables) -> list[tuple[PartitionSnapshot, str, str]]:
 def _problem(tables: Tables, each: PartitionSnapshot) -> tuple[str, str] | None:
     """Return why the tables do not hold a partition completely; None if they do."""
     role, partition = tables.role(each.topic), each.partition
-    length = each.end - each.start
-    log = fingerprints.logs(tables).get((each.topic, partition, each.leader or ""))
-    offsets = log.offsets if log else dict.fromkeys(fingerprints.FATES, 0)
+    length, offsets = each.end - each.start, _offsets(tables, each)
     index = tables.input_index(each.topic, partition)
     between = index is None and role not in tables.pipeline.compared
     if index is None and each.start > (deleted_to(tables, role, partition) if between else 0):
@@ -41,7 +39,7 @@ def _problem(tables: Tables, each: PartitionSnapshot) -> tuple[str, str] | None:
         return "incomplete-partition", says
     if each.end != each.high_watermark:
         return "lso-behind", f"the LSO {each.end} is below the high watermark {each.high_watermark}"
-    if sum(offsets.values()) != length:
+    if (skipped := gaps(tables, each)) < 0 or (skipped and each.topic not in (tables.snapshot.uncompacted or ())):
         return "incomplete-partition", f"{length} offsets, the log's batches account for {sum(offsets.values())}"
     if between or (index is not None and not tables.full):
         return None  # the topic was not read, so there is no count of records to compare
@@ -50,6 +48,16 @@ def _problem(tables: Tables, each: PartitionSnapshot) -> tuple[str, str] | None:
     if seen != offsets["visible"]:
         return "incomplete-partition", f"{offsets['visible']} visible in the log, the reader saw {seen} records"
     return None
+
+
+def gaps(tables: Tables, each: PartitionSnapshot) -> int:
+    """Return the number of offsets of a partition that no batch of its leader has."""
+    return each.end - each.start - sum(_offsets(tables, each).values())
+
+
+def _offsets(tables: Tables, each: PartitionSnapshot) -> dict[str, int]:
+    log = fingerprints.logs(tables).get((each.topic, each.partition, each.leader or ""))
+    return log.offsets if log else dict.fromkeys(fingerprints.FATES, 0)
 
 
 def deleted_to(tables: Tables, role: str, partition: int) -> int:
