@@ -129,14 +129,13 @@ def test_on_another_broker_a_late_end_needs_its_marker(runs):
     assert kinds(run)["aborted-read"] == "new" and "KAFKA-17754" not in kinds(run)
 
 
-def test_the_page_of_an_existing_cluster_names_no_release_and_says_what_was_left_out(runs, tmp_path):
-    shutil.copytree(runs / "stale-commit", tmp_path / "stale-commit")
-    hunt = hunted(tmp_path, "stale-commit")
+def test_the_page_of_an_existing_cluster_names_no_release_and_says_what_was_left_out(runs):
+    hunt = hunted(runs, "stale-commit")
     hunt.existing = state.ExistingTarget(
         bootstrap="127.0.0.1:1", brokers=1, features={}, left_out=["pause: no command"]
     )
-    hunt.write(tmp_path)
-    page = write_up.write(state.read(tmp_path), tmp_path).read_text()
+    hunt.write(runs)
+    page = write_up.write(state.read(runs), runs).read_text()
     assert "<h1>A hunt on the cluster at 127.0.0.1:1</h1>" in page and "Left out: pause: no command." in page
     assert "of 1 broker," in page and "three controllers" not in page and hunt.previous not in page
 
@@ -417,7 +416,7 @@ def test_the_results_of_a_hunt_of_version_1_are_found_again_in_their_runs(runs, 
     for old, new in OLD_SIGNATURES.values():
         assert new in today.results
         text = text.replace(json.dumps(new), json.dumps(old))
-    (runs / "hunt.json").write_text(text.replace('"schema_version":2', '"schema_version":1'))
+    (runs / "hunt.json").write_text(text.replace(f'"schema_version":{state.SCHEMA_VERSION}', '"schema_version":1'))
     assert state.read(runs) == today
 
 
