@@ -19,7 +19,9 @@ from onceproof.suite.hunt.recognisers import (
     power_loss,
     producers,
     replicas,
+    share_groups,
     stale_coordinator,
+    tiered,
     verification,
 )
 from onceproof.suite.hunt.state import Kind
@@ -33,6 +35,8 @@ _MODULES = (
     last_epochs,
     producers,
     replicas,
+    tiered,
+    share_groups,
     controllers,
     power_loss,
 )

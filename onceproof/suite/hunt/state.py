@@ -106,6 +106,7 @@ class Hunt(documents.Model):
     - `kafka`: the release.
     - `previous`: the release before it.
     - `seed`: the seed of the first run.
+    - `tiered`: whether every run has tiered storage.
     - `seconds`: how long it has searched, without triage.
     - `runs`: its runs.
     - `results`: what they have shown, by signature.
@@ -119,6 +120,7 @@ class Hunt(documents.Model):
     kafka: Version
     previous: Version
     seed: int
+    tiered: bool = False
     seconds: float = 0.0
     runs: list[HuntRun] = Field(default=[])
     results: dict[str, HuntResult] = Field(default={})
