@@ -75,8 +75,15 @@ class Workers(WorkerSet):
 
     def assignments(self, stage: Stage) -> dict[int, set[Partition]]:
         members = (self._cluster.admin.share_members if stage.share else self._cluster.admin.members)(stage.group)
+        read = self._pipeline.partitions(*stage.reads)
+
+        def named(partition: Partition) -> list[Partition]:
+            """A broker may describe an assignment by topic ids alone, as kfake does for the protocol `consumer`."""
+            return [partition] if partition[0] else [each for each in read if each[1] == partition[1]]
+
+        held = [(member, {each for it in member.partitions for each in named(it)}) for member in members]
         return {
-            worker: {each for member in members if self.is_member(worker, member) for each in member.partitions}
+            worker: {each for member, partitions in held if self.is_member(worker, member) for each in partitions}
             for worker in self.incarnations.of_stage(stage)
         }
 

@@ -131,7 +131,8 @@ def test_a_run_that_a_signal_ends_leaves_no_broker_down(kfake, sent, name):
 def test_a_kill_that_does_nothing_makes_the_run_vacuous(program, tmp_path):
     with kfake_broker.started(program, tmp_path, one=True) as kfake:
         file = tmp_path / "copy.toml"
-        file.write_text(COPY + kfake.table(kill=["true"]) + fault("kill", "broker-3", 1))
+        unnamed = 'group_protocol = "consumer"\n'  # kfake describes such a group without the names of its topics
+        file.write_text(COPY + unnamed + kfake.table(kill=["true"]) + fault("kill", "broker-3", 1))
         with pytest.raises(onceproof.BadInput, match="allowed with --allow-commands"):
             onceproof.run_scenario(file, runs=tmp_path, allow_writes=True)
         results = onceproof.run_scenario(file, seed=1, runs=tmp_path, allow_writes=True, allow_commands=True).results
