@@ -43,6 +43,8 @@ class SeekingReader:
 
     def __init__(self, connection: Connection, fetch_bytes: int) -> None:
         start_jvm()
+        # A thread of Python has no class loader, and Snappy prints an error then.
+        jpype.java.lang.Thread.currentThread().setContextClassLoader(jpype.java.lang.ClassLoader.getSystemClassLoader())
         self._kafka, settings = jpype.JPackage("org.apache.kafka"), jpype.java.util.Properties()
         own = {"client.id": f"onceproof-reader-{fetch_bytes}", "max.partition.fetch.bytes": str(fetch_bytes)}
         for setting in {**connection.java(), **_SETTINGS, **own}.items():
