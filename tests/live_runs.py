@@ -21,6 +21,7 @@ SCENARIOS = [
     "copy-power-failure",
     "copy-rebalances",
     "copy-replicas-reassigned",
+    "copy-tiered",
     "copy-topic-recreated",
     "copy-transaction-expired",
     "copy-unclean-election-refused",

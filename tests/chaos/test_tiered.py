@@ -1,0 +1,27 @@
+"""Tiered storage on real clusters: the bugs that it has, and the names that a hunt gives them."""
+
+import pytest
+
+from onceproof.harness.base import paths
+from onceproof.report.stored_run import StoredRun
+from onceproof.suite.hunt import known
+from tests.chaos.test_aged import changed
+
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
+
+
+@pytest.mark.parametrize(
+    ("name", "version", "bug"),
+    [
+        ("size-counted-twice", "4.3.1", "KAFKA-20732"),
+        ("size-counted-twice", "4.4.0", None),
+        ("stale-remote-offset", "4.4.0", "the stale remote offset"),
+        ("uploaded-shadowed-abort", "4.4.0", "the uploaded shadowed abort"),
+    ],
+)
+def test_a_bug_of_tiered_storage_is_proved_and_recognised(chaos, name, version, bug):
+    run = chaos.start(changed(paths.scenarios_dir() / "bugs" / f"{name}.toml", version=version))
+    results = run.all()
+    assert results.result == ("proved" if bug else "refuted"), chaos.explain(results)
+    seen = known.sightings(StoredRun(run.folder)).values()
+    assert [each.signature for each in seen if each.symptom.kind == "finding"] == [bug] * bool(bug)
