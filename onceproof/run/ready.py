@@ -23,6 +23,7 @@ from onceproof.harness.model.applications import progress
 from onceproof.harness.model.applications.app import PACKAGES, AppSpec
 from onceproof.harness.model.pipelines.pipeline import Stage
 from onceproof.harness.model.scenarios import ageing
+from onceproof.harness.model.scenarios.scenario import SESSION_TIMEOUT_MIN_MS
 from onceproof.harness.record.events import Assigned, Event, Exited, Ready, RunDescribed
 
 _TOPIC_CONFIG = {
@@ -148,7 +149,9 @@ def await_workers(context: FaultContext) -> None:
     ]
     if pipeline.wiring.assignment != "group":
         return
-    what = "the group to assign every partition"
+    what, scenario = "the group to assign every partition", context.plan.scenario
+    if scenario.cluster.bootstrap and app is None and scenario.workload.session_timeout_ms < SESSION_TIMEOUT_MIN_MS:
+        what += f" (brokers refuse a workload.session_timeout_ms below {SESSION_TIMEOUT_MIN_MS} by default)"
 
     def remaining() -> str:
         return "; ".join(filter(None, (_unassigned(context, each) for each in stages)))

@@ -53,6 +53,7 @@ def copier(more, *, isolation="read_committed"):
 def control(name, cluster):
     """Write a negative control for a cluster."""
     described = tomllib.loads(CONTROLS[name].read_text()) | {"cluster": cluster}
+    described["workload"].pop("session_timeout_ms", None)  # only our own brokers allow such short ones
     described["expect"]["findings"] = OTHER_CLASSES.get(name, described["expect"]["findings"])
     Path(f"{name}.toml").write_text(tomli_w.dumps(described))
     return Path(f"{name}.toml").absolute()

@@ -54,7 +54,7 @@ from onceproof.harness.model.spec import (
 from onceproof.harness.model.stores.databases import POSTGRESQL
 
 _BYTES_MAX = 1_000_000
-_SESSION_TIMEOUT_MIN_MS = 6_000  # Kafka's default group.min.session.timeout.ms
+SESSION_TIMEOUT_MIN_MS = 6_000  # Kafka's default group.min.session.timeout.ms
 FindingClass = Literal[
     "lost",
     "duplicate",
@@ -271,7 +271,7 @@ def parse(raw: Mapping[str, Any], *, where: str) -> Scenario:
         work = scenario.workload.model_copy(update={"workers": len(scenario.app.schedule)})
         scenario = scenario.model_copy(update={"workload": work})
     if scenario.cluster.bootstrap and "session_timeout_ms" not in scenario.workload.model_fields_set:
-        work = scenario.workload.model_copy(update={"session_timeout_ms": _SESSION_TIMEOUT_MIN_MS})
+        work = scenario.workload.model_copy(update={"session_timeout_ms": SESSION_TIMEOUT_MIN_MS})
         scenario = scenario.model_copy(update={"workload": work})
     app, is_chosen = scenario.app, "database" in scenario.workload.model_fields_set
     if app and app.compose and not is_chosen and any(each.in_database_of_run for each in scenario.outputs.values()):
