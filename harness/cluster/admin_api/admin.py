@@ -305,7 +305,12 @@ class Admin:
 
     def group_offsets(self, group: str) -> dict[Partition, tuple[int, str]]:
         """Return a group's committed offsets with their metadata, without pending offsets of open transactions."""
-        found = self._get(self._client.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata())
+        try:
+            found = self._get(self._client.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata())
+        except AdminError as error:
+            if not str(error).startswith("GroupIdNotFoundException"):  # Kafka answers with no offsets, kfake so
+                raise
+            return {}
         return {
             _partition(entry.getKey()): (int(entry.getValue().offset()), str(entry.getValue().metadata()))
             for entry in found.entrySet()

@@ -165,7 +165,13 @@ class Reader:
         found: list[TopicPartition] = []
 
         def committed() -> None:
-            found[:] = self._consumer.committed(assigned, timeout=CALL_TIMEOUT_S)
+            try:
+                found[:] = self._consumer.committed(assigned, timeout=CALL_TIMEOUT_S)
+            except KafkaException as error:
+                if error.args[0].code() != KafkaError.GROUP_ID_NOT_FOUND:
+                    raise
+                # Kafka answers for a group that nobody has used yet that it has no offsets, and kfake with this error.
+                found[:] = [TopicPartition(each.topic, each.partition) for each in assigned]
             for each in found:
                 if each.error is not None:
                     raise KafkaException(each.error)
