@@ -97,7 +97,7 @@ def test_types_are_said_in_words() -> None:
     assert row("scenario.md", "auto_offset_reset") == ["one of `earliest`, `latest`", '`"earliest"`']
     assert row("scenario.md", "issue") == ["string", "required"]
     assert row("faults.md", "lasts_s") == ["number, more than 0, at most 600", "`5.0`"]
-    assert row("faults.md", "to") == ["one of `behind`, `up-to`, `past`", "required"]
+    assert row("faults.md", "to") == ["one of `behind`, `up-to`, `past`, `end`", "required"]
     assert row("data.md", "sample")[0].startswith("`input_end`: integer<br>")
 
 

@@ -12,7 +12,7 @@ from onceproof.harness.judge import power_failures
 from onceproof.harness.model import registry
 from onceproof.verifiers.causes import mistakes
 from onceproof.verifiers.causes.mistake import Mistake
-from onceproof.verifiers.evidence import early_deletions, random_reads
+from onceproof.verifiers.evidence import early_deletions, random_reads, unreadable_commits
 from onceproof.verifiers.served import findings, indexes
 
 _MODULES = [import_module(each.name) for each in iter_modules(mistakes.__path__, f"{mistakes.__name__}.")]
@@ -25,6 +25,7 @@ OF_KAFKA = (
     indexes.SHADOWED_ABORT,
     random_reads.UPLOADED_INDEX,
     early_deletions.EARLY_RETENTION,
+    unreadable_commits.WITHOUT_MARKER,
     power_failures.CAUSE,
 )
 ADVICE = {each.name: each.advice for kind in (MISTAKES, OF_KAFKA) for each in kind}

@@ -95,7 +95,9 @@ def _unreadable(tables: Tables, succeeded: DataFrame) -> list[Finding]:
         cls, says = _UNREADABLE[why]
         those = f"records of {counted(commits, 'acknowledged commit')} cannot be read under read_committed: {says}"
         of_kind = finding(tables, cls, those, found.where(F.col("why") == why), partial(_range, tables))
-        findings += [replace(each, count=records) for each in of_kind]
+        findings += [
+            replace(it, count=records, cause=unreadable_commits.cause(tables, it.samples[0])) for it in of_kind
+        ]
     return findings
 
 

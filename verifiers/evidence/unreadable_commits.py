@@ -12,17 +12,45 @@ An LSO that waits for a transaction which a coordinator knows may still move. On
 transaction, or whose coordinators' log was read, is for the checks `transactions` and `coordinator`.
 """
 
+from dataclasses import replace
+
 from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
+from onceproof.harness.record.results import Cause
 from onceproof.harness.record.snapshot import COORDINATORS, PartitionSnapshot
 from onceproof.harness.record.tables import DROPPED
 from onceproof.verifiers.evidence import incomplete_partitions, visibility
+from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables
 from onceproof.verifiers.spark.frames import small
 
 _FILE = "tables/dropped.parquet"
 _LANE = ["topic", "partition"]
+WITHOUT_MARKER = Cause(
+    name="abort-without-marker",
+    says="A Fetch response lists an aborted transaction, and no abort marker ends it before the next records of its "
+    "producer, whose commit was acknowledged.",
+    advice="This is a fault of the broker, so report it there. It must append an abort marker to each partition of a "
+    "transaction that it aborts, also when it recovers from a crash.",
+)
+
+
+def cause(tables: Tables, sample: Sample) -> Cause | None:
+    """Return why a consumer drops the range of a sample; None if it is unreadable for another reason.
+
+    It drops a producer's transactional batches from the listed offset up to that producer's next abort marker (KIP-98).
+    """
+    if sample["unreadable"] != "dropped":
+        return None
+    says = (
+        f"The broker answers a read_committed Fetch of {tables.role(sample['topic'])}/{sample['partition']} from "
+        f"offset {sample['fetched_from']} with an aborted transaction of producer {sample['producer_id']} from offset "
+        f"{sample['aborted_from']}. No abort marker of that producer lies between it and offset {sample['offset']}, so "
+        f"consumers also drop the records there, whose commit was acknowledged to worker-{sample['worker']}. "
+        "A consumer that fetches from a later offset may still get them."
+    )
+    return replace(WITHOUT_MARKER, says=says)
 
 
 def ranges(tables: Tables, succeeded: DataFrame) -> DataFrame | None:

@@ -55,6 +55,8 @@ def of_value(kind: str, path: Path, given: Any) -> str:
         return "; write it in quotes" if kind == "string_type" and isinstance(given, int | float) else ""
     if kind in ("tuple_type", "list_type"):
         return _COMMAND if path[-1] in ("command", "build") else '; write a list, as in ["one", "two"]'
+    if kind == "string_pattern_mismatch" and path[-1] == "target" and re.fullmatch(r"broker-\d+", given):
+        return "; write broker-1, broker-2 or broker-3, which count the brokers in the order of their ids"
     if kind == "bool_type":
         return "; write true or false, without quotes"
     if kind in ("int_type", "float_type"):
