@@ -28,9 +28,20 @@ def _counted_twice(run: StoredRun, symptom: Symptom) -> Shown:
 
 
 def _deleted_again(run: StoredRun, symptom: Symptom) -> Shown:
-    """Return whether a broker got an update for a remote segment that is gone, in a run that deletes such segments."""
-    deletes = any(each.start for each in run.snapshot.tiered or ()) if run.has_tables else False
-    return deletes and symptom.threw("RemoteResourceNotFoundException", "Error occurred while updating the remote log")
+    """Return whether a broker got an update for a remote segment that is gone, of a partition whose start has moved."""
+    threw = symptom.threw("RemoteResourceNotFoundException", "Error occurred while updating the remote log")
+    return threw and _start_moved(run, symptom)
+
+
+def _deleted_before_upload(run: StoredRun, symptom: Symptom) -> Shown:
+    """Return whether a leader has tried to upload a segment whose leader epochs it had dropped with its records."""
+    threw = symptom.threw("IllegalArgumentException", "copying log segments.*segmentLeaderEpochs can not be null")
+    return threw and _start_moved(run, symptom)
+
+
+def _start_moved(run: StoredRun, symptom: Symptom) -> bool:
+    tiered = (run.snapshot.tiered or ()) if run.has_tables else ()
+    return any(each.start and (each.topic, each.partition) in symptom.partitions for each in tiered)
 
 
 def _uploaded(run: StoredRun, symptom: Symptom) -> Shown:
@@ -66,6 +77,11 @@ KNOWN = (
         name="the repeated remote deletion",
         about="Two leaders in turn delete the same remote segment. Brokers log the second deletion, and ignore it.",
         shown=_deleted_again,
+    ),
+    Known(
+        name="the upload of a deleted segment",
+        about="DeleteRecords passes a segment that waits for its upload. The copy task fails once, and then goes on.",
+        shown=_deleted_before_upload,
     ),
     Known(
         name="the uploaded shadowed abort",
