@@ -27,7 +27,8 @@ CONTROLS = {each.stem: each for each in sorted((paths.scenarios_dir() / "control
 # PostgreSQL as a node is part of our own cluster, and a share group is judged by __share_group_state.
 NEED_MORE = ("control-database-killed", "control-share-accept-first", "control-share-exactly-once")
 # Only the group's log tells a zombie's commit from its successor's, so its outputs count as duplicates.
-OTHER_CLASSES = {"control-random-id": ["duplicate"]}
+# And only the coordinators' log tells that two topics were written in different transactions.
+OTHER_CLASSES = {"control-random-id": ["duplicate"], "control-two-transactions": ["torn-transaction"]}
 
 
 @pytest.fixture(scope="module")
