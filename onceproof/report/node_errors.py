@@ -27,6 +27,7 @@ _EXPECTED_PACKAGES = ("org.apache.kafka.common.errors", "java.net", "java.nio.ch
 _EXPECTED = ("IOException", "EOFException", "InterruptedException")
 _HANDLED = (
     ("NoSuchFileException", r"Failed atomic move of \S+index "),  # an index that was never used has no file (LazyIndex)
+    ("NoSuchFileException", r"Failed to flush file "),  # retention has deleted the segment that it has just rolled
 )
 _UNREADABLE = ("UnsupportedVersionException", "InvalidRequestException")
 _TEXT_MAX = 240
