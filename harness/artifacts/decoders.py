@@ -33,7 +33,7 @@ def compile_for(release: str, name: str, sources: Sequence[Path]) -> Decoder:
     try:
         return _compile(release, name, sources)
     except jars.CompileError:
-        pinned = [each.removeprefix("kafka-") for each in pins.kept()["releases"] if each.startswith("kafka-")]
+        pinned = pins.kafka_releases()
         if release in pinned:
             raise
     fallback = max(pinned, key=versions.order)

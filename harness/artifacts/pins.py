@@ -12,6 +12,7 @@ A file with another hash is refused. A release that is not known is used, after 
 
 import hashlib
 import json
+import re
 import sys
 from collections.abc import Sequence
 from functools import cache
@@ -68,3 +69,8 @@ def wheel_hashes(version: str) -> list[str]:
 def not_pinned(what: str) -> None:
     """Say that a download is not compared with a hash."""
     print(f"onceproof: {what} is not pinned: onceproof has no hash of it to compare with", file=sys.stderr)  # noqa: T201
+
+
+def kafka_releases() -> list[str]:
+    """Return the releases of Kafka whose jars are pinned."""
+    return [found[1] for each in kept()["releases"] if (found := re.fullmatch(r"kafka-([\d.]+)", each))]

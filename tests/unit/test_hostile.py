@@ -162,7 +162,7 @@ def _faults() -> Iterator[tuple[str, str, str]]:
         ("too many requests", f"{_REQUEST}\nrequests = 1001", "faults[0].requests: Input should be less"),
         ("until another worker", f"{_REQUEST}\nuntil = {_WHEN[7:].replace('0', '3', 1)}", "until.worker: 3; allowed"),
         ("no topic", 'name = "refuse-writes"\ntopic = "stock"\nat_s = 1', "faults[0].topic: stock; allowed: output"),
-        ("no such end", 'name = "delete-records"\nto = "end"\nat_s = 1', "faults[0].to: Input should be 'behind', "),
+        ("no such end", 'name = "delete-records"\nto = "far"\nat_s = 1', "faults[0].to: Input should be 'behind', "),
         ("zombie past nothing", f"{_ZOMBIE}\npast = []", "faults[0].past: Tuple should have at least 1 item"),
         ("zombie past the end", f'{_ZOMBIE}\npast = ["end"]', "faults[0].past.0: Input should be 'session' or "),
         ("zombie without a transaction", f'{_ZOMBIE}\npast = ["transaction"]', "past: no transaction is open at begun"),

@@ -99,9 +99,9 @@ def test_the_coordinator_epoch_of_a_marker(read: Any, value: bytes | None, epoch
     assert (row["control"], row["crc"], row["coordinator_epoch"]) == ("commit", 0xABCD, epoch)
 
 
-def test_a_control_record_of_another_type(read: Any) -> None:
+def test_a_control_record_of_another_type_ends_no_transaction(read: Any) -> None:
     first, second = read(batch(0, 1, producer=1, attributes=0x10) + marker(1, 5, 1))
-    assert (first["fate"], second["control"]) == ("aborted", "control-5")
+    assert (first["fate"], second["control"]) == ("open", "control-5")
 
 
 _WHOLE = batch(0, 3, body=bytes(20))

@@ -84,7 +84,7 @@ def test_a_record_of_a_newer_version_is_not_skipped(spark, tmp_path, release, ki
 
 
 def test_the_decoders_compile_with_the_newest_pinned_release():
-    pinned = [each.removeprefix("kafka-") for each in pins.kept()["releases"] if each.startswith("kafka-")]
+    pinned = pins.kafka_releases()
     newest, root = max(pinned, key=versions.order), Path(__file__).parents[2]
     for name, folder in (("internal-log", "verifiers/collect/java/log"), ("wire", "compose/wire/java")):
         assert decoders.compile_for(newest, name, sorted((root / folder).rglob("*.java"))).release == newest
