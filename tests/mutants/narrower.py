@@ -1,11 +1,8 @@
-"""Runs as the proof by the client protocol gets them, and the mutants of which it then finds nothing."""
+"""Runs as the proof by the client protocol gets them."""
 
 import json
 
 from tests.rundata import RunData
-
-# What the manual says of them → the mutants.
-UNSEEN: dict[str, tuple[str, ...]] = {}
 
 
 def narrowed(run: RunData) -> RunData:

@@ -1,5 +1,7 @@
 """The proof by the client protocol: what it finds of the mutants, and of brokers that keep commits from readers."""
 
+import re
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -8,7 +10,7 @@ from onceproof.harness.record import apis
 from onceproof.verifiers.checks import acknowledged, protection
 from tests import packing
 from tests.mutants.catalogue import ABORTS, MUTANTS, ZOMBIE, pick, recorded, same_transaction
-from tests.mutants.narrower import UNSEEN, narrowed
+from tests.mutants.narrower import narrowed
 from tests.mutants.run import Packs
 
 pytestmark = pytest.mark.xdist_group("mutants")
@@ -138,10 +140,8 @@ def test_the_manual_lists_what_it_does_not_find_and_it_raises_no_false_alarm(spa
     packs = Packs(tmp_path, names=names, change=lambda run: ended(narrowed(run)))
     found = {each.name: it.findings for pack in packs.each() for each, _, it in packs.judge(spark, pack)}
     assert {name: found[name] for name in names if found[name] and not expected[name]} == {}
-    unseen = sorted(name for name in names if expected[name] and not found[name])
-    Path("/tmp/z/unseen.json").write_text(
-        __import__("json").dumps([len(names), {n: [sorted(expected[n]), MUTANTS[n].about] for n in unseen}])
-    )
-    assert unseen == sorted(each for some in UNSEEN.values() for each in some)
-    manual = " ".join((Path(__file__).parents[2] / "docs" / "other-brokers.md").read_text().split())
-    assert [each for each in UNSEEN if each not in manual] == []
+    unseen = Counter(cls for name in names if not found[name] for cls in expected[name])
+    manual = (Path(__file__).parents[2] / "docs" / "other-brokers.md").read_text()
+    assert unseen == {
+        cls: int(count) for cls, count in re.findall(r"^\| `([a-z-]+)` \| (\d+) \|", manual, re.MULTILINE)
+    }

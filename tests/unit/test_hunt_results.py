@@ -49,6 +49,8 @@ SHOWN = {
     "stale-commit": {"the stale commit": "known bug"},
     "share-start": {"apache/kafka#23074": "known bug"},
     "shadowed-abort": {"the shadowed abort": "known bug"},
+    "uploaded-shadowed-abort": {"the uploaded shadowed abort": "known bug"},
+    "stale-remote-offset": {"the stale remote offset": "known bug"},
     "shutdown": {"the shadowed abort": "known bug", "the request during a shutdown": "known bug"},
     "reported-late": {
         "a late marker ends the next transaction": "documented limit",
