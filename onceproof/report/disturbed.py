@@ -9,6 +9,7 @@ such a record may have arrived at any time up to `LAG_S` before it was reported,
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from math import inf
 
 from onceproof.harness.judge.log_times import Place, State
@@ -165,6 +166,8 @@ class Arrivals:
         last = {each.producer: each.name for each in before}.values()  # markers may be those of several producers
         epochs = {each.producer: each.epoch for each in before if each.at < sent}
         ended = any(each.name.startswith(("Prepare", "Complete")) and each.at > sent for each in before)
+        if request.api == "EndTxn":  # a retry may be sent when its transaction has just ended, and meet the next one
+            ended |= any(one.name.startswith("Complete") and it.at > sent + LAG_S for one, it in pairwise(before))
         return replace(
             request,
             sent=sent,

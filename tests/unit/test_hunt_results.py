@@ -51,6 +51,7 @@ SHOWN = {
     "shadowed-abort": {"the shadowed abort": "known bug"},
     "uploaded-shadowed-abort": {"the uploaded shadowed abort": "known bug"},
     "stale-remote-offset": {"the stale remote offset": "known bug"},
+    "retried-abort": dict.fromkeys(("KAFKA-17754", "librdkafka#4849"), "known bug"),  # sent after its transaction
     "shutdown": {"the shadowed abort": "known bug", "the request during a shutdown": "known bug"},
     "reported-late": {
         "a late marker ends the next transaction": "documented limit",
