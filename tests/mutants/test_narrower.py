@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from onceproof.harness.record import apis
-from onceproof.verifiers.checks import acknowledged, protection
+from onceproof.verifiers.checks import acknowledged, coordinator, protection
 from tests import packing
 from tests.mutants.catalogue import ABORTS, MUTANTS, ZOMBIE, pick, recorded, same_transaction
 from tests.mutants.narrower import narrowed
@@ -98,6 +98,15 @@ def test_a_gap_in_the_offsets_hides_nothing_unless_the_topic_is_compacted(spark,
     [found] = packing.judge(run.write(tmp_path), spark, 1)
     assert found.incomplete == ({("output", 0)} if compacted else set())
     assert bool(found.findings) == lose and (lose or compacted or not found.reasons), found
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("by", "found"), [(5, set()), (-5, {"duplicate"})], ids=["gap", "repetition"])
+def test_of_sequence_numbers_only_a_repetition_counts(spark, tmp_path, by, found):
+    run = narrowed(recorded(ZOMBIE))
+    last = max((each for each in run.log("output", 2) if each["fate"] == "visible"), key=lambda each: each["first"])
+    last["sequence"] += by
+    assert set(judged(spark, tmp_path, run, coordinator.CHECK)[0]) == found
 
 
 def request(api, body, response, at=1.0):

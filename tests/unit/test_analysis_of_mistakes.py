@@ -66,6 +66,7 @@ def test_a_stall_breaks_no_guarantee_and_holds_none(mistakes, tmp_path):
 def test_of_many_late_requests_the_one_in_the_anomaly_is_named(tmp_path):
     for each in unpacked("unit/hunted_runs", tmp_path).glob("mistake-*"):  # these have a loss that is new
         shutil.rmtree(each)
+    shutil.rmtree(tmp_path / "retried-abort")  # it would be the example of the same bug
     text = analysis(tmp_path)
     assert "None of it is new" in text and "*Held:*" not in text  # each run of a hunt has other faults
     told = section(text, re.search(r"^### \d+\. Aborted reads after a late EndTxn \(KAFKA-17754\)", text, re.M)[0])

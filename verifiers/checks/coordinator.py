@@ -88,9 +88,11 @@ def _sequences(tables: Tables) -> list[Finding]:
     """Return the findings of gaps and repetitions in sequence numbers (rule of KIP-98, of every idempotent producer).
 
     Outputs that are lost or duplicate already, and partitions that are incomplete, are left out, and so is a batch that
-    is a zombie's by its epoch.
+    is a zombie's by its epoch. Another broker may accept a gap behind a batch that it never acknowledged, so the proof
+    by the client protocol counts only visible repetitions; `written` finds the acknowledged batches that are missing.
     """
-    data = tables.log.where("producer_id >= 0 AND control IS NULL").join(
+    narrower = bool(tables.snapshot.narrower)
+    data = tables.log.where("producer_id >= 0 AND control IS NULL" + " AND fate = 'visible'" * narrower).join(
         F.broadcast(incomplete_partitions.frame(tables)), ["topic", "partition"], "left_anti"
     )
     data = data.join(F.broadcast(tables.starts), ["topic", "partition"]).where("first >= start")
@@ -113,6 +115,7 @@ def _sequences(tables: Tables) -> list[Finding]:
     return [
         each
         for cls, says in sequence_numbers.SEQUENCES.items()
+        if cls == "duplicate" or not narrower
         for each in finding(tables, cls, says, wrong.where(F.col("cls") == cls), partial(_sequence, tables))
     ]
 
