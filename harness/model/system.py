@@ -38,6 +38,7 @@ BY_COMMAND: Mapping[Capability, str] = {"node-kills": "kill", "node-stops": "sto
 OF_STARTED = frozenset[Capability]({"node-links", "node-names", "settings", "database"})
 # Of a cluster that onceproof has not started. Its logs are fetched.
 OF_EXISTING = frozenset[Capability]({"links", "log-access", "transaction-state", "shared"})
+UNKNOWN_RELEASE = "unknown"  # that of an existing cluster, since no request tells it
 OF_LANES = frozenset[Capability]({"links", "log-access", "transaction-state", "partial"})
 
 

@@ -406,11 +406,10 @@ class Admin:
         Use a client that has not looked up the partition's leader. The Java client of 4.3.1 asks a leader that it has
         cached in place of this broker, and a former leader still answers.
         """
-        place, options = self._tp(partition), self._admin_package.DescribeProducersOptions().brokerId(broker)
-        described = self._get(self._client.describeProducers(jpype.java.util.List.of(place), options).all())
+        described = self._producers([partition], broker=broker)
         return {
             int(it.producerId()): ProducerState(epoch=int(it.producerEpoch()), last_sequence=int(it.lastSequence()))
-            for it in described.get(place).activeProducers()
+            for it in described.get(self._tp(partition)).activeProducers()
         }
 
     def open_producers(self, partitions: Iterable[Partition]) -> list[OpenProducer]:
@@ -428,9 +427,12 @@ class Admin:
             if producer.currentTransactionStartOffset().isPresent()
         ]
 
-    def _producers(self, partitions: Iterable[Partition]) -> Any:
+    def _producers(self, partitions: Iterable[Partition], *, broker: int | None = None) -> Any:
         places = jpype.java.util.ArrayList([self._tp(partition) for partition in partitions])
-        return self._get(self._client.describeProducers(places).all())
+        options = self._admin_package.DescribeProducersOptions()
+        if broker is not None:
+            options.brokerId(broker)
+        return self._get(self._client.describeProducers(places, options).all())
 
     def _get(self, future: Any) -> Any:
         """Return a KafkaFuture's value. The deadline is the client's own timeout plus one second."""

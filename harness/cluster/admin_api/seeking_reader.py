@@ -10,6 +10,7 @@ import jpype
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.cluster.admin_api.admin import start_jvm
 from onceproof.harness.cluster.admin_api.described import Partition
+from onceproof.harness.cluster.network import topology
 from onceproof.harness.record import payload
 
 _POLL_MS, _CALL_MS = 50, 1_000
@@ -71,7 +72,7 @@ class SeekingReader:
                 found.refused = not isinstance(error, self._kafka.clients.consumer.LogTruncationException)
             for each in consumer.partitionsFor(place[0], millis(_CALL_MS)):
                 if each.partition() == place[1] and each.leader() is not None:
-                    found.broker = f"broker{each.leader().id()}"
+                    found.broker = topology.broker(int(each.leader().id()))
         return found
 
     def close(self) -> None:

@@ -38,6 +38,7 @@ from onceproof.harness.cluster.protocols import Cluster, OnEvent, Shared
 from onceproof.harness.cluster.storage import disks
 from onceproof.harness.model.plans import capabilities
 from onceproof.harness.model.spec import ClusterSpec
+from onceproof.harness.model.system import UNKNOWN_RELEASE
 
 _HOST = "127.0.0.1"
 _ADDRESS_FILE = "existing.json"
@@ -49,7 +50,7 @@ _log = logging.getLogger(__name__)
 class ExistingCluster(Cluster, Shared):
     """The cluster of `spec.bootstrap`. Raises BadInput when it cannot be reached. The lock of addresses is held."""
 
-    version = "unknown"  # no request tells the release of a broker
+    version = UNKNOWN_RELEASE
     runtime = "local"
     cleanup_s = 15.0  # Kafka's default transaction.abort.timed.out.transaction.cleanup.interval.ms, and a margin
 

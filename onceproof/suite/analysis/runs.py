@@ -29,7 +29,6 @@ from onceproof.suite.campaigns.soak import totals as soak
 from onceproof.suite.execution.finished_run import Line
 
 Outcome = Literal["held", "broke", "stalled", "expected", "unexpected", "undecided"]
-EXISTING = "unknown"  # the release of a cluster that onceproof has not started
 _DEPTH_MAX = 4  # the folder of all nights, a night, a shard, a run
 
 

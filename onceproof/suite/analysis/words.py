@@ -4,7 +4,8 @@ import re
 from collections.abc import Iterable, Mapping
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.suite.analysis.runs import EXISTING, Run, Setup
+from onceproof.harness.model.system import UNKNOWN_RELEASE
+from onceproof.suite.analysis.runs import Run, Setup
 
 _PROCESSING = "{} processing"
 # Class → what its occurrences are called, and the guarantee that they break.
@@ -71,8 +72,8 @@ def releases(runs: Iterable[Run]) -> str:
 def brokers(releases: Iterable[str]) -> str:
     """Return releases in words. An existing cluster does not tell its release, and need not be Apache Kafka."""
     named = list(releases)
-    known = listed(each for each in named if each != EXISTING)
-    return listed(filter(None, (f"Kafka {known}" * bool(known), "an existing cluster" * (EXISTING in named))))
+    known = listed(each for each in named if each != UNKNOWN_RELEASE)
+    return listed(filter(None, (f"Kafka {known}" * bool(known), "an existing cluster" * (UNKNOWN_RELEASE in named))))
 
 
 def setups(runs: Iterable[Run]) -> str:
