@@ -63,28 +63,28 @@ conditions: tools
 	@mkdir -p build
 	$(WITH_JAVA) $(VENV)/python -m tests.mutants.conditions --table build/conditions.md $(if $(BASE),--changed-since $(BASE))
 
-# The examples of frameworks under faults, for about an hour. Rewrites the table in docs/frameworks.md.
+# The examples of frameworks under faults, for about an hour. Rewrites the table in docs/results/frameworks.md.
 frameworks: setup
-	$(VENV)/python -m onceproof.tools.frameworks docs/frameworks.md
+	$(VENV)/python -m onceproof.tools.frameworks docs/results/frameworks.md
 
-# A battery for each sink into a lake, for hours. Rewrites the table in docs/lakes.md. NEWEST=1 is as for `clients`, and
+# A battery for each sink into a lake, for hours. Rewrites the table in docs/results/lakes.md. NEWEST=1 is as for `clients`, and
 # SINKS names some of them.
 lakes: setup
-	$(VENV)/python -m onceproof.tools.lakes docs/lakes.md $(SINKS) $(if $(NEWEST),--newest)
+	$(VENV)/python -m onceproof.tools.lakes docs/results/lakes.md $(SINKS) $(if $(NEWEST),--newest)
 
-# Hunts on six releases with known bugs, for at most three hours. Rewrites the table in docs/hunt.md.
+# Hunts on six releases with known bugs, for at most three hours. Rewrites the table in docs/explanation/hunts.md.
 score: setup
-	$(VENV)/python -m onceproof.tools.score docs/hunt.md
+	$(VENV)/python -m onceproof.tools.score docs/explanation/hunts.md
 
-# Explores a copier for each client library, for about two hours. Rewrites the table in docs/clients.md. With NEWEST=1,
+# Explores a copier for each client library, for about two hours. Rewrites the table in docs/results/clients.md. With NEWEST=1,
 # it takes the newest release of each library in place of the pinned one.
 clients: setup
 	@bash $(CI)/clients.sh
-	$(VENV)/python -m onceproof.tools.libraries docs/clients.md $(if $(NEWEST),--newest)
+	$(VENV)/python -m onceproof.tools.libraries docs/results/clients.md $(if $(NEWEST),--newest)
 
-# Rewrites the table of contracts in docs/clients.md.
+# Rewrites the table of contracts in docs/results/clients.md.
 contracts: setup
-	$(WITH_JAVA) $(VENV)/python -m tests.chaos.contracts docs/clients.md
+	$(WITH_JAVA) $(VENV)/python -m tests.chaos.contracts docs/results/clients.md
 
 # Needs Go, unless ACTIONLINT names the program. The steps of action.yml are checked as those of a workflow.
 ACTIONLINT ?= go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.7

@@ -1,4 +1,4 @@
-# docs/ci.md shows how to use this action. Its commands are in ci/action.py, which gets the inputs as variables, so that
+# docs/how-to/ci.md shows how to use this action. Its commands are in ci/action.py, which gets the inputs as variables, so that
 # a shell never reads them.
 name: onceproof
 description: Run a Kafka application under faults, and fail if it loses or repeats a record.

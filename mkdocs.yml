@@ -69,48 +69,48 @@ validation:
 nav:
   - onceproof: index.md
   - Guides:
-      - Does my application hold?: guides/application.md
-      - Does my state stay right?: guides/state.md
-      - Did my pipeline lose anything?: guides/pipeline.md
-      - Does this Kafka release hold?: guides/release.md
+      - Does my application hold?: tutorials/application.md
+      - Does my state stay right?: tutorials/state.md
+      - Did my pipeline lose anything?: tutorials/pipeline.md
+      - Does this Kafka release hold?: tutorials/release.md
   - Set up:
-      - Installation: installation.md
-      - Security: security.md
-      - A verdict on a Spark cluster: spark-cluster.md
+      - Installation: how-to/install.md
+      - Security: explanation/security.md
+      - A verdict on a Spark cluster: how-to/spark-cluster.md
   - Test an application:
-      - Test a service that you already have: init.md
-      - Your own application: applications.md
-      - A Compose project: compose.md
-      - Inputs: inputs.md
-      - Outputs and models: outputs.md
-      - Share groups, deploys, services and windows: shapes.md
-      - Formats: formats.md
-      - Frameworks and examples: frameworks.md
-      - Sinks into Iceberg, Delta and S3: lakes.md
-      - Battery, explore and lints: testing.md
-      - Test each pull request: ci.md
+      - Test a service that you already have: how-to/your-service.md
+      - Your own application: reference/applications.md
+      - A Compose project: how-to/compose.md
+      - Inputs: reference/inputs.md
+      - Outputs and models: reference/outputs.md
+      - Share groups, deploys, services and windows: reference/shapes.md
+      - Formats: reference/formats.md
+      - Frameworks and examples: results/frameworks.md
+      - Sinks into Iceberg, Delta and S3: results/lakes.md
+      - Battery, explore and lints: explanation/batteries.md
+      - Test each pull request: how-to/ci.md
   - Examine a cluster:
-      - Existing clusters: existing-clusters.md
-      - Kill your brokers: your-nodes.md
-      - Reconcile: reconcile.md
-      - Watching pipelines: watching.md
-      - Audit: audit.md
+      - Existing clusters: how-to/existing-cluster.md
+      - Kill your brokers: how-to/your-brokers.md
+      - Reconcile: reference/reconcile.md
+      - Watching pipelines: how-to/watch.md
+      - Audit: how-to/audit.md
   - Test Kafka:
-      - Running scenarios: running.md
-      - Writing a scenario: writing-a-scenario.md
-      - Test another broker: other-brokers.md
+      - Running scenarios: reference/running.md
+      - Writing a scenario: how-to/write-a-scenario.md
+      - Test another broker: how-to/another-broker.md
       - Catalogue: catalogue.md
-      - Tiered storage: tiered-storage.md
-      - Hunt: hunt.md
+      - Tiered storage: how-to/tiered-storage.md
+      - Hunt: explanation/hunts.md
   - Understand a result:
-      - The verdict: concepts/verdict.md
-      - Anomalies: concepts/anomalies.md
-      - Investigating a run: investigating.md
-      - How a run works: concepts/how-a-run-works.md
+      - The verdict: explanation/verdict.md
+      - Anomalies: explanation/anomalies.md
+      - Investigating a run: how-to/investigate.md
+      - How a run works: explanation/how-a-run-works.md
   - See results:
-      - Bugs: bugs.md
-      - Client libraries: clients.md
-      - Benchmarks: bench.md
+      - Bugs: results/bugs.md
+      - Client libraries: results/clients.md
+      - Benchmarks: results/bench.md
   - Look up:
       - Commands: reference/commands.md
       - Scenario keys: reference/scenario.md
@@ -118,8 +118,8 @@ nav:
       - Causes: reference/causes.md
       - Reason codes: reference/reasons.md
       - Events, tables and JSON: reference/data.md
-      - Python API and pytest: python-api.md
+      - Python API and pytest: reference/python-api.md
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md
-      - Compatibility: compatibility.md
+      - Compatibility: reference/compatibility.md
       - Contributing: CONTRIBUTING.md

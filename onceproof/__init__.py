@@ -3,7 +3,7 @@
     run = onceproof.run_scenario("copy-broker-killed", seed=7)
     assert run.results.verdict == "valid", run.report
 
-The names in `__all__` are the Python API (docs/python-api.md). Each is imported when it is first used.
+The names in `__all__` are the Python API (docs/reference/python-api.md). Each is imported when it is first used.
 """
 
 import importlib

@@ -1,4 +1,4 @@
-"""The functions of the Python API (docs/python-api.md). Import them from `onceproof`.
+"""The functions of the Python API (docs/reference/python-api.md). Import them from `onceproof`.
 
 Spark, Docker and the Kafka clients are imported by the first call that needs them.
 """

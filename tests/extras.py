@@ -1,4 +1,4 @@
-"""The example package of docs/python-api.md, installed as a stranger would install it."""
+"""The example package of docs/reference/python-api.md, installed as a stranger would install it."""
 
 import subprocess
 import sys

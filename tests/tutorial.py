@@ -1,4 +1,4 @@
-"""The commands of a guide in docs/guides, and a reader who types them.
+"""The commands of a guide in docs/tutorials, and a reader who types them.
 
 In a block `console`, a line that begins with `$ ` is a command, and the lines after it must be among what it prints, in
 their order. There, `…` stands for any text and a number for any number. A command ends with status 0, unless its
@@ -30,7 +30,7 @@ class Step:
 
 
 def steps(guide="application"):
-    page = (DOCS / "guides" / f"{guide}.md").read_text(encoding="utf-8")
+    page = (DOCS / "tutorials" / f"{guide}.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^```console\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
     return [step for block in blocks for step in parsed(block)]
 

@@ -86,7 +86,7 @@ jobs:
       - run: make frameworks
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
-        with: {name: frameworks, path: "runs/frameworks\ndocs/frameworks.md"}
+        with: {name: frameworks, path: "runs/frameworks\ndocs/results/frameworks.md"}
   lakes:
     runs-on: ubuntu-24.04
     timeout-minutes: 350
@@ -106,7 +106,7 @@ jobs:
       - run: make lakes NEWEST=1 SINKS="${{ matrix.sinks }}"
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
-        with: {name: "lakes-${{ strategy.job-index }}", path: "runs/lakes\ndocs/lakes.md"}
+        with: {name: "lakes-${{ strategy.job-index }}", path: "runs/lakes\ndocs/results/lakes.md"}
   clients:
     runs-on: ubuntu-24.04
     timeout-minutes: 300
@@ -114,11 +114,11 @@ jobs:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./.github/actions/toolchain
         with: {node: "22"}
-      # The job fails if a library has a finding that docs/clients.md does not explain.
+      # The job fails if a library has a finding that docs/results/clients.md does not explain.
       - run: make clients NEWEST=1
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
-        with: {name: clients, path: "runs/clients\ndocs/clients.md"}
+        with: {name: clients, path: "runs/clients\ndocs/results/clients.md"}
   mutants:
     runs-on: ubuntu-24.04
     timeout-minutes: 350

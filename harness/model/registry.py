@@ -3,7 +3,7 @@
     registry.fault("kill")                 an entry point of the group `onceproof.faults`
     registry.workload("orders.py:ORDERS")  the attribute ORDERS of a Python file
 
-onceproof declares its own parts as entry points in pyproject.toml, as other packages do (docs/python-api.md). So the
+onceproof declares its own parts as entry points in pyproject.toml, as other packages do. So the
 harness does not import the modules that are built on it.
 """
 

@@ -1,6 +1,6 @@
 """Run the examples of frameworks, and write the table of their verdicts (`make frameworks`).
 
-    python -m onceproof.tools.frameworks docs/frameworks.md [NAME ...] [--runs FOLDER] [--resume] [--keep]
+    python -m onceproof.tools.frameworks docs/results/frameworks.md [NAME ...] [--runs FOLDER] [--resume] [--keep]
 
 The table replaces what the page has between its two marker lines. It has every result in the folder of the runs, so it
 can be filled a few frameworks at a time. Exit status: 0 if every run of this call was as expected, 1 otherwise, 2 for

@@ -1,7 +1,7 @@
 """Give the examples of sinks into lakes a battery each, and write the table of the results (`make lakes`).
 
-    python -m onceproof.tools.lakes docs/lakes.md [NAME ...] [--newest] [--runs FOLDER] [--keep]
-    python -m onceproof.tools.lakes docs/lakes.md --batteries FOLDER ...        takes batteries that have run
+    python -m onceproof.tools.lakes docs/results/lakes.md [NAME ...] [--newest] [--runs FOLDER] [--keep]
+    python -m onceproof.tools.lakes docs/results/lakes.md --batteries FOLDER ...        takes batteries that have run
 
 The rows of other sinks stay, so the table can be filled a few sinks at a time. Exit status: 0 if each sink of this call
 holds or fails as it is known to, 1 otherwise, 2 for bad input, 3 if the harness failed.

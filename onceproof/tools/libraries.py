@@ -1,6 +1,6 @@
 """Explore a copier for each client library, and write the table of the results (`make clients`).
 
-    python -m onceproof.tools.libraries docs/clients.md [NAME ...] [--newest] [--runs FOLDER] [--resume] [--keep]
+    python -m onceproof.tools.libraries PAGE [NAME ...] [--newest] [--runs FOLDER] [--resume] [--keep]
 
 The rows of libraries that are not explored stay, so the table can be filled a few libraries at a time. Exit status: 0
 if the analysis explains every finding of this call, 1 otherwise, 2 for bad input, 3 if the harness failed.

@@ -1,6 +1,6 @@
 """What clients and brokers promise for a configuration: each contract tried with one client, on one cluster.
 
-    python -m tests.chaos.contracts docs/clients.md        all of them, with each client and broker, as a table
+    python -m tests.chaos.contracts docs/results/clients.md        all of them, with each client and broker, as a table
 
 A contract is a function that raises AssertionError when it does not hold, and otherwise says what was met, by the names
 of the errors. librdkafka's errors have the broker's names or, where the client decides by itself, names with an

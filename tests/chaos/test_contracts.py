@@ -1,4 +1,4 @@
-"""What clients and brokers promise for a configuration holds with both clients (`contracts`, docs/clients.md)."""
+"""What clients and brokers promise for a configuration holds with both clients (`contracts`)."""
 
 from typing import Any
 

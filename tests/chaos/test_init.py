@@ -22,7 +22,7 @@ from tests import deployed
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs" / "init.md").read_text()
+PAGE = (ROOT / "docs" / "how-to" / "your-service.md").read_text()
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -150,7 +150,7 @@ def test_the_manual_lists_what_it_does_not_find_and_it_raises_no_false_alarm(spa
     found = {each.name: it.findings for pack in packs.each() for each, _, it in packs.judge(spark, pack)}
     assert {name: found[name] for name in names if found[name] and not expected[name]} == {}
     unseen = Counter(cls for name in names if not found[name] for cls in expected[name])
-    manual = (Path(__file__).parents[2] / "docs" / "other-brokers.md").read_text()
+    manual = (Path(__file__).parents[2] / "docs" / "how-to" / "another-broker.md").read_text()
     assert unseen == {
         cls: int(count) for cls, count in re.findall(r"^\| `([a-z-]+)` \| (\d+) \|", manual, re.MULTILINE)
     }

@@ -5,7 +5,7 @@ fixtures   the fixtures of the pytest plugin
 keys       the keys of a scenario, of each fault and of a reconciliation's file
 json       the keys of what commands write with --json, with their types and their fixed values
 plans      the plan of each scenario
-names      the functions, classes and methods that docs/python-api.md offers, with their parameters
+names      the functions, classes and methods that docs/reference/python-api.md offers, with their parameters
 constants  the other names that it offers
 members    what it names of each class, inherited members and fields too
 arguments  the parameters with which each class is constructed
@@ -94,7 +94,7 @@ def json_keys():
 
 def code_of_the_manual():
     """Return what the page of the Python API has as code, with the examples that it includes."""
-    page = Path("docs/python-api.md").read_text()
+    page = Path("docs/reference/python-api.md").read_text()
     included = (Path("docs", name).read_text() for name in re.findall(r'--8<-- "(.+)"', page))
     return "\n".join([*(each for _, each in re.findall(r"(`+)(.+?)\1", page, re.DOTALL)), *included])
 

@@ -24,7 +24,7 @@ def test_the_exported_names():
 
 
 def test_each_name_is_on_the_page():
-    page = (Path(__file__).parents[2] / "docs" / "python-api.md").read_text()
+    page = (Path(__file__).parents[2] / "docs" / "reference" / "python-api.md").read_text()
     assert set(onceproof.__all__) - set(re.findall(r"`(\w+)[`(]", page)) == set()
 
 

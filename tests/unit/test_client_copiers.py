@@ -48,7 +48,7 @@ def test_all_copiers_have_the_same_load_and_expectation(name):
 
 
 def test_the_table_has_every_copier_and_the_analysis_every_explanation():
-    page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text()
+    page = (Path(__file__).parents[2] / "docs" / "results" / "clients.md").read_text()
     assert sorted(library_table.NAMES) == NAMES
     assert {each.section for each in library_table.explanations()} == set(re.findall(r"(?m)^### (.*)$", page))
 

@@ -66,7 +66,6 @@ def test_no_generated_page_is_stale():
     made = manual.pages(DOCS)
     stale = [path.name for path, text in made.items() if not path.exists() or path.read_text(encoding="utf-8") != text]
     assert stale == [], "run: python -m onceproof.tools.manual docs"
-    assert set((DOCS / "reference").iterdir()) <= set(made)
 
 
 def test_the_catalogue_keeps_its_measurements(tmp_path):

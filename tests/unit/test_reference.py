@@ -22,7 +22,7 @@ from onceproof.tools import reference
 
 ROOT = Path(__file__).parents[2]
 FAULTS = registry.names("fault")
-WRITTEN = [ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md"))]
+WRITTEN = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 ROW = re.compile(r"\b[FWNCP]\d{1,2}\b")
 
 
@@ -103,12 +103,12 @@ def test_types_are_said_in_words() -> None:
 
 def test_no_page_names_the_rows_of_a_list_that_no_reader_has() -> None:
     made = {f"reference/{name}": text for name, text in pages().items()}
-    written = {str(path): path.read_text() for path in [*WRITTEN, *(ROOT / "docs" / "concepts").glob("*.md")]}
+    written = {str(path): path.read_text() for path in WRITTEN}
     assert {name: ROW.findall(text) for name, text in {**made, **written}.items() if ROW.search(text)} == {}
 
 
 def test_every_class_of_finding_is_explained() -> None:
-    page = (ROOT / "docs" / "concepts" / "anomalies.md").read_text()
+    page = (ROOT / "docs" / "explanation" / "anomalies.md").read_text()
     for each in get_args(FindingClass):
         section = page.partition(f"\n### {each}\n")[2].partition("\n### ")[0]
         assert (
@@ -142,7 +142,7 @@ def test_pages_are_written(tmp_path: Path) -> None:
 
 def test_the_examples_of_the_page_are_the_tested_files() -> None:
     """The page includes the files of the example package, and a formatter has not changed the markers."""
-    page = (ROOT / "docs" / "python-api.md").read_text()
+    page = (ROOT / "docs" / "reference" / "python-api.md").read_text()
     extras = ROOT / "docs" / "examples" / "onceproof-extras"
     for name in (
         "pyproject.toml",

@@ -27,7 +27,7 @@ def test_the_commands_that_need_no_cluster(tmp_path, monkeypatch):
 
 def test_the_guide_to_state_shows_the_whole_description():
     shipped = (paths.applications_dir() / "spark-merge" / "app.toml").read_text()
-    assert f"```toml\n{shipped}```" in (tutorial.DOCS / "guides" / "state.md").read_text(encoding="utf-8")
+    assert f"```toml\n{shipped}```" in (tutorial.DOCS / "tutorials" / "state.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize(

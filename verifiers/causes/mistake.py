@@ -53,7 +53,7 @@ def _nothing(*_: object) -> None:
 
 @dataclass(frozen=True, kw_only=True)
 class Mistake:
-    """A mistake of an application, which a run can name as a cause (docs/python-api.md).
+    """A mistake of an application, which a run can name as a cause (docs/reference/python-api.md).
 
     - `about`: the evidence by which it is known.
     - `advice`: what to change.
