@@ -30,9 +30,18 @@ class Step:
 
 
 def steps(guide="application"):
-    page = (DOCS / "tutorials" / f"{guide}.md").read_text(encoding="utf-8")
-    blocks = re.findall(r"^```console\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
+    return steps_of(DOCS / "tutorials" / f"{guide}.md")
+
+
+def steps_of(page):
+    blocks = re.findall(r"^```console\n(.*?)^```", page.read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL)
     return [step for block in blocks for step in parsed(block)]
+
+
+def files(page):
+    """Return the complete files of a page, which are its blocks with a title, by that title."""
+    text = page.read_text(encoding="utf-8")
+    return dict(re.findall(r'^```\w+ title="([^"]+)"\n(.*?)^```', text, re.MULTILINE | re.DOTALL))
 
 
 def parsed(block):
