@@ -26,6 +26,9 @@ from onceproof.workloads.clients.java.calls import (
 )
 from onceproof.workloads.clients.settings import Settings, membership, patience_s
 
+# Kafka answers for a group that nobody has used yet that it has no offsets, and kfake with GROUP_ID_NOT_FOUND. The
+# client has no class of exception for that answer, only its text.
+_NO_SUCH_GROUP = "The group id does not exist"
 _POLL_TIMEOUT_MS = 100
 _BYTES = "org.apache.kafka.common.serialization.ByteArrayDeserializer"
 _VALUES = {"key.deserializer": _BYTES, "value.deserializer": _BYTES}
@@ -141,7 +144,12 @@ class Reader:
                 self._consumer.seek(place, self._next[int(place.partition())])
             return
         wait = millis(CALL_TIMEOUT_MS)
-        found = call("committed", lambda: self._consumer.committed(assigned, wait), patience=self._patience_s)
+        try:
+            found = call("committed", lambda: self._consumer.committed(assigned, wait), patience=self._patience_s)
+        except ClientError as error:
+            if _NO_SUCH_GROUP not in error.text:
+                raise
+            found = {}
         self._next = {}
         for place in assigned:
             committed = found.get(place)
