@@ -28,6 +28,7 @@ from onceproof.harness.base.errors import DeadlineError, HarnessError
 from onceproof.harness.base.text import counted
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin_api import plain_requests
+from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.input_progress.share_log import ShareLog
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.protocols import Cluster, NodeControl, Nodes
@@ -182,6 +183,19 @@ class FaultContext:
         """Return the node that has a role now. Raises DeadlineError when no node has it for twenty seconds."""
         return until(f"a node that is {role}", lambda: self._node(role) or "", deadline_s=_RESOLVE_DEADLINE_S)
 
+    def _coordinator(self, key_type: int, key: str, described: Callable[[], int]) -> str | None:
+        """Return the coordinator that describes a key, which shows that it is alive.
+
+        An existing cluster may lack that request, or the topic for an unused group. There FindCoordinator has to do.
+        """
+        try:
+            return topology.broker(described())
+        except AdminError as error:
+            if str(error).startswith("TimeoutException") or "shared" not in self.cluster.system.capabilities:
+                raise
+        number = plain_requests.coordinator(self.cluster.bootstrap(topology.OBSERVER_LANE), key_type, key)
+        return None if number is None else topology.broker(number)
+
     def _node(self, role: str) -> str | None:
         admin = self.cluster.admin
         kind, _, of = role.partition(":")
@@ -200,12 +214,10 @@ class FaultContext:
             return None if number is None or state.leader is None else topology.broker(number)
         if kind == "transaction-coordinator":
             name = self.workers.transactional_id(int(of.removeprefix("worker-")))
-            if "transaction-state" in self.cluster.system.capabilities:
-                return topology.broker(admin.transaction(name).coordinator)
-            number = plain_requests.transaction_coordinator(self.cluster.bootstrap(topology.OBSERVER_LANE), name)
-            return None if number is None else topology.broker(number)
+            return self._coordinator(plain_requests.TRANSACTION, name, lambda: admin.transaction(name).coordinator)
         if kind == "group-coordinator":
-            return topology.broker(admin.group_coordinator(self.names.group))
+            group = self.names.group
+            return self._coordinator(plain_requests.GROUP, group, lambda: admin.group_coordinator(group))
         if kind == "share-coordinator":
             topic, _, partition = of.partition("/")
             groups = (each.group for each in self.names.pipeline.share_stages if topic in each.reads)

@@ -95,9 +95,9 @@ def test_no_broker_is_taken_down_after_the_session(kfake):
     assert kfake.answers()
 
 
-def test_a_coordinator_is_found_without_kip_664(kfake):
-    found = {plain_requests.transaction_coordinator(kfake.bootstrap, f"id-{each}") for each in range(40)}
-    assert found == {0, 1, 2}
+@pytest.mark.parametrize("key_type", [plain_requests.GROUP, plain_requests.TRANSACTION])
+def test_a_coordinator_is_found_without_describing_anything(kfake, key_type):
+    assert {plain_requests.coordinator(kfake.bootstrap, key_type, f"id-{each}") for each in range(40)} == {0, 1, 2}
 
 
 @pytest.mark.parametrize(

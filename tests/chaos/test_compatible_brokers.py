@@ -97,6 +97,15 @@ def test_a_control_is_found_on_kfake(kfake, chaos, name):
     assert chaos.check(control(name, {"bootstrap": kfake.bootstrap})).headline.endswith(NARROWER)
 
 
+@pytest.mark.parametrize("client", ["librdkafka", "java"])
+def test_a_worker_starts_with_a_group_that_nobody_has_used(kfake, chaos, client):
+    workload = {"name": "produce", "client": client, "workers": 1, "records": 600, "records_per_s": 300}
+    paused = {"name": "pause", "target": "group-coordinator", "at_s": 0, "lasts_s": 1}
+    described = {"name": "produce", "about": "It joins no group.", "workload": workload, "faults": [paused]}
+    Path("produce.toml").write_text(tomli_w.dumps(described) + kfake.table())
+    assert chaos.run(Path("produce.toml").absolute()).headline == f"valid {NARROWER}"
+
+
 def test_a_quick_battery_tries_its_plans(kfake, capsys):
     file = copier(f'\n[cluster]\nbootstrap = "{kfake.bootstrap}"\n')
     assert main.main(["battery", str(file), "--quick", "--seed", "1", "--allow-writes"]) == 0

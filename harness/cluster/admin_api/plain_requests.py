@@ -7,7 +7,7 @@ from contextlib import suppress
 from onceproof.harness.record import apis
 
 _TIMEOUT_S = 5.0
-_TRANSACTION = 1  # the key type of FindCoordinator
+GROUP, TRANSACTION = 0, 1  # the key types of FindCoordinator
 
 
 def ask(address: str, api: int, version: int, body: bytes = b"", *, timeout_s: float = _TIMEOUT_S) -> bytes:
@@ -28,9 +28,9 @@ def ask(address: str, api: int, version: int, body: bytes = b"", *, timeout_s: f
     return response[4:]
 
 
-def transaction_coordinator(bootstrap: str, transactional_id: str) -> int | None:
-    """Return the coordinator of a transactional id as a producer finds it; None if no broker names one."""
-    body = string(transactional_id) + struct.pack(">b", _TRANSACTION)
+def coordinator(bootstrap: str, key_type: int, key: str) -> int | None:
+    """Return the coordinator of a group or a transactional id as a client finds it; None if no broker names one."""
+    body = string(key) + struct.pack(">b", key_type)
     for address in bootstrap.split(","):
         with suppress(OSError, struct.error):  # a fault may keep this broker down
             response = ask(address, apis.FIND_COORDINATOR, 1, body)
