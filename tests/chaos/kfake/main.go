@@ -1,7 +1,7 @@
 // Starts brokers of franz-go's kfake on 127.0.0.1, all in this process, and prints their addresses.
 //
 // Without -port there are two on free ports, until stdin ends. With it there are three, from that port on, until the
-// process is killed or its -owner has ended.
+// process is stopped or killed, or its -owner has ended.
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"os/signal"
 	"strings"
 	"syscall"
 	"time"
@@ -60,7 +61,13 @@ func main() {
 		io.Copy(io.Discard, os.Stdin)
 		return
 	}
+	stopped := make(chan os.Signal, 1)
+	signal.Notify(stopped, syscall.SIGTERM)
 	for *owner == 0 || syscall.Kill(*owner, 0) == nil {
-		time.Sleep(time.Second)
+		select {
+		case <-stopped:
+			return // Close saves the open transactions
+		case <-time.After(time.Second):
+		}
 	}
 }
