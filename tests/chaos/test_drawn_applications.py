@@ -1,6 +1,13 @@
 """Run drawn applications whose truth is known (`tests/drawn`).
 
-ONCEPROOF_DRAWN_SEED=7 draws others, and ONCEPROOF_DRAWN=0:20 or =3,17 chooses them by number.
+ONCEPROOF_DRAWN_SEED=7 draws others, and ONCEPROOF_DRAWN=0:20 or =3,17 chooses them by number. Each outcome is added
+to runs/drawn-7/outcomes.txt, and `python -m tests.drawn.again runs/drawn-7` judges the kept runs again.
+
+An application draws its shape, its sink and where it keeps its position. Those with odd numbers have one mistake and
+meet the fault that brings it out. The program logs each write before it sends it, with a receipt that the sink stores,
+so its log shows what it really dropped or repeated, also after SIGKILL. No right application may be `invalid` or hung,
+and none that did damage `valid`. At most one in ten may be `unknown`, and eight in ten of the wrong ones must get a
+true cause (`CAUSES` in tests/drawn/drawing.py) and no false one.
 """
 
 import os

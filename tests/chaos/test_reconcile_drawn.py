@@ -1,4 +1,9 @@
-"""Reconcile drawn pipelines whose truth is known. ONCEPROOF_SEEDS=100:200 draws others."""
+"""Reconcile drawn pipelines whose truth is known. ONCEPROOF_SEEDS=100:200 draws others.
+
+They have shuffles, filters, dead letters, transactions, skewed clocks, late events, added partitions and a start at
+`latest`, with retention, compaction and a range. Half have a planted fault. No right one may be `invalid`, and no wrong
+one `valid`. A stuck partition, a filter without a group, and some ranges that reach back to an expiry are `unknown`.
+"""
 
 import os
 

@@ -1,4 +1,10 @@
-"""Increments of drawn descriptions and pipelines, whose truth is known. ONCEPROOF_SEEDS=100:120 draws others."""
+"""Increments of drawn descriptions and pipelines, whose truth is known. ONCEPROOF_SEEDS=100:120 draws others.
+
+Each description takes four steps, with outages, duplicates, replays and late outputs. After each, the ledger must equal
+a whole pass and agree with the truth. The second test draws the operator too: wrong clocks, stalls, restores,
+truncations, expired offsets and restarts at `latest`, with an acknowledgement or an `--accept` after any step. Nothing
+that was delivered may be exported, every later loss must be, and a healthy increment must be `valid`.
+"""
 
 import os
 from collections import Counter
