@@ -216,8 +216,11 @@ def test_a_commit_that_the_application_never_sent_is_not_its_mistake(tmp_path, a
     assert name(run.cause(tmp_path, "lost", range(15, 20))) == cause
 
 
-def test_an_abort_of_an_acknowledged_commit_needs_no_rewind(tmp_path):
+@pytest.mark.parametrize("aborts_first", [False, True])
+def test_an_abort_of_an_acknowledged_commit_needs_no_rewind(tmp_path, aborts_first):
     run = begun()
+    if aborts_first:  # it seeks back, and then a late copy of this abort ends the next transaction
+        run.transaction(range(10, 20), offset=20, end="abort")
     run.transaction(range(10, 20), offset=20)
     run.batches[-1]["fate"] = "aborted"
     run.transaction(range(20, 30), offset=30)

@@ -201,6 +201,8 @@ def _requests(symptom: Symptom) -> Sequence[Batch | Commit | None]:
 def _of_symptom(run: Run, symptom: Symptom) -> Cause | None:
     if any(each and each.transaction and each.transaction.overruled for each in _requests(symptom)):
         return None
+    if isinstance(symptom, Gap) and run.is_overruled(symptom):
+        return None
     repeat = run.repeat_behind(symptom) if isinstance(symptom, Surplus) else None
     return _first(run, partial(_episode, run, repeat or symptom))
 

@@ -82,6 +82,18 @@ class Run:
         return [each for each in self.clients.transactions if not (each.committed or each.overruled)]
 
     @cached_property
+    def _overruled(self) -> list[ClientTransaction]:
+        return [each for each in self.clients.transactions if each.overruled and each.commits]
+
+    def is_overruled(self, gap: Gap) -> bool:
+        """Return whether a client was told that it had committed past a gap's first input, and its outputs are hidden.
+
+        That client was right to go on, so whatever it committed next is no mistake either.
+        """
+        passed = (each for each in self._overruled if gap.first < each.offsets.get(gap.partition, 0))
+        return any(gap.between_commits(each.ended_at) for each in passed)
+
+    @cached_property
     def refused(self) -> list[Batch]:
         """The batches whose clients were told an error, and that are not in the log."""
         topics = self.pipeline.on_cluster
