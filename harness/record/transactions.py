@@ -6,9 +6,9 @@
     InitProducerId                      ends the transactions of its id, unless it keeps a prepared one (KIP-939)
 
 Any process may end a transaction, as Flink does after a restore. A process does not know of another's InitProducerId,
-so what it sends after that still belongs to its transaction. A late request, of an older producer than the open
-transaction of its process, belongs to the last transaction of that producer. One that comes while none is open cannot
-be told from the first of the next, and counts as that. The request proxy numbers transactions alike (`Lane.java`).
+so what it sends after that still belongs to its transaction. A late request, of an older producer than the last
+transaction of its process, belongs to the last transaction of that producer. One of the same producer cannot be told
+from the first of the next, and counts as that. The request proxy numbers transactions alike (`Lane.java`).
 """
 
 import math
@@ -79,9 +79,9 @@ class Transactions(Generic[_T]):
             if found:
                 (found.commits if body.get("committed") else found.aborts).append(call)
             return found
+        if own and own.producer and producer and _is_late(producer, own.producer, known=found is not None):
+            return found
         if own and not own.end_requests:
-            if own.producer and producer and _is_late(producer, own.producer, known=found is not None):
-                return found
             found = own
         elif not found or found.end_requests or found.initialised_at < math.inf:
             found = self._of_process[key] = self._kind(process=call.process, transactional_id=name, began_at=call.at)

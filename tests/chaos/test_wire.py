@@ -1,5 +1,6 @@
 """The request proxy on a real cluster: each action on a Produce request, by what the client sees and the log holds."""
 
+import struct
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -8,10 +9,12 @@ import pytest
 from confluent_kafka import Producer
 
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.cluster.admin_api import plain_requests
 from onceproof.harness.cluster.lane_share import LaneShare
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.network.request_proxy import Action, Wire
 from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.record import apis
 
 pytestmark = pytest.mark.chaos
 _LANE = 4
@@ -151,6 +154,23 @@ def test_an_error_is_given_before_or_after_the_effect(lane, answer, error, recor
     if fits:  # the client is answered before the proxy tells of it
         until("the proxy to tell its answer", lambda: lane.events("answered"), deadline_s=5)
     assert [each["errors"] for each in lane.events("answered")] == [[answer["error"]]] * fits
+
+
+def test_a_request_of_an_older_epoch_begins_no_transaction(lane):
+    def send(api, epoch, rest):
+        body = plain_requests.string(lane.topic) + struct.pack(">qh", 7, epoch) + rest
+        plain_requests.ask(lane.cluster.bootstrap(_LANE).split(",")[0], api, 0, body, timeout_s=2)
+
+    group, name = plain_requests.string("group"), lane.links[0].partition("->")[0]
+    lane.wire.follow(name)
+    lane.wire.stop("the-stop", lane=name, phase="begun", transaction=2)
+    send(apis.ADD_OFFSETS_TO_TXN, 5, group)
+    send(apis.END_TXN, 5, b"\0")
+    send(apis.ADD_OFFSETS_TO_TXN, 4, group)
+    with pytest.raises(TimeoutError):
+        send(apis.ADD_OFFSETS_TO_TXN, 6, group)
+    lane.wire.go("the-stop")
+    assert [each["transaction"] for each in lane.events("stopped")] == [2]
 
 
 def test_runs_that_share_a_cluster_have_rules_and_links_of_their_own(chaos_cluster):

@@ -118,6 +118,15 @@ def test_a_late_request_between_two_transactions_makes_no_third(sent):
     assert [sent.produce(1), sent.end(0), sent.end(1)] == [second, None, second]
 
 
+def test_a_request_of_an_older_epoch_between_two_transactions_begins_none(sent):
+    first = sent.produce(3)
+    sent.end(3)
+    sent.produce(4)
+    sent.end(4, committed=False)
+    assert [sent.produce(3), sent.produce(2)] == [first, None]
+    assert sent.produce(5).began_at == 7
+
+
 def test_a_batch_without_a_producer_id_does_not_change_the_producer(sent):
     first = sent.produce(0)
     assert [sent.produce(-1, producer=-1), sent.end(0)] == [first] * 2

@@ -46,6 +46,8 @@ final class Lane {
         boolean offsets;
         boolean asked; // for its end
         boolean committed;
+        long producer = -1;
+        int epoch = -1;
 
         Transaction(int number) {
             this.number = number;
@@ -93,12 +95,22 @@ final class Lane {
         Transaction current = latest.get(name);
         List<Stop> found = new ArrayList<>();
         if (api != END) {
+            JsonNode holder = body.path("batches").has(0) ? body.path("batches").get(0) : body;
+            long producer = holder.path("producerId").asLong(body.path("v3AndBelowProducerId").asLong(-1));
+            int epoch = holder.path("producerEpoch").asInt(body.path("v3AndBelowProducerEpoch").asInt(-1));
+            if (current != null && producer == current.producer && epoch < current.epoch) { // it is late
+                return found;
+            }
             if (current == null || current.asked) {
                 found.addAll(after.getOrDefault(name, List.of()));
                 after.remove(name);
                 current = new Transaction(++count);
                 latest.put(name, current);
                 reached("begun", current, found);
+            }
+            if (producer >= 0) {
+                current.producer = producer;
+                current.epoch = epoch;
             }
             current.produced |= api == PRODUCE;
             current.offsetsAsked |= api == TXN_OFFSETS;
