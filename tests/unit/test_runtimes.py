@@ -21,6 +21,7 @@ from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.cluster import pool, runtimes
 from onceproof.harness.cluster.docker import app_container, composed
 from onceproof.harness.cluster.network import addresses
+from onceproof.harness.cluster.network import request_proxy
 from onceproof.harness.cluster.network.request_proxy import Wire
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios.scenario import parse
@@ -119,6 +120,26 @@ def test_a_request_proxy_with_another_clock_is_refused():
         ahead_s[0] = -7200
         with pytest.raises(onceproof.HarnessError, match=r"the clock of the request proxy differs .* by -7"):
             wire.settle()
+        wire.close()
+
+
+def test_a_late_answer_of_the_request_proxy_is_not_taken_for_that_of_the_next_command(monkeypatch):
+    def serve(server):
+        with server.accept()[0] as client, client.makefile("rb") as lines:
+            withheld = b""
+            for nth, _ in enumerate(lines):
+                withheld += json.dumps({"event": "done", "at": time.monotonic()}).encode() + b"\n"
+                if nth != 1:
+                    client.sendall(withheld)
+                    withheld = b""
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        threading.Thread(target=serve, args=(server,), daemon=True).start()
+        wire = Wire(server.getsockname()[1], print)
+        with monkeypatch.context() as patched, pytest.raises(onceproof.HarnessError, match="does not answer"):
+            patched.setattr(request_proxy, "_ANSWER_DEADLINE_S", 0.05)
+            wire.settle()
+        wire.settle()
         wire.close()
 
 

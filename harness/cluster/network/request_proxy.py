@@ -52,7 +52,7 @@ class Wire:
         self._socket, self._lines = until(what, lambda: _connected(port), deadline_s=_UP_DEADLINE_S)
         self._on_event = on_event
         self._answers: queue.Queue[dict[str, Any]] = queue.Queue()
-        self._lock = threading.Lock()
+        self._lock, self._unanswered = threading.Lock(), 0
         self._reader = threading.Thread(target=self._read, name="request proxy reader", daemon=True)
         self._reader.start()
 
@@ -147,7 +147,10 @@ class Wire:
             asked = time.monotonic()
             try:
                 self._socket.sendall(json.dumps(command).encode() + b"\n")
-                answer = self._answers.get(timeout=_ANSWER_DEADLINE_S)
+                self._unanswered += 1
+                while self._unanswered:  # those of commands that have timed out come first
+                    answer = self._answers.get(timeout=_ANSWER_DEADLINE_S)
+                    self._unanswered -= 1
             except (OSError, queue.Empty) as error:
                 raise HarnessError(f"the request proxy does not answer {command}: {error!r}") from None
         if answer["event"] != "done":
