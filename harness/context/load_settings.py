@@ -30,8 +30,10 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
     """Return the configuration of each source's load (`workloads/load.py`), in the order of the sources.
 
     `records` is 0 for a source that is preloaded with all of a file. `renews` says that the producer may have to be
-    replaced, since brokers lose what they have acknowledged, or topics change.
+    replaced, since brokers lose what they have acknowledged, or topics change. A broker that the user's commands kill
+    may be of any kind, and may forget the producer's sequence numbers.
     """
+    renews = scenario.cluster.commands is not None or any(traits.of(it).breaks_producers for it in scenario.faults)
     found = []
     for source in pipeline.sources:
         spec = scenario.loads[source.name]
@@ -43,7 +45,7 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
                 "input": source.location,
                 "seed": seed,
                 "keeps_state": pipeline.expectation.compare == "final-per-key",
-                "renews": any(traits.of(each).breaks_producers for each in scenario.faults),
+                "renews": renews,
                 "where": f"inputs.{source.name}" if scenario.inputs else "load",
                 **({"records": spec.records or 0} if source.preloaded else {}),
                 **({"records_per_s": spec.records_per_s} if spec.records_per_s else {}),

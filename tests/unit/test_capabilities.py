@@ -8,6 +8,7 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.external.existing import ExistingCluster
 from onceproof.harness.cluster.started_cluster import StartedCluster
+from onceproof.harness.context import load_settings
 from onceproof.harness.model.plans import capabilities
 from onceproof.harness.model.scenarios.scenario import parse
 from onceproof.harness.model.spec import ClusterSpec
@@ -77,6 +78,12 @@ def test_commands_allow_their_own_faults_of_brokers_and_no_others(fault, why):
     assert len(scenario(commanded, {"name": "kill", "target": "group-coordinator", "at_s": 1}).faults) == 1
     with pytest.raises(BadInput, match=why):
         scenario(commanded, fault | {"at_s": 1})
+
+
+@pytest.mark.parametrize(("cluster", "renews"), [(EXISTING, False), (EXISTING | {"commands": KILL}, True)])
+def test_the_load_goes_on_when_a_killed_broker_has_forgotten_its_producer(cluster, renews):
+    made = scenario(cluster)
+    assert load_settings.of_sources(made, made.pipeline, 1)[0]["renews"] is renews
 
 
 def test_the_link_of_a_worker_to_a_role_can_be_cut_on_an_existing_cluster():

@@ -20,8 +20,7 @@ from onceproof.harness.artifacts import images
 from onceproof.harness.base import docker_engine, paths
 from onceproof.harness.cluster import pool, runtimes
 from onceproof.harness.cluster.docker import app_container, composed
-from onceproof.harness.cluster.network import addresses
-from onceproof.harness.cluster.network import request_proxy
+from onceproof.harness.cluster.network import addresses, request_proxy
 from onceproof.harness.cluster.network.request_proxy import Wire
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios.scenario import parse
