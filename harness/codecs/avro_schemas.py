@@ -1,4 +1,8 @@
-"""Parse Avro schemas."""
+"""Parse Avro schemas.
+
+Kafka Connect and Debezium register decimals with precision 0, or with a scale that is negative or above the precision.
+These are accepted, and read as Connect reads them.
+"""
 
 import json
 import math

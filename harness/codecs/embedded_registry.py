@@ -3,6 +3,10 @@
 It needs no broker, so faults do not reach it. Every schema is compatible, whatever level is configured. A Protobuf
 schema is returned as text, however it was registered, or with `format=serialized` as a descriptor. Any other path is a
 404, from which clients conclude that a topic has no associated subject.
+
+No existing registry is used: Confluent's and Karapace are not in the package registries, and Apicurio takes 142 MB and
+at least 12 s for each run. The tests use confluent-kafka's serializers, and Flink's for Avro, which contains
+Confluent's Java client 7.5.3. Confluent's Java serializers 8.3.1 are not in the tests, but work with all three formats.
 """
 
 import json

@@ -2,6 +2,9 @@
 
 Confluent's registry has a more tolerant parser, and Kafka Connect's converter relies on that. No repair changes how a
 message is encoded, or moves a line.
+
+Custom options other than `confluent.field_meta` are removed, and so are imports that are repeated or have no schema
+reference. A package such as `db-1.shop` becomes `db_1.shop`.
 """
 
 import re

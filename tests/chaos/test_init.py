@@ -42,7 +42,7 @@ def onceproof(folder, *arguments):
 
 
 def block(language):
-    return re.search(rf"```{language}\n(.*?)```", PAGE, re.DOTALL)[1]
+    return re.search(rf"```{language}\b[^\n]*\n(.*?)```", PAGE, re.DOTALL)[1]
 
 
 def last_line(folder):

@@ -3,6 +3,11 @@
 Each symptom of a finding goes to the first mistake that explains it, and the mistake with the most inputs is the cause.
 Its sentence tells one episode, and then how much of the finding the mistake explains: of all its inputs where the
 tables give exactly as many as the check has counted, and otherwise of its samples.
+
+Most mistakes need outputs that name their inputs, or a range of inputs that a replay of the model has found. Those of
+deploys, services and windows do not. With an intermediate topic, mistakes that compare offsets with outputs are not
+named. Only a store's history shows who wrote a row, and when; other causes rest on the times of offset commits,
+Fetches, faults and exits. `results.json` keeps each cause's advice, so it is shown without the package that added it.
 """
 
 import logging

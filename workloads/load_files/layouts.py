@@ -1,4 +1,9 @@
-"""Rows as records: each row is either an envelope around a value, or the value itself."""
+"""Rows as records: each row is either an envelope around a value, or the value itself.
+
+With the layout `auto`, CSV and Parquet have envelopes if they have a column `value`. JSON has envelopes if its first
+object has `key` and `value`, or has `value` or `payload` and no field that an export of records would lack. So
+`{"sensor": "a", "value": 1}` is a plain value.
+"""
 
 import json
 from collections.abc import Mapping
