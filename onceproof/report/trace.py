@@ -26,6 +26,7 @@ from onceproof.report.stored_run import Row, StoredRun
 
 KEYS_MAX = 20  # inputs with a key, of which the story is told
 NO_OUTPUT = "no output of it is visible under read_committed"
+NO_IDS = "the outputs do not name their inputs, so onceproof cannot show which of them came from this one"
 NO_INPUT = "a read_committed reader sees it, and it names no input"
 NOT_COVERED = "no committed offset covers it"
 
@@ -61,7 +62,8 @@ def of_input(folder: StoredRun, number: int) -> Story:
         steps += [_step(fact) for fact in of_place if fact.witness != "group"]
     outputs = folder.rows("tables/outputs.parquet", mine, ("topic", "partition", "offset"))
     if not outputs:
-        steps.append(Step(witness="outputs", says=NO_OUTPUT))
+        is_traceable = not folder.plan.scenario.app or any(each.input for each in folder.pipeline.sinks)
+        steps.append(Step(witness="outputs", says=NO_OUTPUT if is_traceable else NO_IDS))
     for row in outputs:
         steps += _output(folder, row)
     for of_place in told:

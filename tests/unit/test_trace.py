@@ -122,6 +122,11 @@ def test_both_services_of_a_chain_are_told_apart() -> None:
     ]
 
 
+def test_an_output_without_an_id_is_not_called_missing():
+    steps = trace.of_input(StoredRun(RUNS / "app-level-0"), 3).steps
+    assert [each.says for each in steps if each.witness == "outputs"] == [trace.NO_IDS]
+
+
 def test_the_command(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     folder = str(broken(tmp_path, lambda _: None))
     assert main(["trace", folder, "--input", "9"]) == 0
