@@ -128,6 +128,7 @@ def run_folder(folder: Path, *, or_examination: bool = False) -> None:
 
 def print_results(results: Results, run: StoredRun | None = None) -> None:
     """Print a verdict with its findings, its reasons and the counts; with its `run`, also the late requests."""
+    from onceproof.harness.record import reason_codes
     from onceproof.report import story
 
     colours = {"valid": "green", "unknown": "yellow", "invalid": "red"}
@@ -155,6 +156,8 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
         say(f"  {reason.line}")
     for cause, advice in story.advice(it.cause for kind in (results.findings, results.reasons) for it in kind).items():
         say(f"  what to do ({cause}): {advice}")
+    for code, advice in reason_codes.advice(results.reasons if results.verdict == "unknown" else ()).items():
+        say(f"  what to do ({code}): {advice}")
     for limit in results.limits:
         unproved = f"; not proved: {', '.join(limit.classes)}" if limit.classes else ""
         say(f"  note: {limit.says}{unproved}")

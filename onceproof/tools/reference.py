@@ -46,7 +46,7 @@ from onceproof.harness.model.scenarios.lints import LintsSpec
 from onceproof.harness.model.scenarios.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, CommandsSpec, FaultSpec, MixSpec, RandomSpec, When, WorkloadSpec
 from onceproof.harness.model.stores.store_servers import CatalogSpec, S3ServerSpec
-from onceproof.harness.record import balance, campaign, events, examination, exploration, results, tables
+from onceproof.harness.record import balance, campaign, events, examination, exploration, reason_codes, results, tables
 from onceproof.report import documents
 from onceproof.report.table import Table
 from onceproof.suite.campaigns.matrix.cell import Cell
@@ -189,7 +189,7 @@ def _causes() -> Iterator[str]:
 
 def _reasons() -> Iterator[str]:
     yield _first("reasons")
-    for kind, codes in tomllib.loads(Path(results.__file__).with_name("reason_codes.toml").read_text("utf-8")).items():
+    for kind, codes in reason_codes.registered().items():
         rows = ((f"`{code}`", each["means"], each["advice"]) for code, each in codes.items())
         yield f"## `{kind}`\n\n{_table(('code', 'meaning', 'what to do'), rows)}"
 

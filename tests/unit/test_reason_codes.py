@@ -3,13 +3,15 @@
 import ast
 import re
 import tomllib
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from typing import get_args
 
 from onceproof.harness.migration import old_sentences
 from onceproof.harness.model.scenarios.scenario import FindingClass
-from onceproof.harness.record.results import ReasonKind
+from onceproof.harness.record import reason_codes
+from onceproof.harness.record.results import Cause, Reason, ReasonKind
 from onceproof.tools import reference
 from onceproof.verifiers.reconcile.explain import explanations
 
@@ -111,6 +113,13 @@ def test_each_code_has_a_kind_a_meaning_and_advice_on_its_page():
         for code, entry in codes.items():
             assert list(entry) == ["means", "advice"] and all(each.endswith(".") for each in entry.values()), code
             assert f"\n| `{code}` | {entry['means']} | {entry['advice']} |" in section
+
+
+def test_the_advice_of_a_reason_is_plain_text_and_given_once():
+    missed, own = Reason(kind="vacuous", code="fault-not-shown", says="x"), Reason(kind="vacuous", code="mine", says="")
+    [(code, advice)] = reason_codes.advice([missed, own, missed]).items()
+    assert code == "fault-not-shown" and advice.endswith(" Vacuity (docs/explanation/verdict.md#vacuity).")
+    assert reason_codes.advice([replace(missed, cause=Cause(name="x", says="x"))]) == {}
 
 
 def test_a_new_code_is_noticed_however_it_is_given():
