@@ -5,6 +5,9 @@ any reason. A kept cluster is checked before each run; one that is not healthy i
 
     ~/.cache/onceproof/clusters/<name>/   cluster.json  run_number  processes.jsonl  data/  cluster.env or services/
     ~/.cache/onceproof/clusters/<name>.lock
+
+A cluster is also replaced if a fault such as an upgrade has changed it for good, or if its settings may be secrets.
+Each run has its own topics, groups and transactional ids, unless its application fixes their names, and deletes them.
 """
 
 import json

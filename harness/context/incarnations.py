@@ -2,6 +2,9 @@
 
 A worker that is killed, or that ends after a fatal error of its client, is restarted as its next incarnation, as an
 orchestrator would do, unless a fault keeps it down.
+
+After a fatal error, a worker has one second to leave its group. If it is killed, is a static member, or hangs in a
+call, the group keeps it until its session expires.
 """
 
 import threading

@@ -8,6 +8,9 @@ number of acknowledged inputs. An aged cluster must have been seen to age.
 
 An application decides itself how soon it recovers, so it need not commit before the heal. If it hangs or crashes for
 good, the run is `stalled` or a `workload-error`, and its missing commits are not reported again here.
+
+A fault still waits up to 80 s for such a commit of an application. A plan for which the seed drew no fault is not
+vacuous.
 """
 
 from onceproof.harness.context.fault import SelfTimed, Witness, fault

@@ -1,6 +1,10 @@
 """The time-outs and habits of an application's clients, as their requests show them.
 
 No description states them, and the deadlines of a run follow from them.
+
+Session and rebalance time-outs come from JoinGroup and from heartbeats, or from the brokers' settings with KIP-848 and
+KIP-1071. The transaction time-out comes from InitProducerId. A wait also allows for two commit intervals, and for the
+scheduled rebalance delay in Connect's assignments.
 """
 
 from collections import deque

@@ -5,6 +5,9 @@
     quiet       no output has been written for so many seconds
 
 What has no output when the deadline passes is not lost: the run is `stalled`.
+
+An application that works without committing is `stalled` when its last inputs have outputs and its group has not moved
+for 6 s, or for three of its usual commit intervals. This does not apply if it commits when it is stopped.
 """
 
 import time

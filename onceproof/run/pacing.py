@@ -2,6 +2,9 @@
 
 The load lasts as long as the faults do. On a machine that is too slow for its rate, the lag would grow all that time,
 each fault would wait longer for the next commit of a partition, and the application would look hung.
+
+An application lags if it is behind by more than one second of load plus two commit intervals. Only a run with a single
+input, committed offsets and no `[bug]` is slowed down.
 """
 
 from onceproof.harness.context.context import FaultContext

@@ -4,6 +4,12 @@ Lag 0 says so only if the offsets are in the transactions of the outputs. Anothe
 into a store of its own, such as an outbox, and write the outputs later. It is given the more time, the less its outputs
 look complete, and twice the longest pause that they have had under load. A sink of files or of a lake table gets two of
 its own intervals between commits more.
+
+Outputs must stay unchanged for 3 s, or for 12 s if some are missing. Exactly the right number needs no wait, unless the
+outputs grew after lag 0 or may contain duplicates. If a last input lacks its outputs and the application has `{state}`
+or `{database}`, the wait is 65 s, and then the run is `stalled`. A state is compared with its model instead
+(`state_patience_s`). Until a sink of files or of a lake table has committed twice, its interval is not known, and it
+gets five minutes.
 """
 
 import time

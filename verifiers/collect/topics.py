@@ -5,6 +5,9 @@
 Unlike Spark's Kafka source, it materialises only the requested columns and headers, and it does not ask a broker for
 the partition's first and last offset after each poll. Of a large topic it reads the records where they lie in the
 responses to Fetch (`FetchCursor.java`), since a consumer's objects take longer than all else that a verdict does.
+
+A topic is large if it has more than `BY_CONSUMER` offsets. The cursor checks the CRCs, and skips the transactions that
+the broker lists as aborted. After any error, Kafka's Java consumer reads the rest of the partition.
 """
 
 from collections.abc import Iterable, Mapping, Sequence

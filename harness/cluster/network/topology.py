@@ -8,6 +8,11 @@
 A broker has a link to itself, since it also connects to its own advertised address: a transaction coordinator does so
 to write a marker to a partition of its own broker. Without that link no such transaction would complete. A controller
 has none.
+
+Nodes cannot bypass their links: a container shares no network with another node, and a process knows no other address.
+Every broker has a listener for each lane, which it advertises as a port of Toxiproxy on 127.0.0.1. Worker 0 has lane 1,
+and runs that are executed side by side share lanes 1 to 8. Topics are collected from the listener DIRECT, without a
+proxy, or through lane 0 if there is no route to the containers, as with a rootless engine.
 """
 
 from collections.abc import Collection, Iterable, Iterator
