@@ -112,8 +112,8 @@ def test_every_class_of_finding_is_explained() -> None:
     for each in get_args(FindingClass):
         section = page.partition(f"\n### {each}\n")[2].partition("\n### ")[0]
         assert (
-            "*Rests on*" in section
-            and "*Excused by*" in section
+            "*Evidence:*" in section
+            and "*Exceptions:*" in section
             and "\nfound " in section.replace("   found", "\nfound")
         ), each
 
