@@ -1,4 +1,47 @@
-"""Reads and writes stored JSON files, and refuses those of a schema version that is not known."""
+"""Reads and writes stored JSON files, and refuses those of a schema version that is not known.
+
+What each version of a format added (docs/reference/compatibility.md has the versions of each release):
+
+    plan        5  `cluster.aged`, `workload.mix`
+                6  stores, `traits`; faults' `recover`, `optional`, `from_start`, and `after` beside `at_s` or `when`
+                7  `***` for the secrets of commands, variables and URLs; `model.deleted`, the trait `backlog`,
+                   `stated`, `cluster.proof`, `cluster.commands`
+    history     4  `fault-outcome`
+                5  `aged`, `ageing-awaited`, `power-lost`, `load-held`, `partitions-added`, `topic-recreated`
+                6  `kill-aimed`, `output-maintained`, stores' commits; failures' `code`, `partitions`, `since`
+                7  `object-changed`, `keys-retired`, `load-rested`, `deleted-early`; `ended` of `quiesced`
+    results     2  checks' `compared`, which replaces `counts`
+                4  `cause`; findings' `inputs`, `surplus`; lints' `waived`
+                5  reasons' `code`, `partitions`, `first_at`, `last_at`; checks' `not_recorded`
+                6  findings' `ranges`, `reproduced`; `proof`; causes' `advice` (older results get today's advice)
+    tables      9  timestamps of batches and states, without which markers are matched by order alone;
+                   states.parquet as a folder
+                10 `transaction_index`, `store_history`, `uncommitted`; `ranges`, `indexed`, `expired` in collect.json
+                11 `rested`, `dropped`, `reads`; `unread`, `narrower`, `uncompacted`, `unserved`, `tiered` in
+                   collect.json; `indexed` in an audit's logs.json
+    pipeline    2  HTTP endpoints and files as sinks
+                3  stores' keys and traits
+                4  a model's `deleted`
+    hunt.json   2  signatures made of codes
+                3  `existing`, `tiered`
+    matrix      2  `status`, `shard`
+    examination.json and `reconcile --json`
+                2  balances, incidents, lags
+                3  totals, items
+                4  the row `erased`
+    reconciliation.json and state.json
+                2  stores' histories, row_files.parquet
+                3  the ledger
+                4  leader epochs, positions, and an indexed history, into which an increment converts an older one
+    `audit --json`
+                2  `limits`, `window`
+                3  reasons as in results 5
+                4  findings as in results 6
+
+A run of 1034e51 has neither the coordinators' log nor numbered events. So `acknowledged`, `coordinator`, `history` and
+`protection` are not judged, although it can be valid. `offsets` relies on headers and commit metadata there, and covers
+only the first service of a chain.
+"""
 
 import importlib.metadata
 import json

@@ -2,6 +2,8 @@
 
 A fault with the trait `backlog` asks for that. An application may rightly begin at the end of its input, as Spark does
 by default, and it then owes nothing for the backlog. Its first Fetch shows this, and the run begins again without one.
+
+Share groups, pipelines of several stages, and inputs in files or tables get no backlog.
 """
 
 from collections.abc import Iterator

@@ -4,6 +4,9 @@
     tables/reference-1.parquet, -2         their outputs, which the verdict of the run takes as its model
 
 They follow the run, since only then it is known how many inputs its faults have made it send.
+
+They send no bait. Their keys and values are compared by structure after decoding; without a format, objects and arrays
+are read as JSON.
 """
 
 import shutil

@@ -2,6 +2,8 @@
 
 The model is replayed on the inputs of some record keys, with and without the inputs in question. That stands for the
 whole if these keys alone give the same rows as all inputs do; otherwise it is replayed on all of them.
+
+The number of observable inputs is therefore an estimate from samples.
 """
 
 from collections import Counter

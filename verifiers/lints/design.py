@@ -1,4 +1,32 @@
-"""What the requests of a whole run show of an application's design, on which it depends whether one of them is safe."""
+"""What the requests of a whole run show of an application's design, on which it depends whether one of them is safe.
+
+These designs are recognised, and are exempt from the lints that follow each:
+
+    fixed partitions      the process joins no group, and its partitions have one transactional id
+                          no-generation; unstable-offsets if it fetches offsets after InitProducerId
+    an id per partition   ids and partition numbers match one to one, and InitProducerId follows the join
+                          the same, new-transactional-id, shared-transactional-id
+    checkpoints (Flink)   several ids are initialised anew for each transaction, and send no offsets
+                          empty-commit; offsets-apart for a commit without a member
+    a restored process    it commits an id that it has not initialised
+                          empty-commit, short-timeout
+    commit on assignment  it repeats the fetched offset or sets a partition's first, as Spring Kafka does
+                          offsets-apart
+    outbox or changelog   the application has {database}, {state}, stages, transactions, or an uncompared topic
+                          commit-ahead
+    monitoring            the process fetches stable offsets too
+                          unstable-offsets
+    its own topic         it reads the topic, creates it compacted, or names it after its group
+                          unnamed-topic
+    Connect               the group's protocol type is `connect`
+                          shared-transactional-id; the lints about records, for its own topics
+    a hand-over           the id is taken by the worker's next process, or during a fault, or without instances fencing
+                          each other in both directions (unless a process that has not joined fences a member)
+                          shared-transactional-id
+
+Whether outside-transaction applies depends on what the scenario promises. So does offsets-apart, if no transaction has
+offsets.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set

@@ -3,6 +3,10 @@
     store = { name = "command", command = ["clickhouse-client", "-q", "SELECT * FROM {store:rows} FORMAT JSONEachRow"] }
 
 It must print all rows and end with the status 0. Whatever else it does makes the verdict `unknown`.
+
+A run executes it before the instances start, and then once a second while it waits for outputs; it tolerates 30 s of
+failures. `reconcile` executes it two or three times. With `after_stop`, a run stops the instances 12 s after their
+group's lag is 0, and executes it only then. With `{state}`, the rows of all instances are added up.
 """
 
 # ruff: noqa: D102  # the protocols describe the methods

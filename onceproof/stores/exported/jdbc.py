@@ -5,6 +5,9 @@
 `Export.java` reads it in a JVM of its own. In Spark's, the driver's libraries would meet other versions of themselves,
 and Spark quotes names wrongly for a database whose dialect it lacks: MariaDB then returns each column's name as its
 value.
+
+One statement at READ COMMITTED reads the rows, which is a snapshot if the database has snapshots. Fields have the names
+that the driver reports, and the forms that they have for PostgreSQL.
 """
 
 # ruff: noqa: D102  # the protocols describe the methods

@@ -5,6 +5,8 @@
     key k7    value {"key":"k7","amount":5,"day":"3"}    at "day=3/part-0.jsonl, line 2"
 
 A line or file that cannot be read is a row too, with a `problem`; a verdict calls it `corrupted`.
+
+Empty lines are skipped. Times in Avro and Parquet are read in UTC, to the microsecond, and bytes as Base64.
 """
 
 import io

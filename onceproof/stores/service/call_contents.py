@@ -1,4 +1,8 @@
-"""Read the body of a call, and the parts that selectors name (`harness/model/applications/services.py`)."""
+"""Read the body of a call, and the parts that selectors name (`harness/model/applications/services.py`).
+
+A URL-encoded form becomes a JSON object of strings, as in `$['metadata[order]']`. `value_format` may name another
+format that needs no registry. The selector `key` reads the body's field `key`. Names of headers are case-insensitive.
+"""
 
 import gzip
 import io

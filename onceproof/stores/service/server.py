@@ -13,6 +13,10 @@
     hold          the call waits until the disturbance ends, and takes effect only if its client is still connected
 
 Only calls that would take effect are disturbed: no look-up, and no repeat of an idempotency key that has taken effect.
+
+The server speaks HTTP/1.1 with keep-alive, chunking, `Expect: 100-continue`, gzip and deflate, and ignores upgrades to
+HTTP/2. Calls are held in memory until the run saves them in the table `calls`. The secret with which a path may begin
+is removed before selectors or an upstream see the path.
 """
 
 import hmac

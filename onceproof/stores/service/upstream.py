@@ -2,6 +2,9 @@
 
 Each call has a connection of its own: on one that was kept, a failure would not show whether the call had arrived. No
 proxy of the environment is used, and no redirect is followed. Messages have no part of the URL.
+
+A redirect within the upstream leads the client back through the service. A refused connection is answered with 502.
+With `records = "elasticsearch"`, the upstream's status of each item says whether that item took effect.
 """
 
 import http.client

@@ -7,6 +7,8 @@ A row of an application becomes a record: its value is a JSON object with a fiel
 18 places, has no zeros at its end.
 A column `json` or `jsonb` is nested in the object, and a `timestamp` without a zone is taken to be in UTC.
 `sqlite_rows` has the rules for SQLite.
+
+A `uuid` is lower-case text, and `bytea` is Base64. A binary column `key` gives the key its raw bytes.
 """
 
 from pyspark.sql import DataFrame, SparkSession

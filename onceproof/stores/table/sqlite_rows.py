@@ -8,6 +8,11 @@ drops the time of a DATETIME. So each value is fetched as it is stored, and gets
     INTEGER     'none'               "none"
     BOOLEAN     1                    true
     DATETIME    '2026-03-29 02:30'   "2026-03-29T02:30:00.000000Z"
+
+Declared types are case-insensitive. The affinities INTEGER, REAL, TEXT and BLOB give a 64-bit integer, a double, text
+and Base64. A TIMESTAMP or DATETIME is ISO 8601, also with a space, or epoch milliseconds. A DATE is its text, or the
+date of a UTC midnight in milliseconds. DECIMAL(10,2) and NUMERIC(10,2) get that scale if rounding changes less than a
+thousandth of the last place. Without digits, or without a type, a number becomes text.
 """
 
 from dataclasses import dataclass

@@ -1,4 +1,12 @@
-"""The plans of a battery in shared runs: which of them share, with which others, and in what order."""
+"""The plans of a battery in shared runs: which of them share, with which others, and in what order.
+
+Commits of stores come first, then the plans that spare the brokers, and then the rest. Tombstones, null keys and poison
+records come last, since they may crash the application for good. A plan with a first commit or a compaction can only
+begin a run.
+
+Of the commits of a store, a quick battery tries only `before-successor`, `unanswered` and `kill-after`. It restarts a
+killed instance after 0.3 s, and removes a paused one from its group if its session exceeds 15 s.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace

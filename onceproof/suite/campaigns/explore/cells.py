@@ -1,4 +1,12 @@
-"""The cells of an exploration: the cases that faults supply for what a run has sent, and pairs of them."""
+"""The cells of an exploration: the cases that faults supply for what a run has sent, and pairs of them.
+
+A cell hits the first instance of each stage. If that sends the request only when it starts or joins, it is restarted by
+SIGTERM. Only outputs that the run without faults has written have cells. In a pair, the second fault is armed as soon
+as the first has fired; if it fires only after the recovery, the pair is not reached.
+
+If a group assigns the partitions and there are no stages, cells that inject an answer run with one instance. With
+several, each restart would be a rebalance too, and the cell would be blamed for what goes wrong in it.
+"""
 
 import itertools
 import random
