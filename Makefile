@@ -72,9 +72,9 @@ frameworks: setup
 lakes: setup
 	$(VENV)/python -m onceproof.tools.lakes docs/results/lakes.md $(SINKS) $(if $(NEWEST),--newest)
 
-# Hunts on six releases with known bugs, for at most three hours. Rewrites the table in docs/explanation/hunts.md.
+# Hunts on six releases with known bugs, for at most three hours. Rewrites the table in docs/results/hunts.md.
 score: setup
-	$(VENV)/python -m onceproof.tools.score docs/explanation/hunts.md
+	$(VENV)/python -m onceproof.tools.score docs/results/hunts.md
 
 # Explores a copier for each client library, for about two hours. Rewrites the table in docs/results/clients.md. With NEWEST=1,
 # it takes the newest release of each library in place of the pinned one.

@@ -41,7 +41,7 @@ States = dict[int, PartitionState]  # by partition number
 
 def _hunted(choices: Choices, transactional: bool) -> Keys:
     keys = moved_topic(choices, transactional)
-    choices.dice.choice((0, 1))  # a seed keeps its later draws, by which docs/explanation/score.json was measured
+    choices.dice.choice((0, 1))  # a seed keeps its later draws, by which docs/results/score.json was measured
     return keys | {"at_s": choices.dice.randint(1, 8)}
 
 

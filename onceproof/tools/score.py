@@ -1,6 +1,6 @@
 """Hunt on releases with known bugs, and write how long each bug took to find (`make score`).
 
-    python -m onceproof.tools.score docs/explanation/hunts.md [RELEASE ...] [--minutes N] [--seed N] [--runs FOLDER]
+    python -m onceproof.tools.score docs/results/hunts.md [RELEASE ...] [--minutes N] [--seed N] [--runs FOLDER]
 
 A hunt is told its release and nothing else. A bug is missed only after the whole time. What was measured is kept in
 score.json beside the page, so the table can be filled a few releases at a time; other draws or options empty it.
