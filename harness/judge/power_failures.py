@@ -6,6 +6,10 @@ A power failure reaches, in each partition of which Kafka promises nothing:
 - the transactions that relied on that partition, from the first one that was not complete in what is left, until their
   worker has committed on the same partitions again, and at most until a transaction time-out after the brokers were
   back. All rely on the partitions of their coordinators.
+
+A broker that was killed earlier, and has not been in sync since, counts as having lost power. The ISRs are read just
+after the kill. If no broker answers within 3 s, the earlier ones count, so a loss in a partition whose ISR shrank in
+between lacks this cause.
 """
 
 from collections.abc import Mapping, Sequence

@@ -6,6 +6,16 @@ The brokers do most of it by their settings (`harness/model/scenarios/ageing.py`
 are deleted below the offsets that their readers have committed. So that something expires although the workers are
 busy, a bystander commits one transaction with an offset before the run, and nothing afterwards. `tiered`
 counts when a reader has got records from remote storage (`random_reads.py`).
+
+The load goes on until each part was seen:
+
+    segments                         a topic has a second segment
+    compaction                       the declared topics are cleaned, and the internal ones that the pipeline writes
+    retention                        each topic that a group reads has lost a segment, unless it is compacted or a
+                                     fault deletes its records; a time limit would overtake a delayed reader
+    retention-time, retention-size   the log start has advanced
+    expiry                           the bystander's ids and offsets have expired
+    epochs                           a worker has used such an id
 """
 
 import threading

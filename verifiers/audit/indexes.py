@@ -1,4 +1,10 @@
-"""Compare the transaction indexes of copied log directories, or of a run, with their markers (`served/indexes.py`)."""
+"""Compare the transaction indexes of copied log directories, or of a run, with their markers (`served/indexes.py`).
+
+A disagreement is only `unknown` at the end of a running broker's index, in the active segment of a crashed broker, and
+in a segment that the cleaner may have replaced. So is an entry that ends at no abort marker, since what it hides
+depends on where a consumer begins. Segments without an `.index` are skipped, because a broker rebuilds their indexes.
+An audit of a run leaves the compacted partitions of an aged cluster to the run's own verdict.
+"""
 
 from collections.abc import Iterator
 

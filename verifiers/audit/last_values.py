@@ -6,6 +6,10 @@
 A running cluster goes on cleaning while it is read, so one reading can show a record without the tombstone that has
 since replaced it. A difference counts if three readings in a row show it: the third one proves that the record was
 there throughout the second one, which ends behind all that the cleaners had used during the first one.
+
+A difference is only a note if the key was overwritten after the audited range. It is `unknown` if a tombstone that was
+not yet fetched could explain it, or a segment that was replaced during the copy. If every partition is cleaned to its
+end, only these last values are judged, and the verdict is `unknown` if no key was compared.
 """
 
 from collections.abc import Iterator, Mapping

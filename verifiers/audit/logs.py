@@ -5,6 +5,12 @@
                                 furthest, without a damaged batch if possible
 
 A log is judged behind its last missing offset, and not at all if a batch does not have its CRC.
+
+A replica that is empty, stale or missing is thus passed over, and records that only a dead leader had are ignored.
+Batches of the message formats 0 and 1 are only checked by their CRC, and compared between replicas.
+
+A copy of stopped brokers may lack offsets of a partition that no `cleaner-offset-checkpoint` lists. Nothing is
+concluded from what is missing there, and the verdict is `unknown` at best.
 """
 
 from collections import defaultdict

@@ -1,4 +1,9 @@
-"""Find gaps and repetitions in the sequence numbers of an audit's batches, and batches of older epochs."""
+"""Find gaps and repetitions in the sequence numbers of an audit's batches, and batches of older epochs.
+
+The numbers of one producer and epoch are contiguous in each partition. They begin with 0 if the log shows an earlier
+epoch, and a producer that the broker has forgotten may begin with 0 again. A producer without transactions never
+returns to an older epoch.
+"""
 
 from typing import Any
 

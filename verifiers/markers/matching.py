@@ -1,4 +1,20 @@
-"""Match the partitions' markers with the coordinators' decisions, in Spark's tasks (`spark/java/onceproof/markers`)."""
+"""Match the partitions' markers with the coordinators' decisions, in Spark's tasks (`spark/java/onceproof/markers`).
+
+With transaction version 2, markers are matched by their epochs, and with versions 0 and 1 by their order. In a partial
+log, the order can hide an extra or a missing marker. Then timestamps decide, since a marker is written between its
+Prepare and its Complete record. They are trusted only if all of this holds, and otherwise the transaction is undecided:
+
+    about nine in ten markers are within 5 ms of that interval, for this producer and partition and also overall
+    neither the leader nor the coordinator changed around the marker
+    a clock skew of one commit interval would not explain the markers as well
+
+The epochs of coordinators never decrease from marker to marker, unless the new coordinator sends the marker again. A
+late duplicate that ends no batch is compared only with the markers of its own producer, as a broker does.
+
+Decisions about topics that were deleted or not copied are ignored. So are those before the first marker of a topic that
+was created again. To allow for clock skew, a commit up to 5 s earlier belongs to the new topic if its producer begins
+there with the sequence number 0.
+"""
 
 import json
 from collections.abc import Callable

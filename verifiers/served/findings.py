@@ -8,6 +8,9 @@
 
 A replica can miss a marker, and cannot invent one. So of the markers that end a batch, the first one is right. If the
 other replicas no longer have the batch, its coordinator may still have the decision.
+
+Before transaction version 2, that decision is found by its timestamp. If a returned record was transactional and no
+tombstone remains, `returned-key` requires that most replicas lack the key.
 """
 
 from collections.abc import Iterable, Mapping

@@ -6,6 +6,8 @@ broker does with an ApiVersions request, which goes to its advertised address an
     running     it answers
     exited      it refuses or closes the connection; after a kill or a stop, also a long silence (its host is gone)
     paused      it is silent
+
+While fewer than two brokers answer, as when all share one process, a fault does not wait for a commit.
 """
 
 # ruff: noqa: D102  # `protocols.NodeControl` describes the methods

@@ -8,6 +8,9 @@
 Each period has a set of one to three faults, or none in one case of four, because a pipeline without faults must be
 correct, too. A set affects at most one node, so that the other nodes can continue, and no worker more than once. Each
 fault draws its own keys (`draw`); a fault without that method is never drawn.
+
+A fault has no such method if it halts the other nodes, changes the cluster for good, needs a topic with a single
+writer, or provokes known bugs.
 """
 
 import random

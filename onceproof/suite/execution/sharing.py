@@ -3,6 +3,10 @@
 lanes      its faults hit its own workers, links and topics only: it shares a cluster
 cluster    it hits nodes, ages the cluster, needs its database, or is expected not to be valid
 machine    something of it exists only once: a name, a port, a database or a cluster of the user's
+
+A shared cluster has room for eight instances. A machine has room for one cluster for each two cores and 6 GB. A run
+also needs the machine if it has reference runs, over 500,000 records or a fault of the user's. The first run of an
+application is alone, since it shows whether the application uses a fixed port or name.
 """
 
 from typing import Literal

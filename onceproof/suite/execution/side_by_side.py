@@ -4,6 +4,8 @@ A job starts as soon as what it needs is free (`sharing`), so a later one may ov
 they come. Only runs have threads; all else happens in the caller's.
 
 A run that had neighbours and is not as expected is executed again alone: their load may have caused that.
+
+If that happens to one run in four, the remaining runs are executed one at a time.
 """
 
 import threading

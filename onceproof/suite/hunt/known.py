@@ -1,6 +1,11 @@
 """Turn the symptoms of a run into its results: known bugs, documented limits, and one new result for each other event.
 
 A symptom is put down to a bug only in versions in which that is not fixed. Nothing here decides what is drawn first.
+
+Each record of a finding is examined, up to 200,000, and further ones are undecided. A late request explains the
+transaction in which it has arrived, and a late write also its own. A cleaned marker explains the records of its
+replica, and a power failure what relied on the lost records. A stall is explained partition by partition, and only by a
+bug that leaves something stuck for which that partition waits.
 """
 
 from collections.abc import Sequence

@@ -1,4 +1,12 @@
-"""All that went wrong in a run, from its verdict, its history and the logs of its nodes."""
+"""All that went wrong in a run, from its verdict, its history and the logs of its nodes.
+
+A stall is one of these, after all faults are healed: no progress for 120 s, a transaction that outlasts its time-out by
+5 s, a replica that is out of the ISR for 60 s, or a group coordinator that is silent for as long. If a worker has ended
+three times in the same way, no progress for its time-outs and 5 s is enough (`crash-loop`).
+
+An exception of a node is unexpected unless it is an error of the protocol or of a connection. A run in which a fault
+had no effect is counted, but is no result.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

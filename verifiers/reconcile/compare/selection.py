@@ -5,6 +5,9 @@
 These are the neighbours of each suspect, which date it; both ends of each log and samples in between, which keep its
 time; and its *old end*, as far as retention may have removed partners. Each comes with all records of its id. The
 other records are only counted.
+
+All records are examined with compaction or `last-per-key`, with reused ids but no content, with a filter but no
+position, or if a quarter of them are suspects.
 """
 
 from collections import Counter, defaultdict

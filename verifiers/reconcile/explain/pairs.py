@@ -2,6 +2,9 @@
 
 A timestamp is what a producer says. The order of a log says more: `written_ms` is the highest time that the records up
 to this one agree on, so that a late event, or one that is dated ahead, moves nothing.
+
+Without a state, the age of a waiting input is that of its timestamp, less the shortest time that any input took to its
+output.
 """
 
 from collections.abc import Mapping

@@ -2,6 +2,9 @@
 
 An increment is judged as a whole pass is. Its tables get the new records, those that wait or are items of the ledger,
 and of the history only those with the same ids. So an item is judged again and again, until it is closed.
+
+The age of an input counts from the increment that first saw it, so a producer's wrong clock stalls nothing. Only the
+first increment has to go by timestamps. It reads records from before `--since` only if it needs them.
 """
 
 import shutil

@@ -2,6 +2,8 @@
 
 A shard lists every cell of the matrix, and those of the others as `left to shard 2/4`. So any one shard is enough to
 tell which cells a missing one did not run.
+
+Cells that need the same cluster stay together, so each further shard starts at most one more cluster.
 """
 
 import statistics
