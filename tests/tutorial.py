@@ -44,6 +44,14 @@ def files(page):
     return dict(re.findall(r'^```\w+ title="([^"]+)"\n(.*?)^```', text, re.MULTILINE | re.DOTALL))
 
 
+def write_files(page, folder):
+    """Write the complete files of a page into a folder, and return their paths."""
+    for title, text in files(page).items():
+        (folder / title).parent.mkdir(parents=True, exist_ok=True)
+        (folder / title).write_text(text)
+    return [folder / title for title in files(page)]
+
+
 def parsed(block):
     typed = [each.splitlines() for each in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]]
     return [Step(command, shown) for command, *shown in typed]
