@@ -68,57 +68,84 @@ validation:
 
 nav:
   - onceproof: index.md
-  - Guides:
+  - Tutorials:
       - Does my application hold?: tutorials/application.md
       - Does my state stay right?: tutorials/state.md
       - Did my pipeline lose anything?: tutorials/pipeline.md
       - Does this Kafka release hold?: tutorials/release.md
-  - Set up:
-      - Installation: how-to/install.md
-      - Security: explanation/security.md
-      - A verdict on a Spark cluster: how-to/spark-cluster.md
-  - Test an application:
-      - Test a service that you already have: how-to/your-service.md
-      - Your own application: reference/applications.md
+  - How to test your application:
+      - Install onceproof: how-to/install.md
+      - A service that you already have: how-to/your-service.md
       - A Compose project: how-to/compose.md
-      - Inputs: reference/inputs.md
-      - Outputs and models: reference/outputs.md
-      - Share groups, deploys, services and windows: reference/shapes.md
-      - Formats: reference/formats.md
-      - Frameworks and examples: results/frameworks.md
-      - Sinks into Iceberg, Delta and S3: results/lakes.md
-      - Battery, explore and lints: explanation/batteries.md
-      - Test each pull request: how-to/ci.md
-  - Examine a cluster:
-      - Existing clusters: how-to/existing-cluster.md
-      - Kill your brokers: how-to/your-brokers.md
-      - Reconcile: reference/reconcile.md
-      - Watching pipelines: how-to/watch.md
-      - Audit: how-to/audit.md
-  - Test Kafka:
-      - Running scenarios: reference/running.md
-      - Writing a scenario: how-to/write-a-scenario.md
-      - Test another broker: how-to/another-broker.md
-      - Catalogue: catalogue.md
+      - Spring with Avro and PostgreSQL: how-to/spring.md
+      - Kafka Streams: how-to/kafka-streams.md
+      - A Flink jar: how-to/flink.md
+      - A connector: how-to/connector.md
+      - A Spark job: how-to/spark.md
+      - A sink into Iceberg or Delta: how-to/lake.md
+      - A database sink: how-to/database.md
+      - On your own cluster: how-to/existing-cluster.md
+      - Every error of every request: how-to/explore.md
+      - From pytest: how-to/pytest.md
+      - In CI: how-to/ci.md
+  - How to use a result:
+      - Investigate a run: how-to/investigate.md
+      - Resolve an unknown: how-to/unknown.md
+      - Write a report for your team: how-to/report.md
+  - How to examine production:
+      - Watch pipelines: how-to/watch.md
+      - Audit transactions: how-to/audit.md
+      - Use a Spark cluster: how-to/spark-cluster.md
+  - How to test a broker:
+      - A release candidate: how-to/release-candidate.md
+      - Another broker: how-to/another-broker.md
+      - Kill your own brokers: how-to/your-brokers.md
       - Tiered storage: how-to/tiered-storage.md
-      - Hunt: explanation/hunts.md
-  - Understand a result:
+      - Write a scenario: how-to/write-a-scenario.md
+      - Add a fault: how-to/extend.md
+  - Explanation:
+      - How a run works: explanation/how-a-run-works.md
       - The verdict: explanation/verdict.md
       - Anomalies: explanation/anomalies.md
-      - Investigating a run: how-to/investigate.md
-      - How a run works: explanation/how-a-run-works.md
-  - See results:
-      - Bugs: results/bugs.md
-      - Client libraries: results/clients.md
-      - Benchmarks: results/bench.md
-  - Look up:
-      - Commands: reference/commands.md
-      - Scenario keys: reference/scenario.md
+      - Batteries, explorations and lints: explanation/batteries.md
+      - Hunts: explanation/hunts.md
+      - Security: explanation/security.md
+  - Reference for descriptions:
+      - Applications: reference/applications.md
+      - Inputs: reference/inputs.md
+      - Outputs: reference/outputs.md
+      - Models: reference/models.md
+      - Stores: reference/stores.md
+      - Formats: reference/formats.md
+      - Share groups, deploys, services and windows: reference/shapes.md
+      - All keys: reference/scenario.md
+      - Targets and timing: reference/scenarios.md
       - Faults: reference/faults.md
+      - Shipped scenarios: catalogue.md
+  - Reference for commands:
+      - Commands: reference/commands.md
+      - Running scenarios: reference/running.md
+      - Reconcile: reference/reconcile.md
+      - The ledger: reference/ledger.md
+      - Audit: reference/audit.md
+      - TLS, SASL and ACLs: reference/connections.md
+      - Spark: reference/spark.md
+      - Platforms and runtimes: reference/installation.md
+      - Python API: reference/python-api.md
+  - Reference for results:
+      - Glossary: reference/glossary.md
       - Causes: reference/causes.md
       - Reason codes: reference/reasons.md
       - Events, tables and JSON: reference/data.md
-      - Python API and pytest: reference/python-api.md
+  - Results:
+      - Bugs: results/bugs.md
+      - Frameworks: results/frameworks.md
+      - Sinks into lakes: results/lakes.md
+      - Client libraries: results/clients.md
+      - Which bugs a hunt finds: results/hunts.md
+      - Benchmarks: results/bench.md
+      - A sample analysis: results/sample-analysis/analysis.md
+      - A sample ticket: results/sample-analysis/ticket-1.md
   - Upgrade or contribute:
       - Changelog: CHANGELOG.md
       - Compatibility: reference/compatibility.md
