@@ -100,6 +100,17 @@ def test_two_witnesses_that_agree(told: Told) -> None:
     assert [each["n"] for _, each in events] == [1, 2, 3, 4, 5, 6]
 
 
+@pytest.mark.parametrize("has_written", [False, True])
+def test_an_abort_without_a_request_is_right_unless_a_record_was_sent(told, has_written):
+    told.says("begin", 1.0, 1)
+    told.asks(ADD, 1.1, {"v3AndBelowTransactionalId": "app"}, {})
+    if has_written:
+        told.asks(PRODUCE, 1.2, {**ID, "batches": [{"topic": OUTPUT, "partition": 2, "records": 10}]})
+    told.says("outcome", 1.3, 1, type="fail", sources={"3": [0, 10]}, records=10)
+    told.transaction(2, 2.0, 0)
+    assert ["transaction 1 " in each for each in told.differences()] == [True] * has_written
+
+
 def test_a_commit_that_no_broker_acknowledged(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.rows[-1].update(answered=None, response=None)

@@ -8,8 +8,9 @@ The history has the worker's word; the requests that the proxy recorded tell the
     worker 0: transaction 7 read input/3 up to 44    TxnOffsetCommit has 44
 
 Where the two differ, the history is no witness, and the verdict is `unknown` at best. A transaction of the requests is
-that of the worker which began last before it, in the same process; a worker's transaction of which no request was sent
-is not compared.
+the one that its process began last before its first record or offset. That may be later than its first request:
+librdkafka aborts without an EndTxn while AddPartitionsToTxn is unanswered, and the next transaction goes on from there.
+A worker's transaction of which no request was sent is not compared.
 """
 
 import json
@@ -22,7 +23,7 @@ from operator import itemgetter
 from typing import Any
 
 from onceproof.harness.base.spilled import SpilledDict
-from onceproof.harness.record import requests
+from onceproof.harness.record import apis, requests
 from onceproof.harness.record.events import Began, Invoked, Outcome, Started
 from onceproof.harness.record.tables import REQUESTS as TABLE
 from onceproof.harness.record.transaction_tracker import TransactionTracker
@@ -30,7 +31,7 @@ from onceproof.verifiers.evidence.check import DECODED_REQUESTS, REQUESTS, TRANS
 
 CLAIM = "what the workers say of their transactions is what their clients sent and were told"
 _SHOWN = 5
-_OF_A_TRANSACTION = ("begin", "invoke", "outcome")
+_OF_A_TRANSACTION = ("begin", "writes", "invoke", "outcome")
 _START, _REQUEST, _RESPONSE = range(3)  # their order at equal times
 Key = tuple[int, int, int]
 _Began = dict[tuple[int, int], tuple[MutableSequence[float], MutableSequence[int]]]  # times in order, and numbers
@@ -41,11 +42,14 @@ def narrated(tables: Tables) -> list[tuple[int, dict[str, Any]]]:
 
     Raises BadInput when the table is damaged.
     """
-    return list(_narrated(tables))
+    return [each for each in _narrated(tables) if each[1]["event"] != "writes"]
 
 
 def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Give a tracker the starts, requests and responses in the order of their times, and yield its events."""
+    """Give a tracker the starts, requests and responses in the order of their times, and yield its events.
+
+    The further event `writes` is the first Produce or TxnOffsetCommit of a transaction.
+    """
     path, pipeline = tables.folder / "tables" / "requests.parquet", tables.pipeline
     TABLE.check([path])
     found: list[tuple[int, dict[str, Any]]] = []
@@ -58,10 +62,16 @@ def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
         for nth, each in enumerate(tables.events.of(Started))
         if each.source.startswith("worker-")
     )
+    writing: dict[requests.Process, int] = {}  # the number of the last transaction that has written
     for nth, row in enumerate(requests.rows(path)):
         while due and due[0][:2] < (row["at"], _REQUEST):
             heappop(due)[-1]()
         transaction = tracker.on_request(row, body := json.loads(row["request"]))
+        is_write = row["api"] in (apis.PRODUCE, apis.TXN_OFFSET_COMMIT)
+        if is_write and transaction and transaction.number > writing.get(transaction.process, 0):
+            worker, incarnation, writing[transaction.process] = transaction.owner
+            told = {"incarnation": incarnation, "transaction": transaction.number, "t": row["at"]}
+            found.append((worker, {"event": "writes", **told}))
         if row["answered"] is not None:
             answer = partial(tracker.on_response, row, body, json.loads(row["response"]), transaction)
             heappush(due, (row["answered"], _RESPONSE, nth, answer))
@@ -77,7 +87,9 @@ def _judge(tables: Tables) -> Judged:
     seen, of = SpilledDict[Key, dict[str, dict[str, Any]]](), SpilledDict[Key, Key | None]()
     for worker, event in (each for each in _narrated(tables) if each[1]["event"] in _OF_A_TRANSACTION):
         mine = worker, event["incarnation"], event["transaction"]
-        if (key := of.setdefault(mine, _own(began, worker, event))) is not None:  # its first event is `begin`
+        if event["event"] in ("begin", "writes"):  # its first event is `begin`
+            of[mine] = _own(began, worker, event)
+        if (key := of[mine]) is not None:
             seen.setdefault(key, {})[event["event"]] = event
     says = [
         f"transaction {number} of the requests of worker-{worker}.{incarnation} was begun by no worker"
