@@ -111,6 +111,18 @@ def test_an_abort_without_a_request_is_right_unless_a_record_was_sent(told, has_
     assert ["transaction 1 " in each for each in told.differences()] == [True] * has_written
 
 
+def test_a_refused_copy_of_an_aborted_record_does_not_begin_the_next_transaction(told):
+    told.says("begin", 1.0, 1)
+    batches = {**ID, "batches": [{"topic": OUTPUT, "partition": 2, "records": 10}]}
+    told.asks(PRODUCE, 1.1, batches)
+    told.says("outcome", 1.2, 1, type="fail", sources={"3": [0, 10]}, records=10)
+    told.asks(END, 1.3, {**ID, "committed": False}, {"errorCode": 0})
+    refused = {"responses": [{"name": OUTPUT, "partitionResponses": [{"index": 2, "errorCode": 48, "baseOffset": -1}]}]}
+    told.asks(PRODUCE, 1.4, batches, refused)
+    told.transaction(2, 2.0, 0)
+    assert told.differences() == []
+
+
 def test_a_commit_that_no_broker_acknowledged(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.rows[-1].update(answered=None, response=None)

@@ -48,7 +48,7 @@ def narrated(tables: Tables) -> list[tuple[int, dict[str, Any]]]:
 def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
     """Give a tracker the starts, requests and responses in the order of their times, and yield its events.
 
-    The further event `writes` is the first Produce or TxnOffsetCommit of a transaction.
+    The further event `writes` is the first Produce or TxnOffsetCommit of a transaction that was not refused.
     """
     path, pipeline = tables.folder / "tables" / "requests.parquet", tables.pipeline
     TABLE.check([path])
@@ -67,8 +67,7 @@ def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
         while due and due[0][:2] < (row["at"], _REQUEST):
             heappop(due)[-1]()
         transaction = tracker.on_request(row, body := json.loads(row["request"]))
-        is_write = row["api"] in (apis.PRODUCE, apis.TXN_OFFSET_COMMIT)
-        if is_write and transaction and transaction.number > writing.get(transaction.process, 0):
+        if transaction and transaction.number > writing.get(transaction.process, 0) and _may_have_written(row):
             worker, incarnation, writing[transaction.process] = transaction.owner
             told = {"incarnation": incarnation, "transaction": transaction.number, "t": row["at"]}
             found.append((worker, {"event": "writes", **told}))
@@ -80,6 +79,15 @@ def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
     while due:
         heappop(due)[-1]()
     yield from found
+
+
+def _may_have_written(row: requests.Body) -> bool:
+    """Return whether a request has records or offsets, and was not answered with an error for each partition."""
+    if row["api"] not in (apis.PRODUCE, apis.TXN_OFFSET_COMMIT):
+        return False
+    response = json.loads(row["response"] or "{}")
+    results = [*requests.produce_results(response).values(), *dict(requests.partition_entries(response)).values()]
+    return not results or not all(each.get("errorCode") for each in results)
 
 
 def _judge(tables: Tables) -> Judged:
