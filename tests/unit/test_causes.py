@@ -227,6 +227,17 @@ def test_an_abort_of_an_acknowledged_commit_needs_no_rewind(tmp_path, aborts_fir
     assert run.cause(tmp_path, "lost", range(10, 20)) is None
 
 
+@pytest.mark.parametrize(("is_late", "cause"), [(True, None), (False, "buffer-kept-after-abort")])
+def test_a_late_offset_that_joins_a_later_transaction_is_no_mistake_of_the_client(tmp_path, is_late, cause):
+    run = begun()
+    first_offset = run.requests[-2]
+    run.transaction(range(10, 20), offset=20, end="abort")
+    run.transaction(range(10, 20), offset=20)
+    first_offset["answered"] = run.now - 0.05 if is_late else first_offset["answered"]
+    run.transaction(range(10, 30), offset=30)
+    assert name(run.cause(tmp_path, "duplicate", range(10, 20))) == cause
+
+
 def test_a_failed_send_that_was_repeated_is_no_cause(tmp_path):
     run = begun()
     run.produce(range(11, 20), error=TOO_LARGE)

@@ -208,6 +208,8 @@ def _of_symptom(run: Run, symptom: Symptom) -> Cause | None:
         return None
     if isinstance(symptom, Gap) and run.is_overruled(symptom):
         return None
+    if isinstance(symptom, Surplus) and run.is_moved_back(symptom):
+        return None
     repeat = run.repeat_behind(symptom) if isinstance(symptom, Surplus) else None
     return _first(run, partial(_episode, run, repeat or symptom))
 

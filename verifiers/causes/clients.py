@@ -59,7 +59,7 @@ class Commit:
     """An offset of an input partition that a process sent, in a transaction or by OffsetCommit.
 
     In a share group it is an accept, of the inputs from `first` on that are below `offset`. It is `confirmed` if a
-    broker has answered it without an error.
+    broker has answered it without an error, at the time `answered`.
     """
 
     process: Process
@@ -70,6 +70,7 @@ class Commit:
     group: str = ""
     first: int = 0
     confirmed: bool = False
+    answered: float | None = None
 
     @property
     def at(self) -> float:
@@ -175,6 +176,7 @@ class Clients:
                         offset=offset,
                         group=request.group,
                         confirmed=codes.get(partition) == 0,
+                        answered=request.answered,
                     )
                 )
 

@@ -94,6 +94,22 @@ class Run:
         return any(gap.between_commits(each.ended_at) for each in passed)
 
     @cached_property
+    def _late_offsets(self) -> list[tuple[Commit, float]]:
+        """The offsets that a broker accepted after their transaction had ended, with that time."""
+        within = ((it, it.transaction, it.answered) for it in self.clients.commits if it.confirmed and it.transaction)
+        return [(it, at) for it, its, at in within if its and at is not None and at > its.ended_at]
+
+    def is_moved_back(self, surplus: Surplus) -> bool:
+        """Return whether a late TxnOffsetCommit put the offset back before these inputs, between their copies.
+
+        It joined a later transaction, which only transaction version 2 prevents. The client was right to read again.
+        """
+        own = ((it, at) for it, at in self._late_offsets if it.partition == surplus.partition and surplus.copies)
+        return any(
+            it.offset <= surplus.offsets[0] and surplus.copies[0].at < at < surplus.copies[-1].at for it, at in own
+        )
+
+    @cached_property
     def refused(self) -> list[Batch]:
         """The batches whose clients were told an error, and that are not in the log."""
         topics = self.pipeline.on_cluster
