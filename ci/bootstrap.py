@@ -47,7 +47,8 @@ def uv(work: Path) -> Path:
     if not links:
         raise _Missing(f"the package index has no wheel of uv {version} for {platform.machine()}")
     wheel, program = work / "uv.whl", work / "uv"
-    _transfer["download"](urllib.parse.urljoin(page, links[0]), wheel, None, linked_from=page)
+    link = _transfer["Origin"](urllib.parse.urljoin(page, links[0])).url
+    _transfer["download"](link, wheel, None, via=_transfer["Origin"](page))
     if f"--hash=sha256:{hashlib.sha256(wheel.read_bytes()).hexdigest()}" not in lock:
         raise _Missing("the wheel of uv has the wrong SHA-256, so it is not used")
     with zipfile.ZipFile(wheel) as packed:

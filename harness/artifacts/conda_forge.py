@@ -11,15 +11,12 @@ import logging
 import os
 import platform
 import sys
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from threading import Event
 from typing import IO, TypedDict, cast
 
-from onceproof.harness.artifacts import conda_format, pins, tool_cache, transfer
+from onceproof.harness.artifacts import conda_format, meter, pins, tool_cache, transfer
 from onceproof.harness.base.errors import HarnessError, Unavailable, in_a_line
 from onceproof.harness.base.redaction import without_credentials
 
@@ -155,40 +152,14 @@ def _folder_name(tool: Tool) -> str:
 
 
 def _download(tool: Tool, packages: list[Package], scratch: Path) -> list[Path]:
-    files = [scratch / Path(package["path"]).name for package in packages]
-    ended = Event()
-    with _bar(tool.title, sum(package["bytes"] for package in packages)) as shown:
+    files = {scratch / Path(package["path"]).name: package for package in packages}
+    with meter.counting(tool.title, sum(package["bytes"] for package in packages), meter.BYTES) as advance:
 
-        def advance(size: int) -> None:
-            if ended.is_set():
-                raise transfer.TransferError("cancelled")
-            shown(size)
+        def fetch(file: Path, arrived: Callable[[int], None]) -> None:
+            transfer.download(f"{_channel()}/{files[file]['path']}", file, files[file]["sha256"], arrived)
 
-        def fetch(package: Package, file: Path) -> None:
-            transfer.download(f"{_channel()}/{package['path']}", file, package["sha256"], advance)
-
-        pool = ThreadPoolExecutor(_DOWNLOADS_AT_ONCE)
-        try:
-            list(pool.map(fetch, packages, files))
-        finally:  # after a failure or Ctrl-C, the others stop too
-            ended.set()
-            pool.shutdown(cancel_futures=True)
-    return files
-
-
-@contextmanager
-def _bar(title: str, total_bytes: int) -> Iterator[Callable[[int], None]]:
-    """Yield a function that advances a bar, which is shown on a terminal unless the command is quiet."""
-    from rich import console, progress
-
-    stderr = console.Console(stderr=True)
-    columns = (progress.TextColumn(title), progress.BarColumn(), progress.DownloadColumn())
-    if not (stderr.is_terminal and _log.isEnabledFor(logging.INFO)):
-        yield lambda _: None
-        return
-    with progress.Progress(*columns, progress.TimeRemainingColumn(), console=stderr, transient=True) as bar:
-        task = bar.add_task(title, total=total_bytes)
-        yield lambda size: bar.advance(task, size)
+        transfer.at_once(_DOWNLOADS_AT_ONCE, fetch, files, advance)
+    return list(files)
 
 
 def _unzstd(compressed: IO[bytes]) -> IO[bytes]:

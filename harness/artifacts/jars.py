@@ -3,9 +3,10 @@
     kafka("4.3.1")         → ~/.cache/onceproof/jars/kafka-4.3.1         (brokers, tools, the Java client)
     compiled("source", …)  → ~/.cache/onceproof/jars/source-<hash>.jar   (from Java sources, by Eclipse's compiler)
 
-Apache Ivy, which PySpark contains, resolves the dependencies, so that Maven is not needed. Its settings name only
-Maven Central or its mirror (`maven_repository`), so that other repositories that are configured on the machine are not
-used. The jars are compared with the hashes of known releases (`pins`) before they are used.
+A set whose files are listed in `pins` is downloaded directly, without Java or PySpark. For any other, Apache Ivy, which
+PySpark contains, resolves the dependencies, so that Maven is not needed. Its settings name only Maven Central or its
+mirror (`maven_repository`), so that other repositories that are configured on the machine are not used. The jars are
+compared with the hashes of known releases (`pins`) before they are used.
 """
 
 import hashlib
@@ -53,6 +54,8 @@ _UNTRUSTED = re.compile(r"PKIX path|trustAnchors")
 _REASON_MAX, _SAID_MAX = 200, 800
 _ECJ = "3.37.0"
 _COMPILE = ("-source", "17", "-target", "17", "-proc:none", "-nowarn")
+# Ivy and the compiler end before optimized code would pay for its compilation.
+_SHORT_LIVED = ("-XX:-UsePerfData", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 _POSTGRESQL = "42.7.7"
 _SQLITE = "3.50.3.0"
 _PROTOBUF = "4.33.0"
@@ -76,6 +79,7 @@ def kafka(version: str) -> Path:
         if not fetched(f"kafka-{version}"):
             raise BadInput(f"kafka build {version}: not in the cache; give --kafka its tarball or folder again")
         return jars_dir() / f"kafka-{version}"
+    # A change of these needs `make hashes`, since a pinned release is downloaded by its list of files.
     coordinates = [f"org.apache.kafka:kafka_2.13:{version}", f"org.apache.kafka:kafka-tools:{version}"]
     if versions.numbers(version) >= (4,):
         log4j = "org.apache.logging.log4j"
@@ -249,8 +253,9 @@ def newest(coordinate: str, *, name: str = "") -> str:
 
 def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: bool, deadline_s: float) -> None:
     with work.folder(jars_dir()) as folder:
-        _resolve(name, coordinates, Path(folder), whole=whole, deadline_s=deadline_s)
         libs = Path(folder) / "libs"
+        if not _downloaded_directly(name, libs):
+            _resolve(name, coordinates, Path(folder), whole=whole, deadline_s=deadline_s)
         try:
             pins.check_jars(name, sorted(libs.glob("*.jar")))
             if other := next((each for each in libs.glob("*.jar") if not zipfile.is_zipfile(each)), None):
@@ -259,6 +264,21 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: boo
             shutil.rmtree(jars_dir() / ".ivy", ignore_errors=True)  # it has a copy of what is refused
             raise
         jar_cache.store(libs, target)
+
+
+def _downloaded_directly(name: str, libs: Path) -> bool:
+    """Download a set without Ivy. Return False if its files are not listed, or if Ivy may reach what this has not."""
+    if not (paths := pins.paths(name)):
+        return False
+    libs.mkdir()
+    try:
+        maven_repository.download(name, paths, libs)
+    except HarnessError:
+        if not (maven_repository.ivy_goes_its_own_way() and has_pyspark()):
+            raise
+        shutil.rmtree(libs)
+        return False
+    return True
 
 
 def _resolve(
@@ -333,8 +353,14 @@ def _java(
 
     Raises HarnessError, which names the program as `what`, when it cannot be started or does not end in time.
     """
-    command = [str(java.program()), "-XX:-UsePerfData", *options, "-jar", *map(str, (jar, *arguments))]
+    command = [str(java.program()), *_SHORT_LIVED, *options, "-jar", *map(str, (jar, *arguments))]
     return programs.run(what, command, deadline_s=deadline_s, environment=java_options.only_properties())
+
+
+def has_pyspark() -> bool:
+    """Return whether PySpark is installed. In a new checkout, setup starts without it."""
+    importlib.invalidate_caches()
+    return importlib.util.find_spec("pyspark") is not None
 
 
 def pyspark() -> Path:

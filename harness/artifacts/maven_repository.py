@@ -2,6 +2,9 @@
 
 Ivy sends a password only for a realm that it knows beforehand, and prints its URLs. So it reaches a mirror, and a proxy
 with a password, through a relay on loopback. The relay downloads as `transfer` does, and only below a random path.
+
+The files of a pinned release need no Ivy, which would ask for them one by one and read a POM for each: `download` gets
+them by their paths.
 """
 
 import os
@@ -9,20 +12,22 @@ import re
 import secrets
 import urllib.error
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import partial
+from pathlib import Path
 from urllib.parse import urlsplit
 
-from onceproof.harness.artifacts import transfer
-from onceproof.harness.base.errors import BadInput
+from onceproof.harness.artifacts import meter, transfer
+from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.http_server import Answer, Client, HttpServer, Request
 
 VARIABLE = "ONCEPROOF_MAVEN_CENTRAL"
 CENTRAL_HOST = "repo1.maven.org"
 _CENTRAL = f"https://{CENTRAL_HOST}/maven2"
 _ATTEMPTS = 3
+_DOWNLOADS_AT_ONCE = 8
 _PAGE = re.compile(rb"\s*<(!doctype )?html", re.IGNORECASE)
 
 
@@ -39,11 +44,40 @@ def title() -> str:
     return f"the mirror in {VARIABLE}" if os.environ.get(VARIABLE) else "Maven Central"
 
 
+def ivy_goes_its_own_way() -> bool:
+    """Return whether Ivy uses Java's certificates and proxy, so that it may succeed where `download` has failed."""
+    return _url() == _CENTRAL and "@" not in urllib.request.getproxies().get("https", "")
+
+
+def download(name: str, paths: Sequence[str], folder: Path) -> None:
+    """Download the files of the set `name` into a folder, by their paths in the repository. The caller compares them.
+
+    Raises BadInput when the variable has no URL, and HarnessError when a download fails.
+    """
+    files = {folder / path.rpartition("/")[2]: path for path in paths}
+    url = _url()
+    try:
+        origin = transfer.Origin(url)
+        with meter.counting(name, len(files), "jars") as advance:
+
+            def fetch(file: Path, arrived: Callable[[int], None] = lambda _: None) -> None:
+                transfer.download(f"{origin.url}/{files[file]}", file, None, arrived, via=origin)
+                advance(1)
+
+            first, *others = files
+            fetch(first)  # alone, since many requests with a wrong password would lock an account
+            transfer.at_once(_DOWNLOADS_AT_ONCE, fetch, others)
+    except (transfer.TransferError, *transfer.FAILURES) as error:
+        why = str(error) if isinstance(error, transfer.TransferError) else transfer.reason(error)
+        hint = "" if os.environ.get(VARIABLE) else f" ({VARIABLE} names a mirror)"
+        raise HarnessError(f"{name} from {title()}: {why}{hint}") from None
+
+
 @contextmanager
 def opened() -> Iterator[Repository]:
     """Yield the repository, with a relay if it needs one. Raises BadInput when the variable has no URL."""
     url = _url()
-    if url.startswith("file:") or (url == _CENTRAL and "@" not in urllib.request.getproxies().get("https", "")):
+    if url.startswith("file:") or ivy_goes_its_own_way():
         yield Repository(root=f"{url}/")
         return
     prefix, failures = f"/{secrets.token_hex(16)}/", list[str]()

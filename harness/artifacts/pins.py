@@ -2,6 +2,7 @@
 
     "releases": ["kafka-4.3.1", …]                    the sets of jars all of whose files are pinned
     "jars": {"kafka-clients-4.3.1.jar": "<sha256>"}   by file name, which contains the version
+    "paths": {"kafka-4.3.1": ["org/apache/…", …]}     where the jars of such a set are in Maven Central
     "wheels": {"2.6.1": ["sha256:…", …]}              confluent-kafka, one hash for each platform
     "images", "modules"                               digests of base images, sums of Go modules
     "conda": {"java": {"linux-64": [{"path": …}]}}    the packages of conda-forge for each tool and platform
@@ -53,6 +54,12 @@ def check_jars(name: str, jars: Sequence[Path]) -> None:
             raise HarnessError(f"{name}: {jar.name} has the wrong SHA-256, so nothing of this download is kept")
     if not pinned:
         not_pinned(name)
+
+
+def paths(name: str) -> list[str]:
+    """Return the paths in Maven Central of all jars of a set; none if they are not known."""
+    found: list[str] = kept()["paths"].get(name, [])
+    return found
 
 
 def wheel_hashes(version: str) -> list[str]:

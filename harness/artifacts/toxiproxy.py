@@ -11,9 +11,10 @@ import logging
 import os
 import re
 import shutil
+from functools import partial
 from pathlib import Path
 
-from onceproof.harness.artifacts import conda_forge, pins, tool_cache
+from onceproof.harness.artifacts import conda_forge, meter, pins, tool_cache
 from onceproof.harness.base import programs
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.redaction import without_credentials
@@ -52,8 +53,17 @@ def _build(content: Path, scratch: Path) -> None:
     flags = f"-s -w -X {_PACKAGE}.Version={VERSION}"
     # Inside the module, Go compares the modules that it needs with its go.sum, and asks no checksum database.
     options = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-ldflags", flags]
-    command = [go, "build", *options, "-o", str(content / _PROGRAM), "./cmd/server"]
-    _output(command, environment, Path(found["Dir"]), _BUILD_DEADLINE_S)
+    module, main = Path(found["Dir"]), "./cmd/server"
+    listing = [go, "list", "-buildvcs=false", "-deps", main]  # this downloads the other modules
+    packages = _output(listing, environment, module, _BUILD_DEADLINE_S).split()
+    with meter.polling("Toxiproxy", len(packages), "packages", partial(_compiled, scratch)):
+        command = [go, "build", "-work", *options, "-o", str(content / _PROGRAM), main]
+        _output(command, environment, module, _BUILD_DEADLINE_S)
+
+
+def _compiled(scratch: Path) -> int:
+    """Return how many packages Go has compiled. With `-work`, it keeps a folder for each in GOTMPDIR."""
+    return len(list(scratch.glob("go-build*/*/_pkg_.a")))
 
 
 def _environment(scratch: Path) -> dict[str, str]:

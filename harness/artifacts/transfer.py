@@ -17,8 +17,10 @@ import ssl
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
+from threading import Event
 from urllib.parse import unquote_to_bytes, urlsplit
 
 FAILURES = (OSError, ValueError, http.client.HTTPException)
@@ -121,17 +123,22 @@ def _status(error: BaseException) -> int:
 
 
 def download(
-    url: str, target: Path, sha256: str | None, advance: Callable[[int], None] = lambda _: None, linked_from: str = ""
+    url: str,
+    target: Path,
+    sha256: str | None,
+    advance: Callable[[int], None] = lambda _: None,
+    via: Origin | None = None,
 ) -> None:
     """Write a file, and call `advance` with each number of bytes that arrive. Raises TransferError.
 
-    Without `sha256`, the content is not compared. On the server of `linked_from`, the credentials of that URL are used.
+    Without `sha256`, the content is not compared. With `via`, the URL has no credentials, and those of `via` are used
+    on its server. Many downloads should share one, since each `Origin` reads all certificates.
     """
     deadline = time.monotonic() + _DEADLINE_S
     for attempt in range(1, _ATTEMPTS + 1):
         try:
-            origin = Origin(url)
-            with (Origin(linked_from) if linked_from else origin).request(origin.url) as response:
+            origin = via or Origin(url)
+            with origin.request(url if via else origin.url) as response:
                 found = _copy(response, target, advance, deadline)
             break
         except FAILURES as error:
@@ -144,6 +151,32 @@ def download(
                 target.unlink()
     if sha256 is not None and found != sha256:
         raise TransferError(f"{target.name} has the wrong SHA-256, so it is not used")
+
+
+def at_once(
+    count: int,
+    fetch: Callable[[Path, Callable[[int], None]], None],
+    files: Iterable[Path],
+    advance: Callable[[int], None] = lambda _: None,
+) -> None:
+    """Call `fetch(file, advance)` for each file, `count` at a time. After a failure or Ctrl-C, the others stop too."""
+    ended = Event()
+
+    def arrived(size: int) -> None:
+        if ended.is_set():
+            raise TransferError("cancelled")
+        advance(size)
+
+    with ThreadPoolExecutor(count) as pool:
+        futures = []
+        try:
+            futures += [pool.submit(fetch, file, arrived) for file in files]
+            for each in as_completed(futures):
+                each.result()
+        finally:
+            ended.set()
+            for each in futures:
+                each.cancel()
 
 
 def _copy(response: http.client.HTTPResponse, target: Path, advance: Callable[[int], None], deadline: float) -> str:

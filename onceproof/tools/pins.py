@@ -47,7 +47,7 @@ def main(arguments: Sequence[str]) -> int:
     with tempfile.TemporaryDirectory() as home:
         os.environ["ONCEPROOF_HOME"] = home
         pins.kept.cache_clear()
-        pins.kept().update(releases=[], jars={})  # the hashes of today do not judge those that replace them
+        pins.kept().update(releases=[], jars={}, paths={})  # today's pins do not judge those that replace them
         for version in KAFKA:
             jars.kafka(version)
             if versions.numbers(version) >= ageing.TIERED_SINCE:
@@ -62,6 +62,7 @@ def main(arguments: Sequence[str]) -> int:
         content = {
             "releases": sorted({path.parent.name for path in found}),
             "jars": {path.name: pins.sha256(path) for path in found},
+            "paths": dict(paths(sorted({path.parent for path in found}))),
             "wheels": dict(_wheels()),
             "images": {name: _image(name, digest) for name, digest in old["images"].items()},
             "modules": {module: _module(module) for module in MODULES},
@@ -69,6 +70,24 @@ def main(arguments: Sequence[str]) -> int:
         }
     target.write_text(json.dumps(content, indent=1) + "\n", encoding="utf-8")
     return 0
+
+
+def paths(sets: Sequence[Path]) -> Iterator[tuple[str, list[str]]]:
+    """Yield the name of each folder of jars, with the paths in Maven Central from which Ivy has fetched them.
+
+    A set is left out if Ivy has given a jar another name than Maven Central has for it.
+    """
+    known = {}
+    for jar in (jars_dir() / ".ivy").glob("*/*/*/*.jar"):  # GROUP/ARTIFACT/jars/FILE, beside ivy-VERSION.xml
+        module = jar.parents[1]
+        for version in (each.stem.removeprefix("ivy-") for each in module.glob("ivy-*.xml")):
+            if re.fullmatch(re.escape(f"{module.name}-{version}") + r"(-test[a-z-]*)?", jar.stem):
+                group = module.parent.name.replace(".", "/")
+                known[jar.name, pins.sha256(jar)] = f"{group}/{module.name}/{version}/{jar.name}"
+    for folder in sets:
+        found = [known.get((jar.name, pins.sha256(jar)), "") for jar in folder.glob("*.jar")]
+        if all(found):
+            yield folder.name, sorted(found)
 
 
 def _output(*command: str, given: str = "") -> str:

@@ -1,5 +1,6 @@
 """Downloads behind a firewall, with the real Ivy and uv against a mirror and a proxy that the test starts."""
 
+import hashlib
 import os
 import shutil
 import subprocess
@@ -10,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from onceproof.cli import main
-from onceproof.harness.artifacts import environments, jars, java, maven_repository, transfer
+from onceproof.harness.artifacts import environments, jars, java, maven_repository, pins, transfer
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.redaction import without_credentials
 from tests.mirror import JAR, PASSWORD, certified, jar, publish, serving
@@ -46,6 +47,48 @@ def test_jars_and_versions_come_from_the_mirror(mirror):
     assert jars.newest("org.shop:orders:latest.release") == "1.10"
     with pytest.raises(BadInput, match=f"the mirror in {VARIABLE} does not have org.shop#orders;2"):
         jars.artifacts(["org.shop:orders:2"])
+
+
+@pytest.fixture
+def listed(mirror, monkeypatch):
+    """The set of `orders` is pinned, with its files."""
+    name = jars.name_of(["org.shop:orders:1.9"])
+    paths = {name: ["org/shop/base/1.0/base-1.0.jar", "org/shop/orders/1.9/orders-1.9.jar"]}
+    hashes = {file: hashlib.sha256(content).hexdigest() for file, content in ORDERS.items()}
+    kept = pins.kept() | {"releases": [name], "jars": hashes, "paths": paths}
+    monkeypatch.setattr(pins, "kept", lambda: kept)
+    return paths[name]
+
+
+def test_a_pinned_set_needs_one_request_a_jar_and_no_pyspark(mirror, listed, monkeypatch):
+    monkeypatch.setitem(sys.modules, "pyspark", None)
+    assert orders() == ORDERS
+    assert [path for path, _ in mirror.seen] == [f"/maven2/{each}" for each in listed]
+
+
+@pytest.mark.parametrize(
+    ("content", "says"),
+    [(None, "orders-1.9.jar was not downloaded: HTTP Error 404"), (jar(b"other"), "orders-1.9.jar has the wrong SHA")],
+    ids=["missing", "changed"],
+)
+def test_nothing_is_kept_of_a_pinned_set_with_a_wrong_jar(listed, tmp_path, content, says):
+    path = tmp_path / "served/maven2" / listed[1]
+    path.write_bytes(content) if content else path.unlink()
+    with pytest.raises(HarnessError, match=says):
+        orders()
+    assert not list((tmp_path / "home").rglob("*.jar"))
+
+
+def test_ivy_is_asked_when_only_java_may_reach_maven_central(mirror, listed, tmp_path, monkeypatch):
+    def refused(*_):
+        raise HarnessError("its certificate is refused")
+
+    monkeypatch.delenv(VARIABLE)
+    monkeypatch.setattr(maven_repository, "download", refused)
+    with serving(tmp_path, leads_to=mirror.server_port) as proxy:
+        mirror.protected = proxy.protected = False
+        monkeypatch.setenv("HTTPS_PROXY", proxy.url)
+        assert orders() == ORDERS
 
 
 def test_a_password_of_netrc_does_not_follow_a_redirect(mirror, tmp_path, monkeypatch):

@@ -1,4 +1,4 @@
-"""Downloads are compared with the hashes that onceproof keeps, jars by Ivy and wheels by uv, here from a folder."""
+"""Downloads are compared with the hashes that onceproof keeps, jars and wheels, here from a folder."""
 
 import base64
 import hashlib
@@ -14,6 +14,7 @@ from onceproof.harness.artifacts import clients, images, jars, pins, toxiproxy
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.tools import pins as pins_tool
 from tests.mirror import JAR, publish
 
 _ROOT = Path(__file__).parents[2]
@@ -31,7 +32,7 @@ def central(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def keep(monkeypatch: pytest.MonkeyPatch, **parts: Any) -> None:
-    content = {"releases": [], "jars": {}, "wheels": {}, "conda": pins.kept()["conda"]} | parts
+    content = {"releases": [], "jars": {}, "paths": {}, "wheels": {}, "conda": pins.kept()["conda"]} | parts
     monkeypatch.setattr(pins, "kept", lambda: content)
 
 
@@ -53,6 +54,22 @@ def test_a_jar_with_a_wrong_hash_is_refused_and_not_kept(central: Path) -> None:
     with pytest.raises(HarnessError, match=rf"^{jars.COMPILER}: {_ECJ} has the wrong SHA-256, so nothing.*kept$"):
         jars.compiler()
     assert list(paths.home().rglob("*.jar")) == []
+
+
+def test_the_listed_files_of_a_release_are_its_pinned_jars() -> None:
+    kept = pins.kept()
+    assert {f"kafka-{DEFAULT_KAFKA}", jars.COMPILER} <= set(kept["paths"]) <= set(kept["releases"])
+    assert {path.rpartition("/")[2] for each in kept["paths"].values() for path in each} <= set(kept["jars"])
+
+
+@pytest.mark.long
+def test_the_listed_files_of_the_default_release_are_what_ivy_resolves(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    listed = pins.paths(f"kafka-{DEFAULT_KAFKA}")
+    monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path))
+    monkeypatch.setitem(pins.kept(), "paths", {})
+    assert dict(pins_tool.paths([jars.kafka(DEFAULT_KAFKA)])) == {f"kafka-{DEFAULT_KAFKA}": listed}
 
 
 def test_a_jar_that_a_known_release_does_not_contain_is_refused(central: Path, monkeypatch: pytest.MonkeyPatch) -> None:
