@@ -23,22 +23,24 @@ export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
-	@bash $(CI)/setup.sh $(RUNTIME_OPTION)
+	@ONCEPROOF_VENV_EXTENT=runs bash $(CI)/setup.sh $(RUNTIME_OPTION)
 	$(VENV)/onceproof run copy-under-fire $(strip $(SEED_OPTION) $(RUNTIME_OPTION))
 
-# Setup mostly waits for downloads, so the checks and the mutants, which need only Java, run meanwhile.
-test: tools
-	@$(MAKE) --no-print-directory --jobs 2 browser covering-mutants
+# The checks and the mutants need only `tools`, so they run beside the rest of setup. All print to one terminal, so setup
+# is told to print lines and not to redraw a table.
+test:
+	@bash $(CI)/python.sh base
+	@TERM=dumb $(MAKE) --no-print-directory --jobs 3 setup browser covering-mutants
 	$(WITHOUT_CLUSTER) -m "not long"
 	$(WITH_CLUSTER) -m "not long"
 
-browser: setup
+browser:
 	@bash $(CI)/browser.sh
 
 covering-mutants: check
 	$(WITH_JAVA) $(VENV)/pytest --quiet tests/mutants -m "not long"
 
-test-programs: browser
+test-programs: setup browser
 	@bash $(CI)/stores.sh
 	@bash $(CI)/promtool.sh
 
@@ -115,10 +117,13 @@ tools:
 	@bash $(CI)/python.sh
 	@$(WITH_JAVA)
 
-# The lock names no index: whoever installs from it uses the index that is configured.
+# The lock names no index: whoever installs from it uses the index that is configured. runs.txt names the packages of
+# the lock that `make chaos` installs.
 lock: tools
 	$(VENV)/uv pip compile --quiet --universal --generate-hashes --no-emit-index-url --no-header --no-annotate \
 	  --python-version 3.11 --extra dev pyproject.toml --output-file requirements.lock
+	printf '%s\n' editables hatchling | $(VENV)/uv pip compile --quiet --universal --no-header --no-annotate \
+	  --python-version 3.11 --constraint requirements.lock pyproject.toml - | sed 's/==[^ ]*//' >$(CI)/runs.txt
 	printf '%s\n' 'uv' | $(VENV)/uv pip compile --quiet --universal --generate-hashes --no-emit-index-url --no-header \
 	  --no-annotate --python-version 3.11 --output-file $(CI)/uv.lock -
 	printf '%s\n' 'zstandard' | $(VENV)/uv pip compile --quiet --universal --generate-hashes --no-emit-index-url --no-header \

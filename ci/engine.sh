@@ -14,7 +14,7 @@ start_engine() {
     systemctl start docker 2>/dev/null || missing "the Docker engine did not start (see journalctl -u docker)"
   else
     mkdir -p "$home"
-    setsid dockerd >"$engine_log" 2>&1 </dev/null &
+    setsid dockerd >"$engine_log" 2>&1 </dev/null 8>&- &
     pid=$!
     record engine "$pid"
   fi

@@ -25,7 +25,7 @@ pull() {
   [ -n "$name" ] || return 1
   digest=$(pinned "$name")
   [ -z "$digest" ] || name=${name%:*}@$digest
-  timeout 60 docker pull --quiet "$name" >/dev/null 2>&1 || return 1
+  timeout --foreground 60 docker pull --quiet "$name" >/dev/null 2>&1 || return 1
   case $name in *@sha256:*) ;; *) not_pinned "image $name" ;; esac
   docker tag "$name" "$2"
   record image "$name"

@@ -51,8 +51,20 @@ not_pinned() { say "$1 is not pinned: onceproof has no hash of it to compare wit
 installers="\`make setup\` and \`onceproof setup\` as root on Debian or Ubuntu"
 may_install() { [ -z "${ONCEPROOF_NO_PACKAGES:-}" ] && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; }
 
+# take_turn_at_apt: from here to its end, no other of these scripts calls apt, which fails if another apt is running.
+# What may outlive the script must be started with 8>&-.
+has_turn=
+take_turn_at_apt() {
+  [ -z "$has_turn$dry_run" ] || return 0
+  mkdir -p "$home/tools"
+  exec 8>"$home/tools/.apt.lock"
+  flock --wait 1800 8 || missing "a turn at apt-get: another script of onceproof still has it after 1800 s"
+  has_turn=1
+}
+
 apt_updated=
 apt_update() {
+  take_turn_at_apt
   [ -z "$apt_updated" ] || return 0
   apt-get -qq -o Acquire::Retries=3 update >/dev/null
   apt_updated=1
@@ -70,7 +82,7 @@ apt_install() {
   log=$(mktemp)
   before=$(installed_packages)
   DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o Acquire::Retries=3 -o Dpkg::Use-Pty=0 \
-    install --no-install-recommends "$@" >"$log" 2>&1 || failed "$* (apt-get could not install them: $(tail -n 1 "$log"))" "$log"
+    install --no-install-recommends "$@" >"$log" 2>&1 8>&- || failed "$* (apt-get could not install them: $(tail -n 1 "$log"))" "$log"
   rm -f "$log"
   comm -13 <(printf '%s\n' "$before") <(installed_packages) | while read -r package; do record package "$package"; done
 }
@@ -99,6 +111,7 @@ would_add_newer_debian() {
 # Debian bookworm has version 1 of Compose and a Go that is too old. The next release is added at a low priority.
 add_newer_debian() {
   needs_newer_debian || return 0
+  take_turn_at_apt
   local mirror
   mirror=$(bookworm_mirror)
   if [ -z "$mirror" ]; then  # the package lists were never fetched on this machine

@@ -1,17 +1,21 @@
 """What all tests run with, and which of them `pytest -m chaos` selects."""
 
 import signal
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
-from hypothesis import HealthCheck, settings
 
-# How long an example takes says nothing on a busy machine.
-settings.register_profile("onceproof", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("onceproof")
+if find_spec("hypothesis"):  # `pytest -m chaos` also works after `make chaos`, which installs no tools for development
+    from hypothesis import HealthCheck, settings
+
+    # How long an example takes says nothing on a busy machine.
+    settings.register_profile("onceproof", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+    settings.load_profile("onceproof")
 
 _CHAOS = Path(__file__).resolve().parent / "chaos"
-_LEFT_OUT = pytest.StashKey[int]()
+_QUICK = _CHAOS / "test_scenarios.py"
+_LEFT_OUT = pytest.StashKey[bool]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -30,8 +34,8 @@ def _only_quick(config: pytest.Config) -> bool:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Save `pytest -m chaos` the import of the other folders' tests."""
-    other = collection_path.match("test_*.py") and collection_path.resolve().parent != _CHAOS
+    """Save `pytest -m chaos` the import of the other tests, some of which need the tools for development."""
+    other = collection_path.match("test_*.py") and collection_path.resolve() != _QUICK
     return True if other and _only_quick(config) else None
 
 
@@ -42,14 +46,14 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         others = [item for item in items if not item.get_closest_marker("quick")]
         items[:] = [item for item in items if item.get_closest_marker("quick")]
         config.hook.pytest_deselected(items=others)
-        config.stash[_LEFT_OUT] = len(others)
+        config.stash[_LEFT_OUT] = bool(others)
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:
     """Say how to run the other chaos tests. Only this hook comes after pytest's own last line."""
-    if left_out := config.stash.get(_LEFT_OUT, 0):
+    if config.stash.get(_LEFT_OUT, False):
         rest = 'pytest -m "chaos and not quick"'
-        config.get_terminal_writer().line(f"The other {left_out} chaos tests take hours: {rest}")
+        config.get_terminal_writer().line(f"The other chaos tests need `make setup`, and take hours: {rest}")
 
 
 @pytest.hookimpl(tryfirst=True)

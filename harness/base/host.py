@@ -29,14 +29,14 @@ if os.getppid() == parent:
 """
 
 
-def end_with_parent() -> None:
+def end_with_parent(by: signal.Signals = signal.SIGKILL) -> None:
     """Arrange for this process to be killed when its parent ends; the caller then checks that it has not ended yet.
 
-    On Linux the kernel does it, also to a process that is stopped. Elsewhere a thread watches the parent, which a
-    stopped process does not do before it continues.
+    On Linux the kernel does it, with the signal `by`; SIGKILL also ends a process that is stopped. Elsewhere a thread
+    watches the parent, which a stopped process does not do before it continues.
     """
     if sys.platform == "linux":
-        ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+        ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, by)
     else:
         threading.Thread(target=_watch, args=(os.getppid(),), name="watches the parent", daemon=True).start()
 

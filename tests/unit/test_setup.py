@@ -2,18 +2,20 @@
 
 import json
 import os
+import re
 import subprocess
 import time
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
 from onceproof.cli import main
-from onceproof.cli.install import setup_cache
+from onceproof.cli.install import setup_cache, setup_venv
 from onceproof.harness.artifacts import images, kafka_classes, pins, toxiproxy
 from onceproof.harness.base import docker_engine
+from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.cluster import runtimes
 from tests.unit.test_package import ROOT, stubs
 
@@ -28,7 +30,9 @@ esac"""
 _LOGGED = 'cd "$(dirname "$0")/.."; echo "$(basename "$0") $*" >>calls'
 _DOCKERD = f"{_LOGGED}; [ -e starts ] || {{ echo 'failed to start daemon: no iptables'; exit 1; }}; touch up; sleep 2"
 _COMMON = [
-    "fetch the jars of Kafka 4.3.1 and compile the readers of topics and logs",
+    "download the jars of Kafka 4.3.1",
+    "compile the request proxy and the readers of logs",
+    "compile the readers of topics for Spark",
     "make the archive of Spark's classes",
 ]
 _LOCAL = ["build Toxiproxy 2.12.0 from its Go module", "make the archive of Kafka's classes"]
@@ -40,7 +44,14 @@ without_systemd = pytest.mark.skipif(Path("/run/systemd/system").is_dir(), reaso
 class Machine:
     folder: Path
     capfd: pytest.CaptureFixture[str]
-    made: list[str] = field(default_factory=list)
+
+    @property
+    def made(self) -> list[str]:
+        """What the tasks have made, in their processes, in the order of the names."""
+        return sorted(self.in_order())
+
+    def in_order(self) -> list[str]:
+        return (self.folder / "made").read_text().splitlines() if (self.folder / "made").exists() else []
 
     def has(self, *facts: str) -> None:
         for fact in facts:
@@ -55,7 +66,12 @@ class Machine:
         return (self.folder / "calls").read_text().splitlines() if (self.folder / "calls").exists() else []
 
     def making(self, name: str) -> Callable[..., None]:
-        return lambda *_: self.made.append(name)
+        def make(*_: object) -> None:
+            time.sleep(0.02)  # a task that did not wait for this one would end before it
+            with (self.folder / "made").open("a") as file:
+                file.write(f"{name}\n")
+
+        return make
 
 
 @pytest.fixture
@@ -67,13 +83,16 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.Captu
     monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path / "home"))
     for name in (runtimes.VARIABLE, "ONCEPROOF_NO_PACKAGES", "DOCKER_HOST", "BASE_IMAGE", "TOXIPROXY_PULL"):
         monkeypatch.delenv(name, raising=False)
+    monkeypatch.delenv(setup_venv.VARIABLE, raising=False)
     monkeypatch.setattr(docker_engine, "problem", lambda: "" if (tmp_path / "up").exists() else docker_engine.ABSENT)
     monkeypatch.setattr(docker_engine, "untried", lambda: "")
     monkeypatch.setattr(docker_engine, "environment", lambda: dict(os.environ))
     monkeypatch.setattr(runtimes, "detected", lambda: runtimes.Choice("local", "it lacks images"))
     monkeypatch.setattr(images, "present", lambda _tag: False)
     for module, name, made in (
-        (setup_cache, "_jars", "jars"),
+        (setup_cache, "_kafka_jars", "jars"),
+        (setup_cache, "_of_kafka", "proxy"),
+        (setup_cache, "_of_spark", "readers"),
         (setup_cache, "_spark", "Spark's classes"),
         (toxiproxy, "program", "Toxiproxy"),
         (kafka_classes, "archive", "Kafka's classes"),
@@ -85,8 +104,13 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.Captu
     return machine
 
 
-_MADE_LOCAL = ["jars", "Spark's classes", "Toxiproxy", "Kafka's classes"]
-_MADE_DOCKER = ["jars", "Spark's classes", "Kafka's image", "the proxy's image", "Toxiproxy's image"]
+_MADE = ["jars", "proxy", "readers", "Spark's classes", "Toxiproxy"]
+_IMAGES = ["Kafka's image", "the proxy's image", "Toxiproxy's image"]
+_MADE_LOCAL, _MADE_DOCKER = sorted([*_MADE, "Kafka's classes"]), sorted([*_MADE, *_IMAGES])
+
+
+def notes(lines: list[str]) -> list[str]:
+    return [line for line in lines if not re.match(r"\d+ of \d+ done: |working on ", line)]
 
 
 def test_a_dry_run_says_what_would_be_done_and_does_nothing(machine: Machine) -> None:
@@ -97,8 +121,9 @@ def test_a_dry_run_says_what_would_be_done_and_does_nothing(machine: Machine) ->
         *(f"would {each}" for each in _COMMON),
         "there: a Docker engine with Compose v2",
         "would pull eclipse-temurin:17-jre as onceproof/jre:17",
+        "would build Toxiproxy 2.12.0 from its Go module",
         "would build onceproof/kafka:4.3.1 and the request proxy's image",
-        "would make onceproof/toxiproxy:2.12.0 from Toxiproxy 2.12.0, built from its Go module",
+        "would build onceproof/toxiproxy:2.12.0",
     ]
     assert (machine.made, machine.calls()) == ([], ["docker image inspect onceproof/jre:17"])
     assert not (machine.folder / "home").exists()
@@ -118,9 +143,9 @@ def test_the_base_image_is_pulled_by_its_digest(machine: Machine, monkeypatch: p
     pulled = f"{base.partition(':')[0]}@{digest}" if digest else base
     status, lines, _ = machine.setup()
     assert (status, machine.made) == (0, _MADE_DOCKER)
-    assert [line.split()[0] for line in lines[:5]] == ["will"] * 5
+    assert [line.split()[0] for line in lines[:8]] == ["will"] * 8
     unpinned = [] if digest else [f"image {base} is not pinned: onceproof has no hash of it to compare with"]
-    assert lines[5:-1] == [*unpinned, f"pulled {pulled} as onceproof/jre:17"]
+    assert notes(lines[8:-1]) == [*unpinned, f"pulled {pulled} as onceproof/jre:17"]
     assert f"docker pull --quiet {pulled}" in machine.calls()
     assert (machine.folder / "home" / "installed").read_text() == f"image {pulled}\n"
 
@@ -132,7 +157,8 @@ def test_without_an_engine_it_goes_on_with_local(machine: Machine, monkeypatch: 
         monkeypatch.setenv("ONCEPROOF_NO_PACKAGES", "1")
     status, lines, _ = machine.setup()
     assert (status, machine.made) == (0, _MADE_LOCAL)
-    assert lines == [
+    assert lines[-2].startswith("6 of 6 done: ")
+    assert notes(lines) == [
         f"going on with the runtime local: no Docker engine answers; {_NOT_ALLOWED} install and start one",
         *(f"will {each}" for each in (*_COMMON, *_LOCAL)),
         "everything that a run needs is there",
@@ -140,11 +166,13 @@ def test_without_an_engine_it_goes_on_with_local(machine: Machine, monkeypatch: 
     assert {call.split()[0] for call in machine.calls()} == {"docker"}
 
 
-def test_make_chaos_allows_no_packages(tmp_path: Path) -> None:
-    path = stubs(tmp_path / "bin", bash='echo "$ONCEPROOF_NO_PACKAGES $*"', onceproof='echo "$*"')
+def test_make_chaos_allows_no_packages_and_wants_no_tools(tmp_path: Path) -> None:
+    path = stubs(
+        tmp_path / "bin", bash='echo "$ONCEPROOF_NO_PACKAGES $ONCEPROOF_VENV_EXTENT $*"', onceproof='echo "$*"'
+    )
     command = ["make", "--silent", "chaos", "RUNTIME=local", "SEED=7", f"VENV={tmp_path}/bin", "CI=ci"]
     done = subprocess.run(command, cwd=ROOT, env={"PATH": path}, capture_output=True, text=True, check=True)
-    assert done.stdout == "1 ci/setup.sh --runtime local\nrun copy-under-fire --seed 7 --runtime local\n"
+    assert done.stdout == "1 runs ci/setup.sh --runtime local\nrun copy-under-fire --seed 7 --runtime local\n"
 
 
 def test_docker_without_an_engine_is_missing(machine: Machine) -> None:
@@ -162,14 +190,36 @@ def test_the_variable_leaves_engine_and_images_alone(machine: Machine, monkeypat
     assert machine.setup() == (2, [], "onceproof: ONCEPROOF_RUNTIME: 'podman'; allowed: auto, docker, local\n")
 
 
-@pytest.mark.parametrize(("runtime", "status", "made"), [("auto", 0, _MADE_LOCAL), ("docker", 2, _MADE_LOCAL[:2])])
-def test_an_engine_without_a_base_image(machine: Machine, runtime: str, status: int, made: list[str]) -> None:
+@pytest.mark.parametrize(("runtime", "status"), [("auto", 0), ("docker", 2)])
+def test_an_engine_without_a_base_image(machine: Machine, runtime: str, status: int) -> None:
     machine.has("up")
     found, lines, errors = machine.setup("--runtime", runtime)
     why = "image onceproof/jre:17: no registry answers for eclipse-temurin:17-jre, "
     why += f"and {_NOT_ALLOWED} make it from packages"
-    assert (found, machine.made) == (status, made)
-    assert errors == f"setup: missing: {why}\n" if status else f"going on with the runtime local: {why}" in lines
+    assert found == status, errors
+    if status:
+        assert errors == f"setup: missing: {why}\n" and set(machine.made) <= set(_MADE)
+    else:
+        assert f"going on with the runtime local: {why}" in lines and machine.made == _MADE_LOCAL
+
+
+def test_each_task_waits_for_what_it_is_made_from(machine: Machine) -> None:
+    machine.has("up", "registry")
+    assert machine.setup()[0] == 0
+    for chain in (_MADE[:4], ["proxy", *_IMAGES], ["Toxiproxy", _IMAGES[-1]]):
+        assert [each for each in machine.in_order() if each in chain] == chain
+
+
+@pytest.mark.parametrize("engine", [(), ("up", "registry")], ids=["local", "docker"])
+def test_a_build_that_fails_is_one_line(machine: Machine, monkeypatch: pytest.MonkeyPatch, engine: tuple[str]) -> None:
+    def fail() -> None:
+        raise HarnessError("Toxiproxy: `go build` failed")
+
+    machine.has(*engine)
+    monkeypatch.setattr(toxiproxy, "program", fail)
+    monkeypatch.setattr(setup_cache, "_kafka_jars", lambda: time.sleep(600))
+    status, _, errors = machine.setup()
+    assert (status, errors, machine.made) == (3, "onceproof: Toxiproxy: `go build` failed\n", [])
 
 
 @without_systemd

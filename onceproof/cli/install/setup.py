@@ -1,7 +1,7 @@
 """Install what a run needs: Java and jars, and then the images of the runtime `docker` or the programs of `local`.
 
-Setup says in one line each what it will install and change, and then does it. Unless `docker` is asked for, it goes on
-with `local` when there can be no engine or no image.
+Setup says in one line each what it will install and change, and then does it side by side (`setup_overlap`). Unless
+`docker` is asked for, it goes on with `local` when there can be no engine or no image.
 """
 
 import os
@@ -9,7 +9,8 @@ import platform
 import sys
 from collections.abc import Iterable
 
-from onceproof.cli.install import setup_cache, setup_docker
+from onceproof.cli.install import setup_cache, setup_docker, setup_overlap
+from onceproof.cli.install.setup_board import Board
 from onceproof.cli.install.setup_task import Task
 from onceproof.harness.base import paths
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable
@@ -56,17 +57,22 @@ def _report(wanted: str, *, dry_run: bool) -> int:
 
 def _install(wanted: str) -> None:
     containers = _docker_tasks(wanted)
-    common = setup_cache.for_every_runtime()
-    _announce([*common, *(containers or setup_cache.for_local())])
-    _do(common)
-    try:
-        _do(containers or setup_cache.for_local())
-    except HarnessError as error:
-        if not containers or wanted == "docker" or runtimes.detected().name == "docker":
-            raise
-        _go_on_with_local(error)
-        _announce(setup_cache.for_local())
-        _do(setup_cache.for_local())
+    tasks = [*setup_cache.for_every_runtime(), *(containers or setup_cache.for_local())]
+    for action in _actions(tasks):
+        _say(f"will {action}")
+
+    def instead(failed: Task, error: Exception, board: Board) -> list[Task]:
+        of_docker = failed in containers and failed.what != setup_cache.TOXIPROXY and isinstance(error, HarnessError)
+        if not of_docker or wanted == "docker" or runtimes.detected().name == "docker":
+            raise error
+        board.say(_going_on_with_local(error))
+        local = setup_cache.for_local()
+        for action in _actions(local):
+            if action not in _actions(tasks):
+                board.say(f"will {action}")
+        return local
+
+    setup_overlap.do(tasks, instead)
 
 
 def _docker_tasks(wanted: str) -> list[Task]:
@@ -78,27 +84,16 @@ def _docker_tasks(wanted: str) -> list[Task]:
     except Unavailable as error:
         if wanted == "docker":
             raise Unavailable(f"a Docker engine with Compose v2: {error}") from None
-        _go_on_with_local(error)
+        _say(_going_on_with_local(error))
         return []
 
 
-def _go_on_with_local(error: HarnessError) -> None:
-    _say(f"going on with the runtime local: {' '.join(str(error).split())}")
+def _going_on_with_local(error: Exception) -> str:
+    return f"going on with the runtime local: {' '.join(str(error).split())}"
 
 
 def _actions(tasks: Iterable[Task]) -> list[str]:
     return [action for each in tasks for action in each.actions]
-
-
-def _announce(tasks: Iterable[Task]) -> None:
-    for action in _actions(tasks):
-        _say(f"will {action}")
-
-
-def _do(tasks: Iterable[Task]) -> None:
-    for each in tasks:
-        if each.actions:
-            each.do()
 
 
 def _say(line: str) -> None:

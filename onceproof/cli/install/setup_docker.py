@@ -1,13 +1,17 @@
 """What setup makes for the runtime `docker`: an engine, if root may install one, and the images."""
 
 import os
+from dataclasses import replace
 from functools import partial
 
+from onceproof.cli.install import setup_cache
 from onceproof.cli.install.setup_task import Task, of_script, run_script, task
-from onceproof.harness.artifacts import images, toxiproxy
+from onceproof.harness.artifacts import images
 from onceproof.harness.artifacts.clients import DEFAULT_KAFKA
 from onceproof.harness.base import docker_engine
 from onceproof.harness.base.errors import Unavailable
+
+_ENGINE = "a Docker engine with Compose v2"
 
 
 def tasks(*, asked_for: bool) -> list[Task]:
@@ -19,7 +23,7 @@ def tasks(*, asked_for: bool) -> list[Task]:
         found = [_engine(problem, asked_for=asked_for)]
     else:
         _require_engine(asked_for=asked_for)
-        found = [Task(what="a Docker engine with Compose v2", actions=(), do=lambda: None)]
+        found = [Task(what=_ENGINE, actions=(), do=lambda: None)]
 
     def there(*tags: str) -> bool:
         return not problem and all(map(images.present, tags))
@@ -28,21 +32,22 @@ def tasks(*, asked_for: bool) -> list[Task]:
     pulled = os.environ.get("TOXIPROXY_PULL")
     return [
         *found,
-        of_script(f"image {images.BASE_IMAGE}", "images.sh", "base"),
+        of_script(f"image {images.BASE_IMAGE}", "images.sh", "base", after=(_ENGINE,)),
+        *([] if pulled or there(images.TOXIPROXY_IMAGE) else [setup_cache.toxiproxy_program()]),
         task(
             f"image {kafka}",
             f"build {kafka} and the request proxy's image",
             _kafka_images,
             there=there(kafka, images.kafka_tag(DEFAULT_KAFKA), images.wire_tag()),
+            after=(_ENGINE, f"image {images.BASE_IMAGE}", setup_cache.KAFKA_JARS, setup_cache.OF_KAFKA),
         ),
         # The last one: `auto` takes an engine that has it, so that engine must have been able to build the others.
         task(
             f"image {images.TOXIPROXY_IMAGE}",
-            f"pull {pulled} as {images.TOXIPROXY_IMAGE}"
-            if pulled
-            else f"make {images.TOXIPROXY_IMAGE} from Toxiproxy {toxiproxy.VERSION}, built from its Go module",
+            f"pull {pulled} as {images.TOXIPROXY_IMAGE}" if pulled else f"build {images.TOXIPROXY_IMAGE}",
             partial(_toxiproxy_image, pulled=bool(pulled)),
             there=there(images.TOXIPROXY_IMAGE),
+            after=(_ENGINE, f"image {images.BASE_IMAGE}", f"image {kafka}", setup_cache.TOXIPROXY),
         ),
     ]
 
@@ -52,7 +57,7 @@ def _engine(problem: str, *, asked_for: bool) -> Task:
     if os.environ.get("DOCKER_HOST"):
         raise Unavailable(problem)
     try:
-        script = of_script("a Docker engine with Compose v2", "engine.sh")
+        script = of_script(_ENGINE, "engine.sh")
     except Unavailable as error:
         raise Unavailable(f"{problem}; {error}") from None
     if not script.actions:  # an engine answers, and is the wrong one
@@ -62,7 +67,7 @@ def _engine(problem: str, *, asked_for: bool) -> Task:
         script.do()
         _require_engine(asked_for=asked_for, problem=docker_engine.problem())
 
-    return Task(what=script.what, actions=script.actions, do=install)
+    return replace(script, do=install)
 
 
 def _require_engine(*, asked_for: bool, problem: str = "") -> None:
