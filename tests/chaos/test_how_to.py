@@ -1,0 +1,87 @@
+"""The how-to pages for a program that the reader already has: their files and commands work on a real one."""
+
+import shutil
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from onceproof.harness.artifacts import jars
+from onceproof.harness.base import paths
+from tests import tutorial
+
+pytestmark = [pytest.mark.chaos, pytest.mark.long]
+PROGRAMS = Path(__file__).with_name("how_to")
+
+
+def libraries(*coordinates):
+    return sorted(jars.artifacts(coordinates).glob("*.jar"))
+
+
+def package(jar, main, sources, bundled, provided=()):
+    """Write an executable jar. Its manifest names the `bundled` libraries, which a real build would copy into it."""
+    shutil.copy(jars.compiled(f"how-to-{jar.stem}", sources, [*bundled, *provided]), jar)
+    classpath = "Class-Path: " + " ".join(each.as_uri() for each in bundled)
+    folded = "\n ".join(classpath[start : start + 70] for start in range(0, len(classpath), 70))
+    with zipfile.ZipFile(jar, "a") as archive:
+        archive.writestr("META-INF/MANIFEST.MF", f"Manifest-Version: 1.0\nMain-Class: {main}\n{folded}\n")
+
+
+@pytest.fixture
+def follow(tmp_path, chaos_clusters):
+    chaos_clusters.close()  # the commands start a cluster of their own
+
+    def follow_page(name):
+        page = tutorial.DOCS / "how-to" / f"{name}.md"
+        for title, text in tutorial.files(page).items():
+            (tmp_path / title).write_text(text)
+        reader, steps = tutorial.Reader(tmp_path), tutorial.steps_of(page)
+        assert steps
+        for step in steps:
+            reader.follow(step)
+
+    return follow_page
+
+
+def test_a_spring_service(tmp_path, follow):
+    bundled = libraries(
+        "org.springframework.boot:spring-boot-starter-kafka:4.1.3",
+        "org.springframework.boot:spring-boot-starter-jdbc:4.1.3",
+        "org.apache.avro:avro:1.12.0",
+        "org.postgresql:postgresql:42.7.7",
+    )
+    package(tmp_path / "billing.jar", "shop.Billing", [PROGRAMS / "Billing.java"], bundled)
+    follow("spring")
+
+
+def test_a_kafka_streams_application(tmp_path, follow, monkeypatch):
+    sources = [paths.applications_dir() / "kafka-streams" / name for name in ("CountByKey.java", "Launcher.java")]
+    bundled = libraries("org.apache.kafka:kafka-streams:4.3.1", "org.slf4j:slf4j-simple:1.7.36")
+    package(tmp_path / "counts.jar", "CountByKey", sources, bundled)
+    monkeypatch.setenv("SOURCE", "orders")
+    monkeypatch.setenv("TARGET", "order-counts")
+    follow("kafka-streams")
+
+
+def test_a_flink_jar(tmp_path, follow):
+    bundled = libraries("org.apache.flink:flink-connector-kafka:4.0.1-2.0")
+    provided = libraries(
+        "org.apache.flink:flink-clients:2.0.2",
+        "org.apache.flink:flink-connector-base:2.0.2",
+        "org.slf4j:slf4j-simple:1.7.36",
+    )
+    package(tmp_path / "invoices.jar", "InvoiceJob", [PROGRAMS / "InvoiceJob.java"], bundled, provided)
+    follow("flink")
+
+
+def test_a_connector(tmp_path, follow):
+    (plugin := tmp_path / "plugins" / "jdbc").mkdir(parents=True)
+    for jar in libraries("io.debezium:debezium-connector-jdbc:3.5.0.Final"):
+        shutil.copy(jar, plugin)
+    follow("connector")
+
+
+@pytest.mark.parametrize("page", ["spark", "lake"])
+def test_a_spark_job(tmp_path, follow, page):
+    shutil.copy(PROGRAMS / "job.py", tmp_path)
+    follow(page)
