@@ -77,7 +77,8 @@ def test_a_flink_jar(tmp_path, follow):
 def test_a_connector(tmp_path, follow):
     (plugin := tmp_path / "plugins" / "jdbc").mkdir(parents=True)
     for jar in libraries("io.debezium:debezium-connector-jdbc:3.5.0.Final"):
-        shutil.copy(jar, plugin)
+        if not jar.name.startswith(("connect-api", "jackson", "kafka-clients", "slf4j")):  # Connect provides these
+            shutil.copy(jar, plugin)
     follow("connector")
 
 
