@@ -33,8 +33,7 @@ def follow(tmp_path, chaos_clusters):
 
     def follow_page(name):
         page = tutorial.DOCS / "how-to" / f"{name}.md"
-        for title, text in tutorial.files(page).items():
-            (tmp_path / title).write_text(text)
+        tutorial.write_files(page, tmp_path)
         reader, steps = tutorial.Reader(tmp_path), tutorial.steps_of(page)
         assert steps
         for step in steps:
