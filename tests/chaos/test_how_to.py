@@ -85,3 +85,13 @@ def test_a_connector(tmp_path, follow):
 def test_a_spark_job(tmp_path, follow, page):
     shutil.copy(PROGRAMS / "job.py", tmp_path)
     follow(page)
+
+
+@pytest.mark.parametrize("page", ["database", "explore", "extend", "write-a-scenario"])
+def test_a_page_that_has_its_own_program(follow, page):
+    follow(page)
+
+
+def test_the_page_of_pytest(tmp_path, follow):
+    shutil.copytree(paths.applications_dir() / "confluent-kafka", tmp_path, dirs_exist_ok=True)
+    follow("pytest")

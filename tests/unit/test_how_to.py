@@ -62,7 +62,7 @@ def test_the_files_of_a_page_are_accepted(page, tmp_path, monkeypatch):
     written = tutorial.write_files(page, tmp_path)
     for file in written:
         if file.suffix in (".properties", ".conf"):
-            assert all(re.match(r"$|#|\s|[\w.]+ *[= ]", line) for line in file.read_text().splitlines()), file.name
+            assert all(re.match(r"$|#|\s|[\w.-]+ *[= ]", line) for line in file.read_text().splitlines()), file.name
         else:
             CHECKS[file.suffix](file)
 
