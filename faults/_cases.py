@@ -74,7 +74,10 @@ def for_outputs(
     pipeline = observed.pipeline
     for each in _for_each(case, "output", [sink.name for sink in pipeline.sinks if has(sink)], "output"):
         part = next((it for it in pipeline.parts if each.subject in (sink.name for sink in it.sinks)), pipeline)
-        unwritten = f"it wrote nothing to {each.subject}; a load of your own that leads there would let it be tried"
+        unwritten = (
+            f"the application wrote nothing to {each.subject}; to try this plan, supply a load that produces outputs "
+            "there"
+        )
         skipped = each.skipped or unwritten * (not observed.has_written(each.subject))
         yield replace(each, suits=each.suits and bool(suits(part)), skipped=skipped)
 

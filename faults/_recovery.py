@@ -154,4 +154,4 @@ def then_recovers(strike: Callable[..., str | None]) -> Callable[..., None]:
 def not_fired(fault: PlannedFault[RecoverySpec], events: Events) -> str | None:
     """Return why a fault did not fire; None if it did."""
     outcome = events.first(FaultOutcome, fault=fault.id)
-    return "the run ended before it did" if outcome is None else outcome.missing
+    return "the run ended before the fault did" if outcome is None else outcome.missing

@@ -73,8 +73,8 @@ _MARKER = (
 _NOT_RUN = "the scenario of the marker `chaos` was not run"
 _GROUP = "chaos"  # of pytest-xdist: its tests run in one process
 _NOT_PARALLEL = (
-    "chaos tests share clusters and cannot run in parallel under pytest-xdist: use --dist loadgroup, with no "
-    'xdist_group of your own for them, or -n0, or deselect them: -m "not chaos"'
+    "chaos tests share clusters, so pytest-xdist cannot run them in parallel; use -n0, or --dist loadgroup without "
+    'an xdist_group of your own on them, or deselect them with -m "not chaos"'
 )
 
 
@@ -82,18 +82,18 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the plugin's options, which all begin with `--chaos-`."""
     group = parser.getgroup("onceproof", "chaos tests on real Kafka clusters")
     group.addoption(
-        "--chaos-seed", type=int, metavar="N", help="seed of the plans of all chaos tests (default: random)"
+        "--chaos-seed", type=int, metavar="N", help="seed for the faults of all chaos tests (default: random)"
     )
     group.addoption(
         "--chaos-kafka",
         metavar="VERSION",
-        help="Kafka release of scenarios and of `chaos_cluster`, such as 4.1.2, 4.1.x, latest or latest-1, a "
+        help="the Kafka release for scenarios and `chaos_cluster`: a version (4.1.2, 4.1.x, latest, latest-1), a "
         "tarball or a folder of jars (default: the scenario's)",
     )
     group.addoption(
         "--chaos-runtime",
         choices=("auto", "docker", "local"),
-        help="run the nodes in containers (docker) or as processes (local) (default: the scenario's, "
+        help="run the cluster in containers (docker) or as processes (local) (default: the scenario's, "
         "ONCEPROOF_RUNTIME, or auto)",
     )
     group.addoption(
@@ -104,18 +104,19 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--chaos-allow-commands",
         action="store_true",
-        help="let runs execute `[cluster.commands]`, which kill and start the brokers of that cluster; it counts on "
-        "the command line only, not in addopts or PYTEST_ADDOPTS",
+        help="let runs execute `[cluster.commands]`, which kill and start the brokers of that cluster; it takes "
+        "effect only on the command line, not in addopts or PYTEST_ADDOPTS",
     )
     group.addoption(
         "--chaos-jobs",
         type=int,
         metavar="N",
-        help="execute up to N plans of a marker, or runs of an exploration, at a time (default: by the machine)",
+        help="execute up to N plans of a marker, or runs of an exploration, at a time (default: what this machine "
+        "allows)",
     )
     group.addoption("--chaos-keep", action="store_true", help="leave the clusters up for the next session")
     group.addoption(
-        "--chaos-runs", default="runs", metavar="FOLDER", help="parent of the folders of runs (default: runs)"
+        "--chaos-runs", default="runs", metavar="FOLDER", help="where to put the runs' folders (default: runs)"
     )
 
 
@@ -491,5 +492,6 @@ def _scenario(root: Path, beside: Path, named: str | Path) -> Path:
         if shipped.stem == named:
             return shipped
     pytest.fail(
-        f"chaos({named!r}): no such file below {root} or beside the test, and no scenario of that name", pytrace=False
+        f"chaos({named!r}): there is no such file below {root} or beside the test, and no scenario has that name",
+        pytrace=False,
     )

@@ -73,11 +73,16 @@ def judge(
             "run's folder"
         )
     if _PATTERN.search(where := str(folder) if at is None else at.uri):
-        raise BadInput(f"{where}: Spark takes a path with one of *?[]{{}}\\ for a pattern; allowed: one without")
+        raise BadInput(
+            f"{where}: Spark treats a path that contains one of *?[]{{}}\\ as a pattern; allowed: a path without "
+            "these characters"
+        )
     files.replaceable(folder / "results.json")
     index = manifest.index(folder)
     if index != manifest.RUN and (checks or workload):
-        raise BadInput(f"{folder}: the folder has no plan; --check and --workload are allowed with that of a run")
+        raise BadInput(
+            f"{folder}: the folder has no plan.json; --check and --workload are allowed only with the folder of a run"
+        )
     asked = Request(
         folder=folder,
         master=master,
@@ -123,7 +128,7 @@ class _Runner:
         with watch, reading.told(tables.spark, self._request.say):
             results = in_threads(lambda check: _guarded(check, tables, watch, kept), checks)
         if kept is not None and kept.resumed:
-            _log.info("took the results of %d checks from a verdict that was interrupted", kept.resumed)
+            _log.info("reusing the results of %d checks from an interrupted verdict", kept.resumed)
         return results
 
 

@@ -32,7 +32,7 @@ def recorded_reasons(events: Events) -> list[Reason]:
         reasons.append(Reason(kind="unplanned-failure", code="node-exit", says=says, first_at=each.at, last_at=each.at))
     reasons += recorded_failures.reasons(events, Interrupted, WorkloadFailed, FaultFailed)
     if events.first(Quiesced) is None:
-        says = "the run ended before it came to rest, so its tables do not show its final state"
+        says = "the run ended before the pipeline was idle, so its tables do not show its final state"
         reasons.append(Reason(kind="harness-error", code="not-at-rest", says=says))
     return reasons
 

@@ -80,7 +80,7 @@ class RunVerdict:
             pipeline = pipeline_file.read(evidence.path)  # damage is refused before Spark starts
             if pipeline.divided and asked.at is not None:
                 raise BadInput(
-                    f"{folder}: a run of several services; allowed: to judge it in its folder, without a copy"
+                    f"{folder}: this run has several services; allowed: to judge it in its own folder, without a copy"
                 )
             uri = None if asked.at is None or evidence.migrated else asked.at.uri
             spark = asked.spark(

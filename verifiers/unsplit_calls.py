@@ -40,9 +40,9 @@ def _reasons(calls: Path) -> list[Reason]:
         Reason(
             kind="indeterminate",
             code="calls-not-split",
-            says=f"outputs.{row['output']}: the bodies of its calls seem to have several records, up to "
-            f"{row['records_max']:,}, so an output that is missing may be in one; say in service what a body has: "
-            'records = "array", "ndjson", "lines", "elasticsearch", "json: $.FIELD" or "one"',
+            says=f"outputs.{row['output']}: the bodies of its calls seem to hold several records each, up to "
+            f"{row['records_max']:,}, so a missing output may be inside one; say in `service` how to split a "
+            'body: records = "array", "ndjson", "lines", "elasticsearch", "json: $.FIELD" or "one"',
         )
         for row in several.group_by("output").aggregate([("records", "max")]).sort_by("output").to_pylist()
     ]

@@ -80,7 +80,7 @@ def _name(index: int) -> str:
 
 BANK = Workload(
     name="bank",
-    about="Bank: transfers between accounts with balances in a changelog topic, in one transaction.",
+    about="Makes transfers between accounts, and keeps the balances in a changelog topic, all in one transaction.",
     expected=_expected(),
     topics=("debits", "credits", "balances"),
     identity=f"xxhash64(key, {part(1)})",

@@ -28,7 +28,7 @@ def chain(source: Source) -> Iterator[Output]:
 
 CHAIN = Workload(
     name="chain",
-    about="A chain of two services with an intermediate topic, each with transactions of its own.",
+    about="Chains two services through an intermediate topic; each service has its own transactions.",
     transform=chain,
     expected=one_on_each("output"),
     topics=_WRITES,

@@ -32,26 +32,26 @@ def copy(source: Source, topic: str = "output") -> Iterator[Output]:
 
 COPY = Workload(
     name="copy",
-    about="Copy: one output for each input; outputs and committed offsets are in one transaction.",
+    about="Writes one output for each input; the outputs and the committed offsets are in one transaction.",
     transform=copy,
     expected=one_on_each("output"),
 )
 PER_PARTITION = replace(
     COPY,
     name="copy-per-partition",
-    about="Copy with a producer for each input partition, whose transactional id is bound to the partition.",
+    about="Copies with one producer for each input partition, whose transactional id is bound to that partition.",
     wiring=Wiring(transactional_id_scope="partition", generation=False),
 )
 FIXED = replace(
     COPY,
     name="copy-fixed",
-    about="Copy with partitions by configuration, fenced by the worker's transactional id alone.",
+    about="Copies a fixed set of partitions, so only the worker's transactional id fences a zombie.",
     wiring=Wiring(assignment="fixed", generation=False),
 )
 PRODUCE = replace(
     COPY,
     name="produce",
-    about="Copy by an idempotent producer with five requests in flight, without transactions or group membership.",
+    about="Copies with an idempotent producer and five requests in flight, without transactions or group membership.",
     claim=Claim(transactional=False, position="group"),
     wiring=Wiring(transactional=False, position="after", assignment="fixed"),
 )

@@ -22,7 +22,7 @@ from onceproof.workloads.copy import copy
 
 DATABASE = Workload(
     name="database",
-    about="Database: one row for each input; rows and positions are in one transaction of a database.",
+    about="Writes one database row for each input; the rows and the positions are in one database transaction.",
     transform=partial(copy, topic="results"),
     expected=one_on_each("results"),
     topics=(),
@@ -32,12 +32,12 @@ DATABASE = Workload(
 APART = replace(
     DATABASE,
     name="database-apart",
-    about="Broken on purpose: positions are in a transaction of their own, after that of the rows.",
+    about="Broken on purpose: the positions are committed in a separate database transaction, after the rows.",
     wiring=replace(DATABASE.wiring, position="after"),
 )
 UNFENCED = replace(
     DATABASE,
     name="database-unfenced",
-    about="Broken on purpose: the database does not fence a worker whose partitions have another owner.",
+    about="Broken on purpose: the database does not fence a worker that has lost its partitions.",
     wiring=replace(DATABASE.wiring, fenced=False),
 )

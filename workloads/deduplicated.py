@@ -17,7 +17,7 @@ from onceproof.workloads.copy import copy
 
 DEDUPLICATED = Workload(
     name="deduplicated",
-    about="Deduplicated: rows in a database, whose inputs may be delivered more than once and are known by their ids.",
+    about="Writes rows into a database, and uses the ids of the inputs to skip those that are delivered again.",
     transform=partial(copy, topic="results"),
     expected=one_on_each("results"),
     topics=(),

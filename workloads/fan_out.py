@@ -25,7 +25,7 @@ def fan_out(source: Source) -> Iterator[Output]:
 
 FAN_OUT = Workload(
     name="fan-out",
-    about="Fan-out: each order gives a record on stock and one on payment, in one transaction.",
+    about="Writes a stock record and a payment record for each order, in one transaction.",
     transform=fan_out,
     expected=one_on_each(*TOPICS),
     topics=TOPICS,

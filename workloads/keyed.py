@@ -31,7 +31,8 @@ _KEY = f"concat(grouping, '/', number div {_GENERATION} - int({_DELETES}))"
 _VALUE = f"IF({_DELETES}, NULL, concat(lpad(number, 12, '0'), ' ', digest))"
 KEYED = Workload(
     name="keyed",
-    about="Upserts and deletes of keys in a compacted topic; outputs and committed offsets are in one transaction.",
+    about="Upserts and deletes keys in a compacted topic; the outputs and the committed offsets are in one "
+    "transaction.",
     transform=upsert_or_delete,
     expected=f"SELECT 'output' AS topic, partition, number, xxhash64({_KEY}, {_VALUE}) AS digest, input FROM inputs",
     compacted=("output",),

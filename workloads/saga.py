@@ -50,7 +50,7 @@ def _expected() -> str:
 
 SAGA = Workload(
     name="saga",
-    about="Saga: two steps of an order in two services; a refused payment undoes the first step.",
+    about="Runs the two steps of an order in two services, as a saga; a refused payment undoes the first step.",
     transform=saga,
     expected=_expected(),
     topics=("orders", *_STEPS),

@@ -23,7 +23,8 @@ def scatter(source: Source) -> Iterator[Output]:
 _PARTITION = f"int((number div {_TOGETHER}) % (partition + 1))"
 SCATTER = Workload(
     name="scatter",
-    about="Copy to changing partitions, which the workers share; outputs and committed offsets are in one transaction.",
+    about="Copies to changing output partitions, which all workers share; the outputs and the offsets are in one "
+    "transaction.",
     transform=scatter,
     expected=f"SELECT 'output' AS topic, {_PARTITION} AS partition, number, digest, input FROM inputs",
 )

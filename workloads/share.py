@@ -19,7 +19,7 @@ from onceproof.workloads.copy import COPY
 SHARE = replace(
     COPY,
     name="share",
-    about="Copy by the members of a share group, which accept records after their outputs: at least once.",
+    about="Copies at least once, with the members of a share group, which accept records after writing their outputs.",
     claim=Claim(transactional=False, position="share-group"),
     wiring=Wiring(transactional=False, position="after"),
     guarantee="at-least-once",

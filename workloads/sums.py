@@ -62,7 +62,7 @@ def _expected() -> str:
 
 SUMS = Workload(
     name="sums",
-    about="Aggregation: a running sum for each key with its state in a changelog topic, in one transaction.",
+    about="Keeps a running sum for each key, with the state in a changelog topic, all in one transaction.",
     expected=_expected(),
     topics=TOPICS,
     identity=f"xxhash64(xxhash64(key), {part(1)})",

@@ -26,7 +26,7 @@ class FillDisk:
     """A broker has no space left on its disk until the fault ends."""
 
     name: ClassVar = "fill-disk"
-    about: ClassVar = "Fills a broker's disk, so that it shuts down, and makes room after lasts_s."
+    about: ClassVar = "Fills a broker's disk, so that the broker shuts down, and frees the space after lasts_s."
     params: ClassVar = BrokerSpec
     needs: ClassVar = frozenset({"nodes", "log-access"})
     small_disk: ClassVar = True

@@ -50,7 +50,9 @@ class MoveCoordinator:
     """A transaction is completed by another coordinator than the one that decided it."""
 
     name: ClassVar = "move-coordinator"
-    about: ClassVar = "Kills a transaction's coordinator between its decision and the first marker."
+    about: ClassVar = (
+        "Kills a transaction's coordinator after it has logged the outcome and before it writes the first marker."
+    )
     params: ClassVar = MoveCoordinatorSpec
     needs: ClassVar = frozenset({"links", "nodes", "transaction-state"})
 

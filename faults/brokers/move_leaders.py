@@ -58,7 +58,9 @@ class MoveLeaders:
     """The leaders of a topic move from replica to replica."""
 
     name: ClassVar = "move-leaders"
-    about: ClassVar = "Elects other leaders for a topic again and again; with an internal topic, coordinators move."
+    about: ClassVar = (
+        "Moves the leaders of a topic again and again; for an internal topic, this moves the coordinators."
+    )
     params: ClassVar = MoveLeadersSpec
     needs: ClassVar = frozenset({"settings"})
     ingredients: ClassVar = (Ingredient(slot="operation", share=4, order=1, provokes=("elections",), keys=_hunted),)

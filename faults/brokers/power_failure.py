@@ -71,7 +71,7 @@ class PowerFailure:
     """Brokers lose power."""
 
     name: ClassVar = "power-failure"
-    about: ClassVar = "Kills one broker, two or all, and takes away what they had not flushed."
+    about: ClassVar = "Kills one, two or all brokers, and discards the data that they had not flushed to disk."
     params: ClassVar = PowerFailureSpec
     needs: ClassVar = frozenset({"nodes", "log-access"})
     ingredients: ClassVar = (

@@ -33,7 +33,7 @@ class RaiseFeature:
     """A feature of the brokers is raised."""
 
     name: ClassVar = "raise-feature"
-    about: ClassVar = "Raises a feature of the brokers while workers run."
+    about: ClassVar = "Raises the level of a broker feature, such as transaction.version, while the workers run."
     params: ClassVar = RaiseFeatureSpec
     needs: ClassVar = frozenset({"features", "settings"})
 

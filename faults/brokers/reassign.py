@@ -64,7 +64,9 @@ class Reassign:
     """The replicas of a topic are reassigned, away from their leaders and back."""
 
     name: ClassVar = "reassign"
-    about: ClassVar = "Moves the replicas of a topic away from their leaders and back, and elects preferred leaders."
+    about: ClassVar = (
+        "Reassigns a topic's partitions away from their leaders and back, and then elects the preferred leaders."
+    )
     params: ClassVar = ReassignSpec
     needs: ClassVar = frozenset({"settings"})
     ingredients: ClassVar = (Ingredient(slot="operation", order=2, provokes=("elections",), keys=_hunted),)
@@ -119,7 +121,7 @@ class Reassign:
         if set(steps) != {"taken", "added"}:
             return f"the replicas were not reassigned: {', '.join(steps) or 'no step was completed'}"
         if steps["taken"].replicas >= steps["added"].replicas:
-            return "no partition had a replica less while it lasted"
+            return "no partition was missing a replica while the fault lasted"
         return None if steps["taken"].leaders_moved else "no leader moved"
 
 

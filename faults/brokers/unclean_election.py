@@ -57,7 +57,7 @@ class UncleanElection:
     """A partition has one live replica, which is behind."""
 
     name: ClassVar = "unclean-election"
-    about: ClassVar = "Leaves a partition with one live replica, which is behind, so that it must have no leader."
+    about: ClassVar = "Leaves a partition with only an out-of-sync replica alive, so that it must not get a leader."
     params: ClassVar = UncleanElectionSpec
     needs: ClassVar = frozenset({"nodes"})
 

@@ -80,13 +80,17 @@ class DeleteRecordsSpec(FaultSpec):
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Refuse an application that commits no offsets, and keys with which the producer would not wait."""
         if app and not pipeline.claim.records_progress:
-            return f"name: {self.name}: needs the offsets that a group commits"
+            return f"name: {self.name}: this fault needs an application that commits its offsets in a consumer group"
         if not self.reassign:
             return "to: end; allowed without reassign: behind, up-to, past" if self.to == "end" else ""
         if self.to not in ("up-to", "end"):
             return f"to: {self.to}; allowed with reassign: up-to, end"
         if self.topic in (each.name for each in pipeline.sources):
-            return "when: not with reassign of an input, which the workers must read to its end" if self.when else ""
+            return (
+                "when: cannot be combined with reassign on an input topic, which the workers must read to its end"
+                if self.when
+                else ""
+            )
         if app:
             return f"topic: {self.topic}; allowed with reassign and [app]: an input"
         waits = self.when is not None and self.when.phase in ("polled", "begun")
@@ -97,7 +101,7 @@ class DeleteRecords:
     """Records are deleted relative to the committed offsets."""
 
     name: ClassVar = "delete-records"
-    about: ClassVar = "Deletes records below the committed offset, up to it, or beyond it."
+    about: ClassVar = "Deletes the records of a topic up to a point before, at or after the committed offset."
     params: ClassVar = DeleteRecordsSpec
 
     def traits(self, spec: DeleteRecordsSpec, /) -> FaultTraits:

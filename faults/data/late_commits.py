@@ -44,11 +44,14 @@ class LateCommitsSpec(FaultSpec):
         """Return why the pipeline cannot have late rows; empty if it can."""
         tables, expected = odd_loads.loaded_tables(pipeline), pipeline.expectation
         if not tables:
-            return f"name: {self.name}: allowed with an input that is a table (jdbc) and is not preloaded"
+            return f"name: {self.name}: allowed only with an input that is a table (jdbc) and is not preloaded"
         if self.input is not None and self.input not in tables:
             return f"input: {self.input}; allowed: {', '.join(tables)}"
         if expected.reference or expected.compare != "each":
-            return f"name: {self.name}: not with a reference run or a model by key, which take rows in their order"
+            return (
+                f"name: {self.name}: cannot be combined with a reference run or a model by key, since these depend on "
+                "the order of the rows"
+            )
         return ""
 
 

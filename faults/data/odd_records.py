@@ -61,14 +61,14 @@ class OddRecordsSpec(FaultSpec):
         if self.topic not in self.topics(pipeline):
             return f"topic: {self.topic}; allowed: {', '.join(self.topics(pipeline)) or 'an input that is a topic'}"
         problem = odd_loads.unjudged(pipeline, _source(pipeline, self.topic), self.kind)
-        return problem and f"kind: {self.kind}: not with {problem}"
+        return problem and f"kind: {self.kind}: cannot be combined with {problem}"
 
 
 class OddRecords:
     """An input topic gets records that few consumers expect."""
 
     name: ClassVar = "odd-records"
-    about: ClassVar = "Sends tombstones, records without a key, or records that cannot be decoded, amid the load."
+    about: ClassVar = "Mixes tombstones, records without a key, or records that cannot be decoded into the load."
     params: ClassVar = OddRecordsSpec
 
     def traits(self, spec: OddRecordsSpec, /) -> FaultTraits:

@@ -50,14 +50,14 @@ class RecreateTopicSpec(FaultSpec):
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
         """Refuse a phase: the worker would wait there, and the fault for the worker's commit."""
-        return "when: not with recreate-topic; allowed: at_s, after" if self.when else ""
+        return "when: cannot be combined with recreate-topic; allowed: at_s, after" if self.when else ""
 
 
 class RecreateTopic:
     """An input topic is replaced by a new one of the same name."""
 
     name: ClassVar = "recreate-topic"
-    about: ClassVar = "Deletes an input topic under its running consumers, and creates it again."
+    about: ClassVar = "Deletes an input topic while its consumers run, and creates it again."
     params: ClassVar = RecreateTopicSpec
     needs: ClassVar = frozenset({"settings"})  # a shared cluster may create topics by itself
 

@@ -50,7 +50,9 @@ class Retention:
     """Retention removes every record of a topic."""
 
     name: ClassVar = "retention"
-    about: ClassVar = "Lets retention remove all records of a topic that has been read, its producers' last ones too."
+    about: ClassVar = (
+        "Lets retention remove all records of a topic that has been read, including each producer's last batch."
+    )
     params: ClassVar = RetentionSpec
     needs: ClassVar = frozenset({"settings"})
 

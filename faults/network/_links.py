@@ -63,9 +63,11 @@ class LinksSpec(FaultSpec):
         if self.peer and (self.target in ("ring", "minority", "database") or self.peer.endswith("-random")):
             raise ValueError("peer: must be a node's number or role, and target must be a worker or a node")
         if self.peer == "database" and not self.target.startswith("worker-"):
-            raise ValueError("peer: database: only of a target that is a worker, since no node connects to it")
+            raise ValueError(
+                "peer: database: allowed only if the target is a worker, since no node connects to the database"
+            )
         if (self.peer or _NO_NODE.match(self.target)) and (self.links, self.direction) != ("all", "both"):
-            raise ValueError("links and direction: only of a target that is a node, and not together with peer")
+            raise ValueError("links and direction: allowed only if the target is a node, and not together with peer")
         return self
 
 

@@ -50,7 +50,10 @@ class Degrade:
     """Links are degraded by a toxic."""
 
     name: ClassVar = "degrade"
-    about: ClassVar = "Degrades links: latency, bandwidth, slicer, slow_close, reset_peer, timeout or limit_data."
+    about: ClassVar = (
+        "Degrades network links with a Toxiproxy toxic: latency, bandwidth, slicer, slow_close, reset_peer, timeout "
+        "or limit_data."
+    )
     params: ClassVar = DegradeSpec
     needs: ClassVar = frozenset({"links"})
 

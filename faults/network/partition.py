@@ -63,7 +63,7 @@ class Partition:
     """Links are broken."""
 
     name: ClassVar = "partition"
-    about: ClassVar = "Breaks a worker's lane or a node's links: cut, blackhole, stall or responses-lost."
+    about: ClassVar = "Breaks the network links of a worker or a node: cut, blackhole, stall or responses-lost."
     params: ClassVar = PartitionSpec
     needs: ClassVar = frozenset({"links"})
     ingredients: ClassVar = (Ingredient(slot="network", provokes=("elections",), keys=_hunted),)

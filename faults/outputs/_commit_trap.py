@@ -22,7 +22,9 @@ class CommitTrap:
     def __init__(self, recovery: Recovery, sink: Sink, *, first: bool) -> None:
         output = recovery.context.stores[sink.name]
         if not isinstance(output, Proxied):
-            raise HarnessError(f"outputs.{sink.name}: its store has the trait commits, but no such method")
+            raise HarnessError(
+                f"outputs.{sink.name}: its store declares the trait `commits`, but has no method of that name"
+            )
         self.recovery, self.sink, self._first, self._commits = recovery, sink, first, output.commits()
         self._caught: PendingCommit | None = None
         self._successor: StoreCommitSent | None = None

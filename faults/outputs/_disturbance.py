@@ -31,7 +31,9 @@ class Disturbed:
         for sink in [each for each in sinks if each.traits.observed or self._has_rows(each)]:
             output = self._recovery.context.stores[sink.name]
             if not isinstance(output, Disturbable):
-                raise HarnessError(f"outputs.{sink.name}: its store has the mode {self._mode}, but no method disturb")
+                raise HarnessError(
+                    f"outputs.{sink.name}: its store declares the mode {self._mode}, but has no method `disturb`"
+                )
             self.add(output.disturb(self._mode, self._recovery.id))
 
     def add(self, disturbance: Disturbance) -> None:

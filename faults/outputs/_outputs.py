@@ -45,6 +45,6 @@ class OutputFaultSpec(RecoverySpec):
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""
         if not app:
-            return f"name: {self.name}: allowed only with [app]; for onceproof's own workers: kill-worker, answer-with"
+            return f"name: {self.name}: allowed only with [app]; for a built-in pipeline, use kill-worker, answer-with"
         names = [each.name for each in pipeline.sinks]
         return "" if self.output in ("", *names) else f"output: {self.output}; allowed: {', '.join(names)}"

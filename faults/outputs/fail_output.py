@@ -98,7 +98,8 @@ class FailOutput:
 
     name: ClassVar = "fail-output"
     about: ClassVar = (
-        "Makes a topic, table or service refuse writes, be unavailable, or lose an answer after its effect."
+        "Makes a topic, table or HTTP endpoint refuse writes, become unavailable, or lose the response to a "
+        "successful write."
     )
     params: ClassVar = FailOutputSpec
     needs: ClassVar = frozenset({"links"})

@@ -58,7 +58,9 @@ class HoldOutputs:
     """The instances end while their outputs are not acknowledged."""
 
     name: ClassVar = "hold-outputs"
-    about: ClassVar = "Holds an application's outputs back, lets its offset commits pass, and ends its instances."
+    about: ClassVar = (
+        "Delays an application's outputs while its offset commits get through, and then ends its instances."
+    )
     params: ClassVar = HoldOutputsSpec
     needs: ClassVar = frozenset({"links"})
     missing = staticmethod(not_fired)

@@ -117,7 +117,7 @@ class StoreCommitSpec(OutputFaultSpec):
         if not sink.traits.commits:
             allowed = "a table or objects on the run's S3 server or in its catalog"
             return (
-                f"output: {sink.name}: the run does not see the commits of this {sink.traits.noun}; allowed: {allowed}"
+                f"output: {sink.name}: onceproof cannot see the commits of this {sink.traits.noun}; allowed: {allowed}"
             )
         if self.maintenance and self.maintenance not in sink.traits.maintenance:
             allowed = ", ".join(sink.traits.maintenance) or "none"
@@ -127,9 +127,11 @@ class StoreCommitSpec(OutputFaultSpec):
     def _stray_key(self) -> str:
         takers = ["hold"] if self.end == "kill" else list(_DEFAULT_ENDS)
         if self.end and self.action not in takers:
-            return f"end: {self.end}: not with {self.action}; allowed with: {', '.join(takers)}"
+            return (
+                f"end: {self.end}: cannot be combined with the action {self.action}; allowed with: {', '.join(takers)}"
+            )
         if self.deliver and self.action != "hold":
-            return f"deliver: not with {self.action}; allowed with: hold"
+            return f"deliver: cannot be combined with the action {self.action}; allowed with: hold"
         if self.maintenance and self.delivery.endswith("successor"):
             return f"maintenance: it would outdate a commit that is delivered {self.delivery}; allowed: before-restart"
         return ""
@@ -139,7 +141,9 @@ class StoreCommit:
     """A commit to a store is refused, unanswered, interrupted or late."""
 
     name: ClassVar = "store-commit"
-    about: ClassVar = "Refuses or holds a commit to a lake table or S3, loses its answer, or kills its instance at it."
+    about: ClassVar = (
+        "Refuses or delays a commit to a lake table or to S3, loses its response, or kills the instance that sends it."
+    )
     params: ClassVar = StoreCommitSpec
     missing = staticmethod(not_fired)
 
@@ -206,7 +210,7 @@ def _maintain(trap: CommitTrap, kind: Maintenance) -> str | None:
     context, name = trap.recovery.context, trap.sink.name
     output = context.stores[name]
     if not isinstance(output, Maintained):
-        raise HarnessError(f"outputs.{name}: its store has the maintenance {kind}, but no method maintain")
+        raise HarnessError(f"outputs.{name}: its store declares the maintenance {kind}, but has no method `maintain`")
     steps: list[Maintenance] = [each for each in ("compaction", "expiry") if each in trap.sink.traits.maintenance]
     changed = False
     for step in steps[: steps.index(kind) + 1]:

@@ -73,7 +73,7 @@ class AnswerWithSpec(RecoverySpec):
         if not entries and self.answer != CLOSE:
             states = [state for state in STATES if any(each.state == state for each in table)]
             allowed = [CLOSE, *states, *dict.fromkeys(each.error for each in table)]
-            says = f"no broker gives {self.answer} to {self.api}{suggestion(self.answer, allowed)}"
+            says = f"no broker answers {self.api} with {self.answer}{suggestion(self.answer, allowed)}"
             return f"answer: {says}; allowed: {', '.join(allowed)}"
         effects = ["refused", "applied", "late"] if self.answer == CLOSE else entries[0].effects or ["refused"]
         if self.effect not in effects:

@@ -54,7 +54,9 @@ class AnswerWith:
     """Requests get an answer that the request proxy chooses."""
 
     name: ClassVar = "answer-with"
-    about: ClassVar = "Answers a request with any error that a broker can give, before or after its effect."
+    about: ClassVar = (
+        "Answers a request with any error that a broker can return, before or after the request takes effect."
+    )
     params: ClassVar = AnswerWithSpec
     needs: ClassVar = frozenset({"links"})
 

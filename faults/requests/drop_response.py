@@ -50,7 +50,7 @@ class DropResponseSpec(RequestSpec):
     @model_validator(mode="after")
     def _of_a_worker(self) -> "DropResponseSpec":
         if self.until_given_up and (self.requests or not self.target.startswith("worker-")):
-            raise ValueError("until_given_up: allowed with requests = 0 and a worker as the target")
+            raise ValueError("until_given_up: allowed only with requests = 0 and a worker as the target")
         return self
 
 
@@ -58,7 +58,7 @@ class DropResponse:
     """The responses to some requests are dropped with their connections."""
 
     name: ClassVar = "drop-response"
-    about: ClassVar = "Lets a request take effect and drops its response together with the connection."
+    about: ClassVar = "Lets a request take effect, and then drops its response and closes the connection."
     params: ClassVar = DropResponseSpec
     needs: ClassVar = frozenset({"links"})
 

@@ -62,7 +62,9 @@ class FirstCommitSpec(RecoverySpec):
         """Return the key that this pipeline cannot have; empty if there is none."""
         if app and pipeline.claim.transactional:
             return ""
-        return "name: first-commit: allowed with an [app] that has transactions; for onceproof's own workers: when"
+        return (
+            "name: first-commit: allowed only with an [app] that uses transactions; for a built-in pipeline, use `when`"
+        )
 
 
 class _FirstTransaction(Recovery):
@@ -114,7 +116,9 @@ class FirstCommit:
     """The instances are killed at their first commit, or get no answer to it."""
 
     name: ClassVar = "first-commit"
-    about: ClassVar = "Kills an application just before or after its first transaction commits, or drops that answer."
+    about: ClassVar = (
+        "Kills an application just before or after its first transaction commits, or drops the response to that commit."
+    )
     params: ClassVar = FirstCommitSpec
     needs: ClassVar = frozenset({"links"})
     missing = staticmethod(not_fired)

@@ -55,7 +55,7 @@ class HoldRequest:
 
     name: ClassVar = "hold-request"
     about: ClassVar = (
-        "Holds a request, and delivers it after a time or at a phase, when its client may have given it up."
+        "Holds a request back, and delivers it after a delay or at a phase, when its client may have given up on it."
     )
     params: ClassVar = HoldRequestSpec
     needs: ClassVar = frozenset({"links"})

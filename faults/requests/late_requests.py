@@ -74,7 +74,9 @@ class LateRequests:
     """Requests of one API are late, or lose their answers."""
 
     name: ClassVar = "late-requests"
-    about: ClassVar = "Delays random requests of clients, brokers or controllers past their retries, or loses answers."
+    about: ClassVar = (
+        "Delays random requests of clients, brokers or controllers until after their retries, or loses their responses."
+    )
     params: ClassVar = LateRequestsSpec
     needs: ClassVar = frozenset({"links"})
     ingredients: ClassVar = (Ingredient(slot="requests"),)

@@ -137,12 +137,18 @@ class _Steps:
                 continue
             began_ns = self._instances.processes.began_ms * 1_000_000
             if not any(changed_ns > began_ns for _, _, changed_ns in files.values()):
-                return "it was killed just after a write, but keeps no checkpoint in {state} that could be looked at"
+                return (
+                    "it was killed just after a write, but it keeps no checkpoint in {state} that onceproof could "
+                    "inspect"
+                )
             if _files(state) == unchanged:
                 return ""
             misses, self._step_s = misses + 1, max(_SHORTEST_STEP_S, self._step_s / 4)
             if misses == _MISSES_MAX:
-                return f"its {{state}} changed together with each of {misses} writes, so they may have been covered"
+                return (
+                    f"its {{state}} changed together with each of {misses} writes, so its checkpoint may already have "
+                    "covered them"
+                )
         return deadline.waited("a write that its checkpoint had not covered")
 
     def _step(self) -> None:

@@ -19,7 +19,7 @@ def await_takeover(
     """
     workers, pipeline = context.workers, context.names.pipeline
     if not workers.session_timeout_s:
-        raise DeadlineError(f"worker-{worker} is a member of no group, so it has no session that could end")
+        raise DeadlineError(f"worker-{worker} is not a member of any group, so it has no session that could expire")
     stage = pipeline.stage_of(worker)
     others = set(workers.incarnations.of_stage(stage)) - {worker}
     lost = workers.assignments(stage).get(worker, set())

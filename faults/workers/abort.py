@@ -45,7 +45,7 @@ class AbortSpec(FaultSpec):
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
         """Refuse an application."""
         why = "since nobody but the application can abort its transaction"
-        return f"name: {self.name}: not with [app], {why}" if app else ""
+        return f"name: {self.name}: cannot be combined with [app], {why}" if app else ""
 
 
 class Abort:

@@ -56,7 +56,9 @@ class Deploy:
     """The instances are replaced by another version."""
 
     name: ClassVar = "deploy"
-    about: ClassVar = "Replaces an application's instances by its next version: one by one or at once, and back."
+    about: ClassVar = (
+        "Replaces an application's instances with its next version, one by one or all at once, and can roll back."
+    )
     params: ClassVar = DeploySpec
     missing = staticmethod(not_fired)
 

@@ -51,7 +51,9 @@ class ExpireLocks:
     """A member is paused until the locks of its records have expired."""
 
     name: ClassVar = "expire-locks"
-    about: ClassVar = "Pauses a member of a share group that has just got records, until their locks have expired."
+    about: ClassVar = (
+        "Pauses a member of a share group just after it has received records, until their locks have expired."
+    )
     params: ClassVar = ExpireLocksSpec
     needs: ClassVar = frozenset({"links"})
     of_shares: ClassVar = True
@@ -75,7 +77,7 @@ class ExpireLocks:
         """Pause the worker with records, and wait for their expiry and for the recovery."""
         stage = context.names.pipeline.stage_of(recovery.worker)
         if not stage.share:
-            return f"{fault.spec.target} is a member of no share group"
+            return f"{fault.spec.target} is not a member of any share group"
         if not _pause_with_records(recovery):
             return f"{fault.spec.target} got no records within {recovery.patience_s:.0f} s"
         recovery.fired()

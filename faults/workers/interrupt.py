@@ -55,9 +55,9 @@ class InterruptSpec(RecoverySpec):
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""
         if not app:
-            return "name: interrupt: allowed only with [app]; for onceproof's own workers: kill-worker, zombie"
+            return "name: interrupt: allowed only with [app]; for a built-in pipeline, use kill-worker, zombie"
         if self.phase != "fetched" and not pipeline.of_worker(self.worker).claim.transactional:
-            return f"phase: {self.phase}: not with an application without transactions; allowed: fetched"
+            return f"phase: {self.phase}: this phase needs an application that uses transactions; allowed: fetched"
         return ""
 
 
@@ -65,7 +65,10 @@ class Interrupt:
     """An instance is ended, paused or rebalanced at a phase."""
 
     name: ClassVar = "interrupt"
-    about: ClassVar = "Kills, terminates, pauses or rebalances an instance at its next phase, and awaits its recovery."
+    about: ClassVar = (
+        "Kills, terminates, pauses or rebalances an instance when it reaches a given phase, and waits for it to "
+        "recover."
+    )
     params: ClassVar = InterruptSpec
     needs: ClassVar = frozenset({"links"})
 

@@ -73,7 +73,7 @@ class KillWorker:
     """A worker is killed."""
 
     name: ClassVar = "kill-worker"
-    about: ClassVar = "Kills a worker with SIGKILL, at a phase or at a time; its next incarnation starts after lasts_s."
+    about: ClassVar = "Kills a worker with SIGKILL, at a phase or at a time, and restarts it after lasts_s."
     params: ClassVar = KillWorkerSpec
     ingredients: ClassVar = (Ingredient(slot="workers", order=1, provokes=("joins",)),)
 

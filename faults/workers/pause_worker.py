@@ -51,7 +51,7 @@ class PauseWorker:
     """A worker is paused and resumed."""
 
     name: ClassVar = "pause-worker"
-    about: ClassVar = "Stops a worker with SIGSTOP for lasts_s, or past its session, and resumes it."
+    about: ClassVar = "Pauses a worker with SIGSTOP for lasts_s, or until its session has expired, and then resumes it."
     params: ClassVar = PauseWorkerSpec
     ingredients: ClassVar = (Ingredient(slot="workers", order=2, provokes=("joins",)),)
 

@@ -39,7 +39,7 @@ class ReplaceSpec(FaultSpec):
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:  # noqa: ARG002
         """Refuse an application."""
         why = "since the requests of two processes of one instance cannot be told apart"
-        return f"name: {self.name}: not with [app], {why}" if app else ""
+        return f"name: {self.name}: cannot be combined with [app], {why}" if app else ""
 
 
 class Replaced:
@@ -58,7 +58,7 @@ class Replace:
     """A stopped worker is replaced by another process and then goes on."""
 
     name: ClassVar = "replace"
-    about: ClassVar = "Stops a worker, replaces it by another process, and then lets it continue."
+    about: ClassVar = "Pauses a worker, starts another process in its place, and then resumes the first one."
     params: ClassVar = ReplaceSpec
 
     def inject(self, context: FaultContext, fault: PlannedFault[ReplaceSpec]) -> Replaced:

@@ -103,7 +103,10 @@ class Zombie:
     """A worker is stopped past its time-outs and then resumed."""
 
     name: ClassVar = "zombie"
-    about: ClassVar = "Stops a worker past its time-outs, and resumes it when its group or coordinator has given it up."
+    about: ClassVar = (
+        "Pauses a worker until its time-outs have passed, and resumes it after its group or coordinator has given up "
+        "on it."
+    )
     params: ClassVar = ZombieSpec
     needs: ClassVar = frozenset({"transaction-state"})
 
@@ -117,7 +120,7 @@ class Zombie:
             keys = {"when": at(phase), "past": past} | ({} if scenario.app else {"fenced": "any"})
             expires_s, skipped = observed.transaction_s * ("transaction" in past), ""
             if "session" in past and not observed.in_group:
-                skipped = "it is a member of no group"
+                skipped = "it is not a member of any group"
             elif scenario.app and expires_s > _PLANNED_WAIT_MAX_S:
                 skipped = f"its transactions time out only after {expires_s:g} s"
             quick = past_session(scenario, observed) if "session" in past and expires_s <= QUICK_WAIT_MAX_S else None
@@ -174,7 +177,7 @@ class Zombie:
             )
         else:
             until(
-                f"worker-{worker} to be no member of its group",
+                f"worker-{worker} to be removed from its group",
                 lambda: not any(context.workers.is_member(worker, each) for each in self._members(context, worker)),
                 deadline_s=spec.lasts_s,
             )
@@ -252,7 +255,7 @@ class Zombie:
         worker, target = spec.when.worker, events.the(FaultTarget, fault=fault.id)
         late = events.first(ZombieLate, fault=fault.id)
         if late is None:
-            return f"worker-{worker} was never taken for dead"
+            return f"worker-{worker} was never considered dead by its group or coordinator"
         if spec.fenced is None:
             return None
         own = events.each(Outcome, process=(f"worker-{worker}", target.incarnation))

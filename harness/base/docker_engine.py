@@ -68,15 +68,15 @@ def foreign(info: Mapping[str, Any], asked: float, answered: float) -> str:
     """
     kernel, name = shown(str(info.get("KernelVersion")))[:80], shown(str(info.get("Name")))[:80]
     if kernel != platform.release():
-        return f"the Docker engine runs on another kernel ({kernel}), and so has another clock"
+        return f"the Docker engine runs on another kernel ({kernel}), so its clock is not this machine's"
     try:
         told = datetime.fromisoformat(str(info.get("SystemTime"))).timestamp()
     except ValueError:
-        return "the Docker engine does not tell its time"
+        return "the Docker engine does not report its time"
     if not asked - _CLOCK_MARGIN_S <= told <= answered + _CLOCK_MARGIN_S:
         return f"the Docker engine's clock differs from this machine's by {told - answered:+.2f} s"
     if name != socket.gethostname():
-        return f"the Docker engine is of the host {name}, whose folders and ports are not those of this one"
+        return f"the Docker engine runs on the host {name}, which does not share this machine's folders and ports"
     return ""
 
 

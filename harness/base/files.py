@@ -23,7 +23,7 @@ def lines_of(path: Path, *, bytes_max: int) -> Iterator[str]:
     try:
         size = regular(path)
         if size > bytes_max:
-            raise BadInput(f"{path}: {size} bytes; allowed: at most {bytes_max}")
+            raise BadInput(f"{path}: the file has {size} bytes; allowed: at most {bytes_max}")
         with path.open(encoding="utf-8", newline="\n") as file:
             yield from file
     except FileNotFoundError:
@@ -54,7 +54,7 @@ def replaceable(*paths: Path) -> None:
     """Raise BadInput when one of these files cannot be written anew, because it is a folder."""
     for path in paths:
         if path.is_dir() and not path.is_symlink():
-            raise BadInput(f"{path}: a folder; allowed: a file, which is written anew")
+            raise BadInput(f"{path}: this is a folder; allowed: a file, which will be overwritten")
 
 
 def write(path: Path, text: str) -> None:

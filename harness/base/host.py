@@ -106,7 +106,9 @@ def unsupported(info: Mapping[str, Any], components: Sequence[str]) -> list[str]
     if any("podman" in each.lower() for each in components):
         found.append("Podman is not supported yet: runs have been tried with Docker's own engine only")
     elif _rootless(info):
-        found.append("a rootless engine is not supported yet: runs have been tried with an engine of root only")
+        found.append(
+            "a rootless Docker engine is not supported yet: runs have been tried only with an engine that runs as root"
+        )
     if str(info.get("OSType", "linux")) != "linux":
         found.append(f"containers of {info['OSType']} are not supported yet: runs need Linux containers")
     return found

@@ -52,7 +52,9 @@ def made(folder: Path) -> Path:
     except (OSError, ValueError) as error:
         why = getattr(error, "strerror", None) or str(error)
     if why:
-        raise BadInput(f"ONCEPROOF_HOME: {str(folder)[:200]}: cannot be written: {why}; allowed: a folder of your own")
+        raise BadInput(
+            f"ONCEPROOF_HOME: {str(folder)[:200]}: cannot be written: {why}; allowed: a folder that you can write to"
+        )
     return folder
 
 
@@ -90,5 +92,7 @@ def client_jars() -> list[Path]:
     """Return the jars that `ONCEPROOF_CLIENT_JARS` adds to Kafka's Java client. Raises BadInput for a missing one."""
     found = [Path(each).absolute() for each in os.environ.get("ONCEPROOF_CLIENT_JARS", "").split(os.pathsep) if each]
     if missing := [each for each in found if not each.is_file()]:
-        raise BadInput(f"ONCEPROOF_CLIENT_JARS: {missing[0]}: no such file; allowed: jars, with {os.pathsep} between")
+        raise BadInput(
+            f"ONCEPROOF_CLIENT_JARS: {missing[0]}: no such file; allowed: paths of jars, separated by {os.pathsep}"
+        )
     return found

@@ -69,7 +69,7 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
                     removed += remove(name, client, say)
                     still_down += [name] * downed_brokers.recorded(paths.clusters_dir() / name)
     if still_down:
-        raise HarnessError(f"{', '.join(still_down)}: brokers that a run has taken down are not back")
+        raise HarnessError(f"{', '.join(still_down)}: brokers that a run took down have not come back")
     if without_engine:
         names = ", ".join(without_engine)
         raise HarnessError(f"the Docker engine does not answer, so the containers of {names} are not removed")

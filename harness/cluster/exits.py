@@ -98,7 +98,7 @@ class PolledExits:
                 for each in self._new_exits():
                     self._on_exit(each)
         except Exception as error:
-            self._on_blind(f"exits of processes were not watched any more: {in_a_line(error)}")
+            self._on_blind(f"onceproof can no longer see whether processes exit: {in_a_line(error)}")
 
 
 class Exits:
@@ -131,7 +131,7 @@ class Exits:
         self._thread.join(5)
 
     def _watch(self) -> None:
-        says = "the engine ended its events"
+        says = "the Docker engine closed its event stream"
         try:
             for event in self._events:
                 told = event["Actor"]["Attributes"]
@@ -143,4 +143,4 @@ class Exits:
         except Exception as error:  # of the stream, also when it is closed while it is read
             says = f"{type(error).__name__}: {error}"
         if not self._closed:
-            self._on_blind(f"exits of containers were not watched any more: {says}"[:300])
+            self._on_blind(f"onceproof can no longer see whether containers exit: {says}"[:300])

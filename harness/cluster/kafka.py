@@ -6,7 +6,7 @@ from onceproof.harness.model.system import System
 
 SYSTEM = System(
     name="kafka",
-    about="Apache Kafka from 3.x on, from the jars of a release",
+    about="Apache Kafka 3.x or later, started from the jars of a release",
     versions=versions.VERSION,
     capabilities=frozenset({"nodes", "links", "log-access", "transaction-state", "features"}),
     image=images.kafka,

@@ -98,8 +98,8 @@ def detected() -> Choice:
     if problem := _problem() or docker_engine.untried():
         return Choice("local", problem)
     if not all(map(images.present, (images.BASE_IMAGE, images.TOXIPROXY_IMAGE))):
-        return Choice("local", "the Docker engine lacks the images that `onceproof setup` makes")
-    return Choice("docker", "a Docker engine of this kernel answers")
+        return Choice("local", "the Docker engine lacks the images that `onceproof setup` builds")
+    return Choice("docker", "a local Docker engine answers")
 
 
 def has_engine() -> bool:

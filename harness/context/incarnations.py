@@ -165,7 +165,7 @@ class Incarnations:
         if number <= most:
             self._launch(worker, number)
         else:
-            self._on_last_restart(worker, f"worker-{worker} was started {most} times and ended each time")
+            self._on_last_restart(worker, f"worker-{worker} was started {most} times and exited each time")
 
     def _after_exit(self, worker: int, child: Child, code: int) -> None:
         unasked = code == 0 and not child.told_to_stop and worker not in self._once

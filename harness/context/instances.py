@@ -163,10 +163,10 @@ class Instances(WorkerSet):
         return {worker: held[worker] for worker in self.incarnations.of_stage(stage) if worker in held}
 
     def whereabouts(self) -> str:
-        """Return the last request of each instance with its answer, and its last error or line."""
+        """Return what each instance waits for or has not sent, its last request, and its last error or line."""
         last, now = self.tracker.last_requests, time.monotonic()
         return "; ".join(
-            f"worker-{worker}: {last.says(worker, now)}, and its log has: {self._last_error(worker)}"
+            f"worker-{worker}: {last.awaited(worker, now)}, and its log has: {self._last_error(worker)}"
             for worker in self.incarnations.workers
         )
 

@@ -76,7 +76,10 @@ def of_output_ids(
         return None
     best = fields.nearest(written(sink.input), (name for name, count in fitting.items() if count == most))
     what = "nothing" if all(each.id is None for each in outputs) else "no id of an input"
-    seen = f"the first outputs of {sink.name} have {what} at {written(sink.input)}, and ids of inputs at {best}"
+    seen = (
+        f"the first outputs of {sink.name} have {what} at {written(sink.input)}, but they have the ids of inputs at "
+        f"{best}"
+    )
     return Contradiction(key=key_of(sink, "input"), value=json.dumps(best), seen=seen)
 
 

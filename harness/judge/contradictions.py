@@ -202,7 +202,7 @@ def of_transactions(pipeline: Pipeline, *, used: bool) -> Contradiction | None:
     if used == pipeline.claim.transactional or not pipeline.topics:
         return None
     if used:
-        seen = "the program writes its outputs in transactions, which no fault is aimed at"
+        seen = "the program writes its outputs in transactions, but no fault is aimed at them"
         return Contradiction(key="app.transactional", value="true", seen=seen)
     more = ', and guarantee = "at-least-once" if it may repeat outputs' * (pipeline.guarantee == "exactly-once")
     return Contradiction(key="app.transactional", value="false", seen="the program uses no transactions", more=more)

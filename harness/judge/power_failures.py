@@ -33,7 +33,7 @@ _NAMED = 3
 _CARRIED_ON = ("wrong-aggregate",)  # a total that is wrong stays so
 CAUSE = Cause(
     name=DOCUMENTED_LIMIT,
-    says="All records of the finding relied on a partition whose in-sync replicas lost power.",
+    says="Every record of this finding depended on a partition whose in-sync replicas all lost power.",
     advice="Give the brokers separate power supplies, and use eligible leader replicas (KIP-966, the default since "
     "Kafka 4.1). flush.messages=1 makes a broker flush each write, at a high cost.",
 )
@@ -184,11 +184,11 @@ def _cause(loss: Loss) -> Cause:
     lost = [each for each in event.lost if f"{each.topic}/{each.partition}" in event.unprotected]
     places = ", ".join(f"{each.node} {each.topic}/{each.partition} from offset {each.first}" for each in lost[:_NAMED])
     partitions = "a partition" if len(event.unprotected) == 1 else f"{len(event.unprotected)} partitions"
-    why = "it does not flush before it acknowledges, and relies on a replica that survives"
+    why = "it does not flush before it acknowledges, and relies on at least one replica surviving"
     if loss.of_last_replica:
         why = "without eligible leader replicas (KIP-966), the last replica in the ISR leads again whatever it has lost"
     return replace(
         CAUSE,
         says=f"Fault {event.fault} took unflushed records from every in-sync replica of {partitions} "
-        f"({places}{', …' * (len(lost) > _NAMED)}). This is a documented limit of Kafka, and no bug: {why}.",
+        f"({places}{', …' * (len(lost) > _NAMED)}). This is a documented limit of Kafka, not a bug: {why}.",
     )

@@ -67,7 +67,7 @@ def vacuous(plan: Plan, events: Events) -> list[Reason]:
     if plan.scenario.cluster.aged and not _halted(plan, events):
         awaited = events.first(AgeingAwaited)
         unseen = plan.scenario.cluster.aged if awaited is None else awaited.unseen
-        found += [("not-aged", f"the cluster was not seen to age: no {each}") for each in unseen]
+        found += [("not-aged", f"the scenario asks for an aged cluster, but no {each} was seen") for each in unseen]
     least = plan.scenario.workload.records
     for each in events.of(Finished, source="generator"):
         if (each.acknowledged or 0) < least:
@@ -100,7 +100,7 @@ def not_shown(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> l
     if missing:
         problems.append(missing)
     elif cut_short := events.first(FaultMissed, fault=planned.id):
-        problems.append(f"it did not take its course: {cut_short.reason}")
+        problems.append(f"it was cut short: {cut_short.reason}")
     if healed is None:
         return [f"fault {planned.id}: {says}" for says in [*problems, "it was never healed"]]
     commits = events.tally.commits
@@ -138,7 +138,7 @@ def _not_running(planned: PlannedFault[FaultSpec], events: Events) -> list[str]:
         return []
     last = [each for kind in (Started, Exited) for each in events.of(kind, source=worker) if each.at < begins.at]
     if isinstance(max(last, key=lambda each: each.at, default=None), Exited):
-        return [f"{worker} did not run when it was injected"]
+        return [f"{worker} was not running when it was injected"]
     return []
 
 

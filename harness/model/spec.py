@@ -91,7 +91,7 @@ class CommandsSpec(Strict):
     def _complete(self) -> "CommandsSpec":
         for name, words in (each for each in self if isinstance(each[1], list)):
             if (words or type(self).model_fields[name].is_required()) and not (words and words[0]):
-                raise ValueError(f"{name}: no program; allowed: a program with its arguments")
+                raise ValueError(f"{name}: the command is empty; allowed: a program with its arguments")
             if other := next(filter(None, map(_OTHER_PLACEHOLDER.search, words)), None):
                 raise ValueError(f"{name}: {other[0]:.60}; allowed: the placeholder {{id}}")
         if bool(self.pause) != bool(self.resume):
@@ -143,15 +143,24 @@ class ClusterSpec(Extended):
     @model_validator(mode="after")
     def _own_or_existing(self) -> "ClusterSpec":
         if self.bootstrap and (self.features or self.settings or self.disk_mb or self.system != "kafka"):
-            raise ValueError("bootstrap: not with system, features, settings and disk_mb, which are for a new cluster")
+            raise ValueError(
+                "bootstrap: cannot be combined with system, features, settings or disk_mb, which configure a new "
+                "cluster"
+            )
         if self.aged and (self.bootstrap or self.system != "kafka"):
-            raise ValueError("aged: not with bootstrap or system; allowed with a cluster of Kafka that the run starts")
+            raise ValueError(
+                "aged: cannot be combined with bootstrap or system; allowed only with a Kafka cluster that the run "
+                "starts"
+            )
         if self.command_config and not self.bootstrap:
             raise ValueError("command_config: allowed with bootstrap")
         if self.commands and not self.bootstrap:
-            raise ValueError("commands: allowed with bootstrap")
+            raise ValueError("commands: allowed only with bootstrap")
         if self.proof != "full" and not self.bootstrap:
-            raise ValueError(f"proof: {self.proof}; allowed with bootstrap, since a new cluster's logs can be read")
+            raise ValueError(
+                f"proof: {self.proof}; allowed only with bootstrap, since onceproof can always read the logs of a "
+                "cluster that it starts"
+            )
         return self
 
     def described(self) -> dict[str, Any]:
@@ -335,9 +344,12 @@ class FaultSpec(Extended):
     def _starts_once(self) -> "FaultSpec":
         starts = sum(each is not None for each in (self.at_s, self.when))
         if starts > 1 or (starts == 0 and self.after is None):
-            raise ValueError("give exactly one of at_s, when and after, or after with one of the others")
+            raise ValueError(
+                "say when the fault starts: give at_s, when or after (after can also be combined with one of the "
+                "other two)"
+            )
         if self.from_start and (self.at_s is None or self.after is not None):
-            raise ValueError("from_start: allowed with at_s, without when and after")
+            raise ValueError("from_start: allowed only with at_s, not with when or after")
         return self
 
 

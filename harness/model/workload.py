@@ -261,5 +261,5 @@ class Workload(Declaration):
         if (self.transform is None) == (self.state is None):
             return "transform: give exactly one of transform and state"
         if (self.state is None) != (not self.changelog):
-            return "changelog: needed with state, and only with state"
+            return "changelog: give it together with state, or give neither"
         return ""

@@ -88,7 +88,7 @@ def read(path: Path, *, schema_version: int, missing: str, older: Sequence[int] 
 def check_version(where: str, found: object, known: Sequence[int]) -> None:
     """Raise BadInput unless a schema version is one of those that are `known`."""
     if type(found) is int and found > max(known):
-        ours = f"onceproof {importlib.metadata.version('onceproof')} reads up to {max(known)}"
+        ours = f"onceproof {importlib.metadata.version('onceproof')} reads versions up to {max(known)}"
         raise BadInput(f"{where}: schema_version {found} is too new: {ours}; upgrade onceproof to open it")
     if type(found) is not int or found not in known:
         raise BadInput(f"{where}: schema_version: {found!r:.40}; allowed: {', '.join(map(str, known))}")

@@ -32,7 +32,7 @@ STATUSES: tuple[Status, ...] = get_args(Status)
 FAILED: tuple[Status, ...] = ("unsafe", "hole", "hung", "undecided")
 WORDS: dict[Status, str] = {
     "safe": "safe",
-    "crashed": "crashed and recovered",
+    "crashed": "exited and recovered",
     "unsafe": "unsafe",
     "hole": "unsafe by a hole of the protocol",
     "hung": "hung",

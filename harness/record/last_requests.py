@@ -1,6 +1,6 @@
-"""The last request of each worker and its answer, to say where an instance hangs."""
+"""Say where an instance hangs: its last request, and the request that was never answered or never came."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from onceproof.harness.record import apis, memberships
 from onceproof.harness.record.refusals import error_codes, error_name
@@ -15,6 +15,9 @@ _BACKGROUND = (
     apis.LEAVE_GROUP,
     *memberships.HEARTBEATS,
 )
+_COMMITS = (apis.END_TXN, apis.OFFSET_COMMIT, apis.SHARE_ACKNOWLEDGE)
+_OF_TRANSACTIONS = (apis.ADD_PARTITIONS_TO_TXN, apis.ADD_OFFSETS_TO_TXN, apis.TXN_OFFSET_COMMIT)
+_NO_ANSWER = "has no answer"
 
 
 @dataclass(frozen=True)
@@ -35,18 +38,27 @@ class LastRequests:
         self.refused_at: dict[int, float] = {}
         self.written_at = 0.0
         self._joining: dict[tuple[str, int], float] = {}
+        self._unanswered: dict[tuple[str, int], dict[float, tuple[int, int]]] = {}  # by connection and time: who, API
+        self._commits: dict[int, tuple[int, float | None]] = {}  # by worker: the API that commits, and its last time
 
     def on_request(self, row: Body, body: Body) -> None:
         """Take a request: a row of the table `requests`, with its body."""
         if row["api"] == apis.JOIN_GROUP:
             self._joining[row["link"], row["connection"]] = row["at"]
         if row["api"] not in _BACKGROUND:
-            answer = "has acks=0" if body.get("acks") == 0 else "has no answer"
+            answer = "has acks=0" if body.get("acks") == 0 else _NO_ANSWER
             self._last[row["worker"]] = _Request(row["api"], row["at"], answer)
+            if answer == _NO_ANSWER:
+                self._unanswered.setdefault((row["link"], row["connection"]), {})[row["at"]] = row["worker"], row["api"]
+        if row["api"] in _COMMITS:
+            self._commits[row["worker"]] = row["api"], row["at"]
+        elif row["api"] in _OF_TRANSACTIONS or (row["api"] == apis.PRODUCE and body.get("transactionalId")):
+            self._commits.setdefault(row["worker"], (apis.END_TXN, None))
 
     def on_response(self, row: Body, response: Body) -> None:
         """Take the response to such a request."""
-        self.on_close((row["link"], row["connection"]))
+        self._joining.pop((row["link"], row["connection"]), None)
+        self._unanswered.get((row["link"], row["connection"]), {}).pop(row["at"], None)
         codes = error_codes(response)
         if row["api"] == apis.PRODUCE:
             self.refused_at |= dict.fromkeys(codes, float(row["at"]))
@@ -55,11 +67,12 @@ class LastRequests:
         if last is not None and last.at == row["at"]:
             errors = ", ".join(map(error_name, codes))
             answer = f"was answered with {errors}" if errors else "was answered without an error"
-            self._last[row["worker"]] = _Request(last.api, last.at, answer)
+            self._last[row["worker"]] = replace(last, answer=answer)
 
     def on_close(self, connection: tuple[str, int]) -> None:
         """Note that nothing waits on a connection any more."""
         self._joining.pop(connection, None)
+        self._unanswered.pop(connection, None)
 
     @property
     def rebalancing(self) -> bool:
@@ -72,3 +85,19 @@ class LastRequests:
         if last is None:
             return "it has sent no request to join a group, produce or commit"
         return f"its last request, {apis.NAMES[last.api]} {now - last.at:.0f} s ago, {last.answer}"
+
+    def awaited(self, worker: int, now: float) -> str:
+        """Return what a stalled worker waits for or has not sent, in words, and then its last request."""
+        last, says = self._last.get(worker), self.says(worker, now)
+        if last is None:
+            return says
+        # The tracker's thread changes these meanwhile, so they are copied.
+        pending = [each for requests in list(self._unanswered.values()) for each in list(requests.items())]
+        at, api = min(((at, api) for at, (whose, api) in pending if whose == worker), default=(last.at, last.api))
+        if at < last.at:
+            return f"its {apis.NAMES[api]} has had no answer for {now - at:.0f} s; {says}"
+        commit, sent_at = self._commits.get(worker, (last.api, None))
+        if last.answer == _NO_ANSWER or commit == last.api:
+            return says
+        since = "yet" if sent_at is None else f"for {now - sent_at:.0f} s"
+        return f"it has sent no {apis.NAMES[commit]} {since}; {says}"

@@ -106,12 +106,12 @@ def damage(folder: Path) -> list[str]:
     problems += [f"{name} is neither a file nor a folder" for name in sorted(_others(folder))]
     problems += [f"{name} was not there when the run was collected" for name in sorted(there - set(sealed.files))]
     problems += [
-        f"{name} is not what it was when the run was collected"
+        f"{name} has changed since the run was collected"
         for name, was in sorted(sealed.files.items())
         if name in there and _look(folder / name) != was
     ]
     if sealed.history and _look(folder / _HISTORY, sealed.history.bytes) != sealed.history:
-        problems.append(f"{_HISTORY} is not what it was when the run was collected")
+        problems.append(f"{_HISTORY} has changed since the run was collected")
     return problems
 
 
@@ -135,7 +135,7 @@ def check_results(folder: Path) -> None:
         limit = was.bytes if was and name == _HISTORY else None
         if not path.exists() or _look(path, limit) != was:
             raise BadInput(
-                f"{path}: not what it was when the run was judged; `onceproof verify {folder}` judges the run again"
+                f"{path}: it has changed since the run was judged; `onceproof verify {folder}` judges the run again"
             )
 
 

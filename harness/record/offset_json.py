@@ -10,5 +10,5 @@ def parse(text: str) -> dict[tuple[str, int], int]:
         raise ValueError("no offsets by topic")
     found = {(topic, int(number)): offset for topic, each in topics.items() for number, offset in each.items()}
     if not all(type(each) is int and each >= 0 for each in found.values()):
-        raise ValueError("an offset is no whole number")
+        raise ValueError("an offset is not a whole number")
     return found

@@ -11,8 +11,9 @@ FENCED = "onceproof:FENCED_BY_DATABASE"
 NEVER_RETURNED = "onceproof:NEVER_RETURNED"
 WORKLOAD_FAILED = "onceproof:WORKLOAD_FAILED"
 MEANING: Mapping[str, str] = {
-    ABORTED_ON_PURPOSE: "a fault or the mix of the scenario made the worker abort its transaction",
-    FENCED: "the database has another owner of a partition, so the worker ended",
-    NEVER_RETURNED: "a call of the client did not return within the time-out of its transaction, so the worker ended",
+    ABORTED_ON_PURPOSE: "the worker aborted its transaction because a fault or the scenario's [workload.mix] told it "
+    "to",
+    FENCED: "the worker exited because the database names another worker as the owner of one of its partitions",
+    NEVER_RETURNED: "the worker exited because a call of the client did not return within the transaction time-out",
     WORKLOAD_FAILED: "the workload's own code raised an exception, or returned an output that cannot be sent",
 }

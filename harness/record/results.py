@@ -374,8 +374,8 @@ def place_of(sample: Mapping[str, Any]) -> str:
         return f"{sample['topic']}, commit {sample['commit']}" + f", {sample['file']}" * bool(sample["file"])
     if "where" in sample:
         return f"{sample['topic']}, {sample['where']}"
-    if sample["partition"] == -1 and "key" in sample:
-        return f"{sample['topic']}, no output of the key {sample['key']}"
+    if sample["partition"] == -1:
+        return f"{sample['topic']}, " + (f"no output of the key {sample['key']}" if "key" in sample else "at no offset")
     return f"{sample['topic']}/{sample['partition']} offset {sample['offset']}"
 
 
@@ -409,7 +409,7 @@ def read(path: Path) -> Results:
     results = documents.parse(path, {**raw, "schema_version": SCHEMA_VERSION}, _RESULTS)
     follows = decide(results.findings, results.reasons)
     if results.verdict != follows:
-        raise BadInput(f"{path}: verdict: {results.verdict}, but {follows} follows from its findings and reasons")
+        raise BadInput(f"{path}: the stored verdict is {results.verdict}, but its findings and reasons give {follows}")
     return results
 
 

@@ -19,7 +19,7 @@ _ROWS_MAX = 100  # a longer summary has only the cases that did not pass
 def add_options(parser: argparse.ArgumentParser, what: str) -> None:
     """Add the options that all campaigns have; `what` names the document of `--json`."""
     machine.add_options(parser, what)
-    parser.add_argument("--junit", type=Path, metavar="FILE", help="write the folder's junit.xml to this file too")
+    parser.add_argument("--junit", type=Path, metavar="FILE", help="also write the JUnit report to this file")
     values.add_jobs(parser)
     values.add_spark_master(parser)
 

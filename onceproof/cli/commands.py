@@ -81,7 +81,10 @@ def servers(options: argparse.Namespace) -> int:
     from onceproof.harness.cluster.local import server_processes
 
     if options.dry_run or options.no_install:
-        raise BadInput("--servers: not with --dry-run or --no-install; `onceproof doctor` says whether they are there")
+        raise BadInput(
+            "--servers: cannot be combined with --dry-run or --no-install; `onceproof doctor` says whether they are "
+            "there"
+        )
     server_processes.fetch(("s3", "catalog"))
     say("setup: the S3 server and the Iceberg catalog are there")
     return AS_EXPECTED
@@ -103,7 +106,7 @@ def clean(options: argparse.Namespace) -> int:
     removed = cleanup.clean(say, dry_run=options.dry_run)
     if options.all:
         if used := cleanup.in_use():
-            raise BadInput(f"clean --all: {', '.join(used)}: in use by a running process, so nothing else is removed")
+            raise BadInput(f"clean --all: a running process is using {', '.join(used)}, so nothing else is removed")
         uninstall.remove(say, dry_run=False)
         return AS_EXPECTED
     if not removed:
@@ -166,7 +169,8 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
     for lint in results.lints or ():
         waived = f" (waived: {lint.waived})" if lint.waived else ""
         say(f"  lint {lint.name} × {lint.count:,}: {lint.says}{waived}")
-    names = ((value, re.sub("s(?=_|$)", "", name) if value == 1 else name) for name, value in results.counts.items())
+    shown_counts = run.shown(results.counts) if run else results.counts
+    names = ((value, re.sub("s(?=_|$)", "", name) if value == 1 else name) for name, value in shown_counts.items())
     counts = ", ".join(f"{value:,} {name.replace('_', ' ')}" for value, name in names)
     say(counts)
 

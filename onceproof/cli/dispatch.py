@@ -39,7 +39,7 @@ def dispatch(arguments: Sequence[str] | None) -> int:
         print(f"onceproof: {error}", file=sys.stderr)  # noqa: T201
         return FAILED
     except KeyboardInterrupt:
-        print("onceproof: interrupted; everything that it started has ended", file=sys.stderr)  # noqa: T201
+        print("onceproof: interrupted; all processes that it started have ended", file=sys.stderr)  # noqa: T201
         return signals.status()
     except BrokenPipeError:  # `onceproof list | head` has read enough
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
@@ -52,7 +52,8 @@ def dispatch(arguments: Sequence[str] | None) -> int:
     except BaseException as error:  # no command exits by itself, and a status 0 would say that all went well
         if options is None:  # after `--help`, and for options that are refused
             raise
-        print(f"onceproof: ended by code of a file that it loaded: {BadInput(foreign.said(error))}", file=sys.stderr)  # noqa: T201
+        said = BadInput(foreign.said(error))
+        print(f"onceproof: code in a file that it loaded ended the command: {said}", file=sys.stderr)  # noqa: T201
         return FAILED
 
 

@@ -28,7 +28,7 @@ class Summary:
 def add_json(parser: argparse.ArgumentParser, what: str) -> None:
     """Add the option `--json`; `what` names the document."""
     parser.add_argument(
-        "--json", type=Path, metavar="FILE", help=f"write {what} as JSON to this file; - prints it, and nothing else"
+        "--json", type=Path, metavar="FILE", help=f"write {what} as JSON to this file; with -, print only the JSON"
     )
 
 

@@ -22,8 +22,8 @@ from onceproof.harness.base.redaction import without_password
 
 _WRITING = ("run", "battery", "explore", "check", "lint", "replay", "shrink", "matrix", "soak")
 _STATUSES = (
-    "Exit status: 0 as expected, 1 not as expected, 2 bad input, 3 the harness failed, 130 interrupted by Ctrl-C "
-    "(143 by SIGTERM, 129 by SIGHUP)."
+    "Exit status: 0 as expected, 1 not as expected, 2 bad input, 3 onceproof itself failed, 130 interrupted by "
+    "Ctrl-C (143 by SIGTERM, 129 by SIGHUP)."
 )
 
 
@@ -103,15 +103,15 @@ def parser() -> argparse.ArgumentParser:
         add(subcommands)
     setup = subcommands.add_parser("setup", help="install what a run needs")
     setup.add_argument(
-        "--dry-run", action="store_true", help="say what is there and what would be done; change nothing"
+        "--dry-run", action="store_true", help="show what is installed and what would be installed; change nothing"
     )
     setup.add_argument(
-        "--no-install", action="store_true", help="say what is missing, with exit status 2; change nothing"
+        "--no-install", action="store_true", help="exit with status 2 if something is missing; change nothing"
     )
     setup.add_argument(
         "--runtime",
         choices=("auto", "docker", "local"),
-        help="the runtime to set up; local leaves the engine and images alone (default: ONCEPROOF_RUNTIME, or auto)",
+        help="the runtime to set up; local does not touch Docker or its images (default: ONCEPROOF_RUNTIME, or auto)",
     )
     only = setup.add_mutually_exclusive_group()
     only.add_argument(
@@ -123,7 +123,7 @@ def parser() -> argparse.ArgumentParser:
         nargs="*",
         type=Path,
         metavar="SCENARIO",
-        help="fill the cache for a machine without a network: the runtime local, and what these scenarios need",
+        help="fill the cache for an offline machine, with the local runtime and whatever these scenarios need",
     )
     only.add_argument("--completion", choices=completion.SHELLS, help="only print a script that completes commands")
     setup.set_defaults(command=partial(_setup, parser))
@@ -154,12 +154,15 @@ def _setup(parser: argparse.ArgumentParser, options: argparse.Namespace) -> int:
         from onceproof.cli.install import setup_offline
 
         if options.dry_run or options.no_install or options.runtime == "docker":
-            raise BadInput("--for-offline: not with --dry-run, --no-install or --runtime docker; it fetches for local")
+            raise BadInput(
+                "--for-offline: cannot be combined with --dry-run, --no-install or --runtime docker, since it "
+                "downloads the local runtime"
+            )
         return setup_offline.fill(options.for_offline)
     if options.images is None:
         return commands.setup(options)
     if options.dry_run or options.no_install:
-        raise BadInput("--images: not with --dry-run or --no-install, since it builds them")
+        raise BadInput("--images: cannot be combined with --dry-run or --no-install, since it builds the images")
     return commands.images(argparse.Namespace(version=options.images))
 
 

@@ -15,8 +15,8 @@ import psutil
 from onceproof.cli.early import heard
 from onceproof.harness.base.errors import Signalled
 
-_FIRST = "onceproof: interrupted; ending everything that it started (once more: end at once)"
-_SECOND = "onceproof: ended at once; `onceproof clean` removes the containers and files that it may have left"
+_FIRST = "onceproof: interrupted; stopping all processes that it started (interrupt again to quit at once)"
+_SECOND = "onceproof: quit without cleaning up; `onceproof clean` removes the containers and files that may be left"
 
 
 _received = signal.SIGINT

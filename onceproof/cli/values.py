@@ -9,7 +9,7 @@ from typing import Any, get_args
 from onceproof.harness.artifacts.clients import CLIENT
 from onceproof.harness.model.spec import FEATURE, Runtime
 
-KAFKA = "a release such as 4.1.2, 4.1.x, latest or latest-1, a distribution's tarball, or a folder of jars"
+KAFKA = "a Kafka release (4.1.2, 4.1.x, latest, latest-1), a distribution's tarball, or a folder of jars"
 _DIGITS_MAX = 30
 
 
@@ -41,7 +41,7 @@ def add_spark_master(parser: argparse.ArgumentParser, what: str = "that collects
 
 def add_jobs(parser: argparse.ArgumentParser) -> None:
     """Add the option `--jobs` to the parser of a command that executes many runs."""
-    says = "execute up to N runs at a time (default: by the cores and the memory of this machine)"
+    says = "execute up to N runs at a time (default: what this machine's cores and memory allow)"
     parser.add_argument("--jobs", type=between(1, 64), metavar="N", help=says)
 
 
@@ -50,8 +50,8 @@ def add_runtime(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--runtime",
         choices=get_args(Runtime),
-        help="run the nodes in containers (docker) or as processes (local); auto takes docker if an engine of this "
-        "kernel answers (default: the scenario's, ONCEPROOF_RUNTIME, or auto)",
+        help="run the cluster in containers (docker) or as processes (local); auto picks docker if a local engine "
+        "answers (default: the scenario's, ONCEPROOF_RUNTIME, or auto)",
     )
 
 
@@ -89,7 +89,7 @@ def memory(text: str) -> str:
 
 def client(text: str) -> str:
     """A client library, or one version of it."""
-    return matched(CLIENT, text, "librdkafka, java, or one version of these: java==3.9.2")[0]
+    return matched(CLIENT, text, "librdkafka or java, optionally with a version, as in java==3.9.2")[0]
 
 
 def protocol(text: str) -> str:

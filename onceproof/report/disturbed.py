@@ -34,7 +34,7 @@ _ACTIONS = {
     "drop-response": ("answer-lost", "the broker gets it, and its answer is dropped"),
     "keep-response": ("", "the broker gets it, and its answer is held"),
     "hold-response": ("answer-held", "the broker gets it, and its answer is held"),
-    "answer": ("", "the harness answers in the broker's place"),
+    "answer": ("", "the harness answers instead of the broker"),
 }
 _RECORDED = {"EndTxn": tuple(DECISIONS), "AddPartitionsToTxn": ("Ongoing",), "AddOffsetsToTxn": ("Ongoing",)}
 

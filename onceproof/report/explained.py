@@ -72,7 +72,7 @@ ANOMALIES: Mapping[str, Anomaly] = {
         try_next="Compare the producer ids, epochs and sequence numbers of the two batches.",
     ),
     "offset-divergence": Anomaly(
-        right="Committed offsets and visible outputs tell of the same inputs.",
+        right="Committed offsets and visible outputs cover the same inputs.",
         resembles="the classes lost and duplicate, to which it leads if a process ends at that moment",
         try_next="Follow an input next to the offset: compare the transactions of its output and of the commit.",
     ),

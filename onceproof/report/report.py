@@ -67,6 +67,7 @@ def _of_run(run: StoredRun) -> str:
         .get_template("report.html.j2")
         .render(
             results=judged,
+            counts=run.shown(judged.counts),
             about=scenario.about.strip(),
             start=run.start,
             data=embedded.of_run(run, totals, lanes) if run.drawn or lanes else "",

@@ -8,6 +8,7 @@ Times are seconds since the run's start, as in its report. A part that is missin
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from math import inf
@@ -40,6 +41,7 @@ from onceproof.report.timeline import Transaction
 Row = Mapping[str, Any]
 _BY_TOPIC = ds.partitioning(pa.schema([("topic", pa.string())]), flavor="hive")  # a name may look like a number
 _COORDINATED = re.compile(r"\[TransactionCoordinator id=\d+\] .*?[Tt]ransactionalId:? ([\w.-]+)")
+_OF_TRANSACTIONS = ("transactions", "committed", "aborted", "indeterminate")
 _BETWEEN_S = 0.25  # a transaction stays open in a partition until its marker comes, after its worker has ended it
 
 
@@ -245,6 +247,16 @@ class StoredRun:
     def pipeline(self) -> Pipeline:
         """The pipeline, with its names on the cluster."""
         return pipeline_file.read(self.evidence.path if self.has_tables else self.path)
+
+    def shown(self, counts: Mapping[str, int]) -> dict[str, int]:
+        """Return the counts of its verdict, without those of transactions if its pipeline has none.
+
+        The history calls what a worker does between two commits of offsets a transaction, even then.
+        """
+        with suppress(BadInput):  # a run that did not start has no pipeline
+            if not (self.pipeline.claim.transactional or self.pipeline.in_database):
+                return {name: count for name, count in counts.items() if name not in _OF_TRANSACTIONS}
+        return dict(counts)
 
     def whole(self) -> Self:
         """Return itself. Raises BadInput unless it has all of its tables, its history and its pipeline."""

@@ -83,7 +83,7 @@ def of_output(folder: StoredRun, role: str, partition: int, offset: int) -> Stor
     told = facts.of(folder, (role, partition, offset))
     if not rows and not told:
         places = ", ".join(folder.pipeline.topics) or "none, since the outputs are rows"
-        raise BadInput(f"{folder.path}: nothing is known of {title}; allowed: places of {places}")
+        raise BadInput(f"{folder.path}: nothing is known of {title}; allowed: offsets of {places}")
     if not rows or rows[0]["number"] is None:
         says = NO_INPUT if rows else "no read_committed reader sees an output of an input here"
         return Story(title=title, steps=[*map(_step, told), Step(witness="outputs", says=says)])
@@ -106,7 +106,8 @@ def of_transactional_id(folder: StoredRun, name: str) -> Story:
     """
     if folder.evidence.migrated:
         raise BadInput(
-            f"{folder.path}: its release did not record the coordinators' log; allowed: inputs, outputs, keys"
+            f"{folder.path}: the onceproof release that made this run did not record the coordinators' log; allowed: "
+            "inputs, outputs, keys"
         )
     known = facts.ids_of(folder)
     steps = [Step(witness="coordinator", says=says) for each, says in known if each == name]

@@ -178,7 +178,7 @@ class Ageing:
         pipeline = self._context.names.pipeline
         for topic in sorted({*aged_topics.cleaned(self._context), *(topic for topic, _ in reached)}):
             offsets, name = sum(end for (each, _), end in reached.items() if each == topic), pipeline.name_of(topic)
-            yield name, offsets, f"the cleaner has been at {offsets:,} offsets of {name}"
+            yield name, offsets, f"the log cleaner has compacted {offsets:,} offsets of {name}"
 
     def _delete(self) -> Seen:
         admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
@@ -219,11 +219,11 @@ class Ageing:
         plan, pipeline, remote = self._context.plan, self._context.names.pipeline, dict(self._reads.remote)
         shrinking = {*aged_topics.cut(plan, pipeline), *ageing.expiring(self._parts, pipeline)}
         shrinking |= {each.traits.topic for each in plan.faults if each.traits.deletes_records}
-        yield "the run's topics", any(remote.values()), "a reader has got offsets that only remote storage has"
+        yield "the run's topics", any(remote.values()), "a reader has read offsets that only remote storage has"
         for topic in sorted(self._reads.with_records()):
             name, offsets = pipeline.name_of(topic), remote.get(topic, 0)
             if offsets or name not in shrinking:
-                yield name, offsets, f"readers have got {offsets:,} offsets of {name} from remote storage"
+                yield name, offsets, f"readers have read {offsets:,} offsets of {name} from remote storage"
 
     def _expired(self) -> Seen:
         admin = self._context.cluster.admin

@@ -110,7 +110,7 @@ def _await_outputs(context: FaultContext, folder: Path, master: str, deadline_s:
 
 def _await_state(context: FaultContext, folder: Path, master: str, deadline_s: Seconds) -> None:
     watch, abort = StateWatch(context, folder, master), context.workers.failures.check
-    until_none("the state to come to rest", watch.remaining, deadline_s=deadline_s, every_s=0.5, abort=abort)
+    until_none("the state to stop changing", watch.remaining, deadline_s=deadline_s, every_s=0.5, abort=abort)
 
 
 class NotCommitted(DeadlineError):
@@ -152,7 +152,7 @@ class _Lag:
         context = self._context
         context.workers.failures.check()
         if self._lags and (loop := crash_loop.holding_up(context, self._since)):
-            says = f"{loop}, and a lag of {sum(self._lags.values()):,} stays"
+            says = f"{loop}, and a lag of {sum(self._lags.values()):,} remains"
             raise DeadlineError(says, code="crash-loop", partitions=self.partitions(), since=self._since)
         tracker, pipeline, group = context.workers.tracker, context.names.pipeline, context.names.group
         if tracker is None or not self._lags or tracker.open_transactions() or tracker.last_requests.rebalancing:

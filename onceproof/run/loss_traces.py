@@ -101,7 +101,7 @@ class LossTraces:
 
         with self._held(f"rest after {fault}") as numbers:
             watch, deadline_s = StateWatch(context, self._folder, self._master), context.patient(_REST_DEADLINE_S)
-            until_none("the state to come to rest", watch.remaining, deadline_s=deadline_s, every_s=0.5, abort=abort)
+            until_none("the state to stop changing", watch.remaining, deadline_s=deadline_s, every_s=0.5, abort=abort)
             self._rested += 1
             rested = LoadRested(fault=fault, nth=self._rested, next=numbers)
             write_rows(watch.rows, RESTED, self._folder / rested.file)

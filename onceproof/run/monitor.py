@@ -150,7 +150,7 @@ class Monitor:
             case FaultHealed():
                 return f"fault {event.fault}: healed"
             case LoadRested():
-                return f"fault {event.fault}: the load has rested, and the state is kept for the verdict"
+                return f"fault {event.fault}: the load was paused, and the state was saved for the verdict"
             case FaultNotDone():
                 return f"{event.kind}: {event.fault}: {event.reason}"
             case NodeExited():

@@ -189,7 +189,7 @@ class Nemesis:
         if not (before.spec.optional or context.history.events().first(FaultHealed, fault=before.id)):
             raise DeadlineError(f"fault {before.id}, which must come first, did not happen")
         if spec.optional and not spec.awaits_recovery and recovery.is_too_late(context):
-            raise DeadlineError("it was left out, since the load has ended or the workers hang")
+            raise DeadlineError("it was skipped, since the load has ended or the workers hang")
 
     def _wait_until_due(self, planned: PlannedFault[FaultSpec]) -> None:
         """Wait for the worker's phase or the time. Raises DeadlineError if it does not come."""

@@ -76,7 +76,11 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
 def _await_stable(context: FaultContext, deadline_s: float) -> dict[Partition, tuple[int, int]]:
     """Wait until each LSO is its high watermark, and return the partitions for which that has not happened."""
     try:
-        until("LSO = HW on every judged partition", lambda: not lso_behind(context), deadline_s=deadline_s)
+        until(
+            "the last stable offset to reach the high watermark on every judged partition",
+            lambda: not lso_behind(context),
+            deadline_s=deadline_s,
+        )
     except DeadlineError:
         return lso_behind(context)
     return {}

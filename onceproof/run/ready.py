@@ -81,7 +81,7 @@ def make_topics(context: FaultContext, *, replicas: int | None = None) -> None:
     elif context.plan.scenario.app is not None:
         context.created.begin(admin, context.names.groups)
     if there := next(filter(context.created.existed, pipeline.on_cluster), None):
-        raise WorkloadError(f"the topic {there} exists, and a run uses only topics that it has created")
+        raise WorkloadError(f"the topic {there} already exists, and a run uses only topics that it creates itself")
     alike: dict[tuple[int, tuple[tuple[str, str], ...]], list[str]] = {}
     for topic, each in pipeline.on_cluster.items():
         config = _TOPIC_CONFIG | {"min.insync.replicas": str(min(2, replicas)), **each.config}
@@ -116,7 +116,7 @@ def _protect_others(context: FaultContext, shared: protocols.Shared) -> None:
     context.created.begin(context.cluster.patient_admin, used, shared.creations)
     shared.guard(lambda says: context.workers.failures.end(WorkloadError(says)))
     if group := next(filter(context.created.group_existed, names.groups), None):
-        raise WorkloadError(f"the group {group} exists, and a run uses only groups that it has created")
+        raise WorkloadError(f"the group {group} already exists, and a run uses only groups that it creates itself")
 
 
 def await_leaders(admin: Admin, topics: Sequence[str], *, partitions: int, replicas: int) -> None:

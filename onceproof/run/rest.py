@@ -127,13 +127,13 @@ def wait(
                 complete[state], unread[state] = False, in_a_line(error)
         return "" if complete.get(state, True) or quiet_s >= last_missing_s() else sizes
 
-    until_none("the outputs to come to rest", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
+    until_none("the outputs to stop changing", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
     if stored and (why := unread.get(quiet.state)):
-        says = f"the outputs cannot be read {last_missing_s():.0f} s after lag 0: {why}"
+        says = f"the outputs still cannot be read {last_missing_s():.0f} s after the lag reached 0: {why}"
         context.note(Stalled(reason=says, code="outputs-unreadable"))
     elif stored and not complete.get(quiet.state, True):
-        later = 'if the application keeps inputs and writes them later, say by = "sentinel" in [done]'
-        says = f"the last inputs have no outputs {last_missing_s():.0f} s after lag 0; {later}"
+        later = 'if the application buffers inputs and writes them later, set by = "sentinel" in [done]'
+        says = f"the last inputs still have no outputs {last_missing_s():.0f} s after the lag reached 0; {later}"
         context.note(Stalled(reason=says, code="last-outputs-missing"))
 
 
@@ -141,7 +141,10 @@ def check_unseen(context: FaultContext, last_written: Callable[[], bool]) -> Non
     """Ask what `wait` could not ask of a store that is read only now that the instances have stopped."""
     pipeline = context.names.pipeline
     if pipeline.read_after_stop and pipeline.identified and _may_be_stored(context) and not last_written():
-        says = f"the last inputs have no outputs after a stop {_TOO_FEW_S:g} s after lag 0, and may be kept for later"
+        says = (
+            f"the last inputs have no outputs, although the application was stopped {_TOO_FEW_S:g} s after the lag "
+            "reached 0; it may still be buffering them"
+        )
         context.note(Stalled(reason=f"{says}; let the application write them at SIGTERM", code="last-outputs-missing"))
 
 
@@ -160,7 +163,7 @@ def wait_for_earlier(context: FaultContext, quiet: Quiet, *, deadline_s: Seconds
         doubted = margin_s == _TOO_FEW_S or (late and margin_s is not None)
         return quiet.says if doubted and quiet_s < _TOO_FEW_S + 2 * pause_s else ""
 
-    until_none("the outputs to come to rest", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
+    until_none("the outputs to stop changing", remaining, deadline_s=deadline_s, abort=context.workers.failures.check)
 
 
 def _may_be_stored(context: FaultContext) -> bool:

@@ -436,7 +436,7 @@ class Run:
             service.heal()
         self.cluster.heal()
         with coded("brokers-not-registered"):
-            self.cluster.await_brokers("all brokers to be registered after the heal")
+            self.cluster.await_brokers("all brokers to be registered after the faults were healed")
 
     def quiesce(self) -> None:
         """Bring the run to rest (`run.quiesce`). Raises the failure of the workers if there is one."""

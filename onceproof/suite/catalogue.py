@@ -29,17 +29,19 @@ _CLUSTER_PHASES = ("up", "down")
 _SECONDS = re.compile(r"^\| (\S+) \|.*\| (\d+) \|$", re.MULTILINE)
 _HEAD = """# Catalogue
 
-These are the scenarios that come with onceproof (`onceproof list --page FILE --runs FOLDER` writes this page). Column
-s has the seconds of one run with its verdict, without the start of its cluster: the median, if the scenario ran more
-than once. It is empty for a scenario that was not measured.
+These are the scenarios that come with onceproof. You can run each of them by its name, as in `onceproof run NAME`.
+The column `s` shows how many seconds one run and its verdict take, not counting the start of the cluster. It is the
+median if the scenario ran more than once, and empty if it was not measured.
+`onceproof list --page FILE --runs FOLDER` writes this page.
 """
 _ERRORS_HEAD = """
 ## Errors of fenced workers
 
-In these scenarios a worker is stopped at a phase of its transaction. It is resumed after its group has assigned its
-partitions to another worker (past: session), after its coordinator has aborted its transaction (past: transaction), or
-after both; or another producer takes its transactional id. The table shows the first error of that transaction, by the
-client's own name for it, and the number of runs in which it occurred.
+In these scenarios, a worker is paused at a phase of its transaction and is then fenced. The column `past` says what
+happened during the pause. With `session`, the group assigned the worker's partitions to another worker. With
+`transaction`, the coordinator aborted its transaction. If the column is empty, another producer took over its
+transactional id. The table shows the first error that the worker then got, under its client's name for that error,
+and the number of runs in which it occurred.
 """
 
 

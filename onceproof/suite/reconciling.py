@@ -108,9 +108,11 @@ class Reconciler:
         """Hold the state in a folder, which is made if it is not there. By default, deduplicated ids stay for good."""
         horizon_s = horizon_s or (_FOR_GOOD_S if "one-per-id" in self.wanted.shapes.values() else _HORIZON_S)
         if self.options.until_ms:
-            raise BadInput("reconcile: --state and --every: allowed without --until")
+            raise BadInput(
+                "reconcile: --state and --every: cannot be combined with --until; allowed: a range without an end"
+            )
         if self.runs.resolve().is_relative_to(folder.resolve()):
-            raise BadInput(f"--state {folder}: --runs is inside of it; allowed: a folder of its own")
+            raise BadInput(f"--state {folder}: the --runs folder is inside it; allowed: a separate folder")
         with state_file.locked(preflight.writable(folder)):
             wanted, hashed = self.wanted.for_increments(), not self.options.payloads
             digest, former = wanted.digest(hashed=hashed), wanted.digest(hashed=hashed, logins=True)
@@ -269,7 +271,10 @@ def prepared(
     """
     wanted, since_ms, until_ms = reconciliation.parse(tables, where=where), options.since_ms, options.until_ms
     if (until_ms and (until_ms <= since_ms or wanted.by_key)) or (since_ms and wanted.by_key):
-        raise BadInput("reconcile: the window: allowed: an end after its beginning, and no window with a model by key")
+        raise BadInput(
+            "reconcile: --since and --until: allowed: an end that is after the start, and neither option with a "
+            "model by key"
+        )
     if target[1] and not target[0]:
         raise BadInput("reconcile: --output-command-config: allowed with --output-bootstrap")
     acceptable = *ACCEPTABLE, *OF_HISTORIES

@@ -35,7 +35,9 @@ def main(arguments: Sequence[str]) -> int:
     found: list[SinkResults] = []
     table_script.require_known(options.names, SINKS, "sink")
     if options.batteries and (options.names or options.newest):
-        raise BadInput("--batteries: not with a NAME or --newest, since nothing is run; allowed: one of the two")
+        raise BadInput(
+            "--batteries: cannot be combined with a NAME or --newest, since nothing is run; allowed: one of the two"
+        )
     page = MarkedTable(options.page, "lakes")
     for each in [lake_table.read(each) for each in options.batteries] if options.batteries else _batteries(options):
         found.append(each)

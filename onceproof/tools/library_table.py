@@ -14,7 +14,7 @@ from onceproof.report.table import Table
 
 NAMES = ("java", "librdkafka", "franz-go", "sarama", "kafka-python", "aiokafka", "kafkajs")
 _COLUMNS: tuple[Status, ...] = ("safe", "crashed", "unsafe", "hole", "hung", "not-reached")
-_HEADS = ("safe", "crashed and recovered", "unsafe", "hole of the protocol", "hung", "not reached")
+_HEADS = ("safe", "exited and recovered", "unsafe", "hole of the protocol", "hung", "not reached")
 _OPEN: tuple[Status, ...] = ("undecided", "untried")
 
 

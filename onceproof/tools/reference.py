@@ -41,6 +41,7 @@ from onceproof.harness.model.applications.inputs import LoadSpec
 from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
 from onceproof.harness.model.applications.services import ServiceSpec
+from onceproof.harness.model.scenarios import patterns
 from onceproof.harness.model.scenarios.bug import BugSpec, ClientErrorSpec, FixedSpec
 from onceproof.harness.model.scenarios.lints import LintsSpec
 from onceproof.harness.model.scenarios.scenario import CollectSpec, Expect, Scenario
@@ -118,7 +119,7 @@ _DOCUMENTS: Mapping[str, type] = {
     "A result of `verify --known-bugs`": documents.Recognition,
 }
 _LIST_MAX = 5  # keys of a nested table that are named where the table is used
-_PATTERN_MAX = 26
+_WORDS_MAX = 60  # characters that say in a table which strings are allowed
 
 
 def pages() -> dict[str, str]:
@@ -245,8 +246,8 @@ def _type(schema: Schema, definitions: Schema) -> str:
             return "table of tables" if inner.startswith("table") else f"table, values: {inner}"
         return f"table of {', '.join(f'`{name}`' for name in names)}" if 0 < len(names) <= _LIST_MAX else "table"
     if kind == "string":
-        pattern = schema.get("pattern", "").removeprefix("^").removesuffix("$")
-        return f"string matching `{pattern}`" if 0 < len(pattern) <= _PATTERN_MAX else "string"
+        words = patterns.in_words(schema["pattern"]) if "pattern" in schema else ""
+        return f"string: {words}" if 0 < len(words) <= _WORDS_MAX and not words.startswith("text ") else "string"
     return _number(kind, schema)
 
 

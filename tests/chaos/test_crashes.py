@@ -1,5 +1,6 @@
 """An application that crashes or hangs is still judged, and the verdict says what it did last."""
 
+import re
 import sys
 from pathlib import Path
 
@@ -56,5 +57,5 @@ def test_an_application_that_hangs_after_a_kill_is_hung(chaos):
     results = chaos.run(unruly("hangs", {"name": "kill-worker", "target": "worker-0", "at_s": 1.0, "lasts_s": 1.0}))
     assert results.headline == "unknown: stalled"
     [hung] = [each.says for each in results.reasons if "hung" in each.says]
-    assert "worker-0: its last request, InitProducerId" in hung
+    assert re.search(r"worker-0: (it has sent no \w+ (yet|for \d+ s); )?its last request, InitProducerId", hung)
     assert "was answered without an error, and its log has: waiting for a lock" in hung

@@ -218,7 +218,7 @@ def test_one_record_skipped_in_the_transaction_that_was_open_at_the_fault_is_fou
                 "fenced": "generation",
                 "lasts_s": 1,
             },
-            "never taken for dead",
+            "never considered dead",
         ),
     ],
 )

@@ -355,8 +355,8 @@ def test_a_run_needs_the_flag_and_leaves_the_cluster_as_it_was(theirs, tmp_path,
             "was refused: the topic op-foreign existed before the run",
         ),
         ('"{group}"', '"op-theirs"', "JoinGroup was refused: the group op-theirs existed before the run"),
-        ("[outputs.copies]", '[outputs.copies]\ntopic = "op-foreign"', "the topic op-foreign exists"),
-        ("[app]", '[app]\ngroup = "op-theirs"', "the group op-theirs exists"),
+        ("[outputs.copies]", '[outputs.copies]\ntopic = "op-foreign"', "the topic op-foreign already exists"),
+        ("[app]", '[app]\ngroup = "op-theirs"', "the group op-theirs already exists"),
     ],
 )
 def test_topics_and_groups_that_exist_are_refused(theirs, tmp_path, old, new, says):

@@ -81,7 +81,7 @@ def test_a_program_that_does_not_start_leaves_only_its_output(shop):
     )
     assert refused.returncode == 2
     [line] = refused.stderr.splitlines()
-    assert "ends each time that it is started: ModuleNotFoundError: No module named 'shop'" in line
+    assert "exits each time it is started: ModuleNotFoundError: No module named 'shop'" in line
     assert [each.name for each in (shop / "chaos").iterdir()] == ["init.log"]
 
 
@@ -137,7 +137,9 @@ def test_a_draft_gets_the_verdict_of_the_written_description(tmp_path, descripti
     assert last_line(tmp_path / "chaos").startswith(word)
 
 
-@pytest.mark.parametrize(("listens", "says"), [(True, "which is not the trial's broker"), (False, "; add --port ")])
+@pytest.mark.parametrize(
+    ("listens", "says"), [(True, "which is not the broker that onceproof started"), (False, "; add --port ")]
+)
 def test_a_program_that_looks_for_another_broker_is_ended_with_the_remedy(shop, listens, says):
     with socket.socket() as other:
         other.bind(("127.0.0.1", 0))

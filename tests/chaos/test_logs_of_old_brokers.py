@@ -97,4 +97,4 @@ def test_batches_of_old_message_formats_are_audited(theirs, spark, tmp_path):
     log.write_bytes(log.read_bytes().replace(segment, segment[:-1] + b"4"))
     done = onceproof.audit(copy, topics=["ancient"], stopped=True)
     assert done.verdict == "unknown"
-    assert "ancient/0 offset 23: the bytes do not have their CRC" in [each.says for each in done.reasons]
+    assert "ancient/0 offset 23: the batch does not match its CRC" in [each.says for each in done.reasons]

@@ -62,7 +62,7 @@ def test_a_command_that_prints_half_a_line_loses_nothing(chaos, mariadb):
     command = ["sh", "-c", f"{dump} | head -c 20"]
     results = chaos.run(piping(mariadb, {"name": "command", "prepare": prepare, "command": command}))
     assert (results.verdict, results.findings) == ("unknown", [])
-    assert "outputs.rows: line 2 of its command is no whole JSON object" in results.reasons[0].says
+    assert "outputs.rows: line 2 of its command is not a complete JSON object" in results.reasons[0].says
     assert json.loads((chaos.folder / "phases.json").read_text())["quiesce"] < 30
 
 

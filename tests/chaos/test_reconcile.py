@@ -63,7 +63,7 @@ def test_a_window_is_unknown_where_it_has_expired(past):
     assert past.reconcile(*ID).verdict == past.reconcile(*ID, "--since", "5h").verdict == "valid"
     assert "--accept expired" in past.reconcile(*ID, "--since", "1d").reasons
     past.delete(past.inputs, inputs[:300])
-    assert "inputs of the window may have expired" in past.reconcile(*ID, "--since", "1d").reasons
+    assert "inputs of the examined range may have expired" in past.reconcile(*ID, "--since", "1d").reasons
     assert past.reconcile(*ID, "--since", "1d", "--accept", "expired").verdict == "valid"
 
 

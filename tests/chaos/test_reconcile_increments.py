@@ -208,7 +208,7 @@ def test_a_state_that_does_not_fit_is_refused(past, capfd):
     stored = file.read_text()
     assert "another description" in refusal(*with_state(past, "--output-id", "key"))
     assert "without --until" in refusal(*with_state(past, "--until", "1h"))
-    assert "files of something else" in refusal(*ID, "--state", str(past.folder / "state" / "parts"))
+    assert "contains other files" in refusal(*ID, "--state", str(past.folder / "state" / "parts"))
     file.write_text(json.dumps({**json.loads(stored), "schema_version": 99}))
     assert "too new" in refusal(*with_state(past))
     file.write_text(stored)
@@ -234,7 +234,7 @@ def test_the_service_writes_metrics_and_holds_its_state(past, capfd):
             past.write(past.outputs, copies(inputs[60:87], without=[3]))
             past.commit(inputs[60:87])
             until("the loss", lambda: value("findings_total", **{"class": "lost"}) == 1, deadline_s=90)
-            until("the next increment", lambda: value("records", side="inputs", row="lost") == 0, deadline_s=90)
+            until("the next pass", lambda: value("records", side="inputs", row="lost") == 0, deadline_s=90)
             assert value("lag_records", partition=0) == 1 and value("lag_seconds", partition=0) < 600
             assert value("findings_total", **{"class": "lost"}) == value("up") == 1
         finally:
@@ -247,7 +247,7 @@ def test_a_service_without_a_state_leaves_none(past):
     verdicts = lambda: sorted(json.loads(it.read_text())["verdict"] for it in past.folder.glob("runs/r*/results.json"))  # noqa: E731
     with subprocess.Popen([*_COMMAND, *past.arguments(*ID, "--every", "1s")]) as service:
         try:
-            until("two increments", lambda: verdicts()[:2] == ["invalid", "valid"], deadline_s=180)
+            until("two passes", lambda: verdicts()[:2] == ["invalid", "valid"], deadline_s=180)
         finally:
             service.terminate()
     assert list(past.folder.glob("runs/.*")) == []

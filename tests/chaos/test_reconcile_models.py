@@ -117,7 +117,7 @@ def test_the_last_change_of_an_id_gives_its_row(past, deleted):
     table(past, k0="b", k2="b", k3="a", k4="a")
     found = past.reconcile(*options)
     assert sorted(each["id"] for each in found.table("lost")) == ["3", "4"][: 1 + deleted]
-    assert deleted or "`deleted` of a model" in found.reasons
+    assert deleted or "`deleted` in a model" in found.reasons
     table(past, k0="b", k2="b", k3="b")
     assert (past.reconcile(*options).verdict, past.ledger()["open"]) == ("valid", {})
 

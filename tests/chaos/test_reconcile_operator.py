@@ -92,7 +92,7 @@ def test_a_first_increment_reads_only_its_window_and_proves_nothing_if_that_is_e
     inputs, options = payments(90, hours=90), (*ID, *past.state, "--since", "30m")
     past.processed(inputs[:60], copies(inputs[:60]))
     found = past.reconcile(*options)
-    assert "no input of the window was judged" in found.reasons and past.reconcile(*options).verdict == "unknown"
+    assert "no input was judged" in found.reasons and past.reconcile(*options).verdict == "unknown"
     past.processed(new := dated(inputs[60:], now_ms() - MINUTE), copies(new))
     assert [past.reconcile(*options).verdict for _ in range(2)] == ["valid", "valid"]
     found = past.reconcile(*ID, "--state", str(past.folder / "another"), "--since", "30m")
@@ -118,7 +118,7 @@ def test_rows_that_are_gone_are_lost_unless_they_were_declared_or_seen(past, eac
     assert past.reconcile(*options, "--accept", "expired").items == {"lost": (0, 0, 0, 2)}
     DeltaTable(folder).restore(version)
     found = past.reconcile(*options, "--accept", "expired")
-    assert found.findings["lost"]["says"] == "inputs were delivered, and their outputs are gone"
+    assert found.findings["lost"]["says"] == "inputs had outputs earlier, but these are gone"
     assert past.exported() == sorted(it.value["id"] for it in inputs[30:])
     found = past.reconcile(*options, "--erased-after", "2h")
     assert found.items["lost"][1] == sum(it.ms > now_ms() - 2 * HOUR for it in inputs) < 30
@@ -190,7 +190,7 @@ def test_a_filter_that_falls_silent_is_not_valid(past):
     past.processed(inputs[:300], copies(inputs[:300:2]))
     assert past.reconcile(*options).verdict == "valid"
     past.processed(inputs[300:], [])
-    assert "hides a filter that drops everything" in past.reconcile(*ID, "--each", "0..1").reasons
+    assert "would hide a filter that drops everything" in past.reconcile(*ID, "--each", "0..1").reasons
     assert past.reconcile(*options).items == {"undecided": (3, 3, 0, 0)}
     assert past.acknowledge() == 0 and past.reconcile(*options).verdict == "valid"
 

@@ -53,7 +53,7 @@ def test_the_checkpoint_of_a_query_of_spark(past, capfd):
     found = past.reconcile(*ID, "--checkpoint", str(checkpoint), group=False)
     assert found.inputs == {"matched": 79, "lost": 1, "in-flight": 1, "before-pipeline": 10}
     assert (found.lost, found.reasons) == ([inputs[88].place], "")
-    assert "no offsets/" in past.refusal(capfd, *ID, "--checkpoint", str(past.folder), group=False)
+    assert "no folder offsets/" in past.refusal(capfd, *ID, "--checkpoint", str(past.folder), group=False)
 
 
 @pytest.mark.parametrize("kind", ["delta", "kafka-delta-ingest", "iceberg", "table"])

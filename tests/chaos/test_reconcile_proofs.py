@@ -51,7 +51,7 @@ def test_counting_does_not_prove_inputs_that_share_an_id(past):
     )
     for guarantee in ("exactly-once", "at-least-once"):
         found = past.reconcile("--id", "key", "--guarantee", guarantee, "--accept", "undecided")
-        assert found.inputs == {"undecided": 410} and "as many inputs are lost" in found.reasons
+        assert found.inputs == {"undecided": 410} and "each missing output is a lost input" in found.reasons
     assert past.reconcile("--id", "key", "--content", "json: $.id").lost == places([inputs[140], inputs[300]])
 
 
@@ -132,7 +132,7 @@ def test_an_input_that_no_output_names_is_not_ignored(past):
     past.processed(inputs[:90], copies(inputs[:90]))
     past.commit(past.write(second, inputs[90:]), second)
     tables = f'[inputs.IN]\n[inputs.{second}]\n%s\n[outputs.OUT]\ninput = "json: $.id"\n%s'
-    assert f"the inputs of {second} are in no balance" in past.reconcile(past.described(tables % ("", ""))).reasons
+    assert f"the inputs of {second} are not compared" in past.reconcile(past.described(tables % ("", ""))).reasons
     assert past.reconcile(past.described(tables % ("preload = true", ""))).verdict == "valid"
     both = past.described(tables % ("", f'from_inputs = ["{past.inputs}", "{second}"]'))
     assert past.reconcile(both).inputs == {"matched": 90, "lost": 30}

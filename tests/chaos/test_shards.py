@@ -40,7 +40,7 @@ def test_a_killed_shard_and_a_missing_one(tmp_path, capsys):
             os.killpg(shard.pid, signal.SIGKILL)
     subprocess.run([*ONCEPROOF, "clean"], env=environment, check=True, timeout=120)
     assert main(["merge", str(night), f"--baseline={last}"]) == 1
-    assert capsys.readouterr().out.endswith("1 result has changed, and 3 of 4 cells were not run\n")
+    assert capsys.readouterr().out.endswith("1 result has changed, and 3 of 4 cases were not run\n")
     first, *others = matrix_cell.read_json(last)
     assert (first.result, others) == ("invalid: zombie-write", before[1:])
     assert (night / first.report).is_file()

@@ -49,28 +49,28 @@ def batches_missing(folder: Path) -> str:
 def ledger_cut(folder: Path) -> str:
     [ledger, *_] = sorted(folder.glob("ledger/sent-*.parquet"))
     ledger.write_bytes(ledger.read_bytes()[:-100])
-    return f"ledger/{ledger.name} is not what it was"
+    return f"ledger/{ledger.name} has changed since"
 
 
 @damage
 def history_cut(folder: Path) -> str:
     lines = (folder / "history.jsonl").read_text().splitlines(keepends=True)
     (folder / "history.jsonl").write_text("".join(lines[:-20]))
-    return "history.jsonl is not what it was"
+    return "history.jsonl has changed since"
 
 
 @damage
 def history_in_another_order(folder: Path) -> str:
     first, *lines = (folder / "history.jsonl").read_text().splitlines(keepends=True)
     (folder / "history.jsonl").write_text("".join([first, *reversed(lines)]))
-    return "history.jsonl is not what it was"
+    return "history.jsonl has changed since"
 
 
 @damage
 def partition_lost_from_collect(folder: Path) -> str:
     run = RunData.read(folder)
     run.outputs = [row for row in run.outputs if row["partition"] != 1]
-    return _seal(run, folder, "visible in the log, the reader saw 0")
+    return _seal(run, folder, "visible records, but the reader saw 0")
 
 
 @damage
@@ -85,7 +85,7 @@ def log_start_moved(folder: Path) -> str:
     run = RunData.read(folder)
     run.pinned("input", 0)["start"] = 30
     run.inputs = [row for row in run.inputs if row["partition"] != 0 or row["offset"] >= 30]
-    return _seal(run, folder, "starts at 30: no fault deleted its records")
+    return _seal(run, folder, "starts at offset 30, but no fault deleted its records")
 
 
 def _seal(run: RunData, folder: Path, says: str) -> str:

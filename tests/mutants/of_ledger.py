@@ -55,7 +55,7 @@ def offset_not_told_and_changed(run: RunData) -> Expected:
     return {"input-lost": {("input", row["partition"], run.pinned("input", row["partition"])["end"])}}
 
 
-@mutant(ZOMBIE, unknown="input/0: 595 visible in the log, the reader saw 594 records")
+@mutant(ZOMBIE, unknown="input/0: 595 records are visible in the log, but the reader saw 594")
 def offset_not_told_and_unread(run: RunData) -> Expected:
     """Nothing is asserted: an input was acknowledged without its offset, and the reader missed one that is there."""
     row = run.inputs[50]
@@ -124,7 +124,7 @@ def ledger_mode_info_without_outputs(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not among those that onceproof sent")
 def input_stored_twice(run: RunData) -> Expected:
     """Nothing is asserted: an input stands in the log a second time, which the ledger does not know; both came out."""
     stored_again(run)
@@ -146,7 +146,7 @@ def stored_again(run: RunData) -> Row:
     return again
 
 
-@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not among those that onceproof sent")
 def input_stored_twice_and_acknowledged_as_the_second(run: RunData) -> Expected:
     """Nothing is asserted: the same, and the ledger knows the second one."""
     again = stored_again(run)
@@ -154,7 +154,7 @@ def input_stored_twice_and_acknowledged_as_the_second(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not among those that onceproof sent")
 def input_of_somebody_else(run: RunData) -> Expected:
     """Nothing is asserted: an input stands in the log of which the ledger knows nothing; it came out."""
     again = stored_again(run)
@@ -172,7 +172,7 @@ def phantom_of_an_input_of_somebody_else(run: RunData) -> Expected:
     return {"phantom": {place_of(run.insert_output(more, row["offset"], counted=True))}}
 
 
-@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic at which onceproof sent no record")
 def ledger_mode_input_stored_twice(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input stands in the log a second time, which the ledger does not know; both
     came out."""
@@ -180,7 +180,7 @@ def ledger_mode_input_stored_twice(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic at which onceproof sent no record")
 def ledger_mode_input_of_somebody_else(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input stands in the log of which the ledger knows nothing; it came out."""
     return input_of_somebody_else(run)
@@ -194,7 +194,7 @@ def ledger_mode_input_stored_twice_and_copied_thrice(run: RunData) -> Expected:
     return {"duplicate": {place_of(again), place_of(more)}}
 
 
-@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic at which onceproof sent no record")
 def ledger_mode_input_stored_twice_and_copied_as_the_second(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the same input again, and its only output names the offset that the ledger does
     not have."""
@@ -202,7 +202,7 @@ def ledger_mode_input_stored_twice_and_copied_as_the_second(run: RunData) -> Exp
     return {}
 
 
-@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic at which onceproof sent no record")
 def ledger_mode_input_stored_twice_and_copied_elsewhere(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the same, and that output is in another partition, where the record that it
     names may belong."""
@@ -219,7 +219,7 @@ def _copied_as_the_second(run: RunData) -> Row:
     return again
 
 
-@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic at which onceproof sent no record")
 def ledger_mode_info_stored_twice(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input that was never acknowledged has two outputs, which name two offsets.
     The log may have it at both."""
@@ -254,7 +254,7 @@ def ledger_mode_offset_not_told_beside_a_changed_output(run: RunData) -> Expecte
     }
 
 
-@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="offsets of the input topic at which onceproof sent no record")
 def ledger_mode_stored_again_changed(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input may stand in the log a second time with another value, and came out
     as both."""
@@ -280,7 +280,7 @@ def input_stored_twice_and_copied_once(run: RunData) -> Expected:
     return lose(run, row)
 
 
-@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not among those that onceproof sent")
 def info_stored_twice(run: RunData) -> Expected:
     """Nothing is asserted: an input that was never acknowledged stands in the log twice; both came out."""
     before = {row["number"]: row["offset"] for row in run.inputs if row["partition"] == 2}
@@ -290,7 +290,7 @@ def info_stored_twice(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="1 record of op-pack-input is not in the ledger")
+@mutant(ZOMBIE, unknown="1 record of op-pack-input is not among those that onceproof sent")
 def info_stored_twice_out_of_one(run: RunData) -> Expected:
     """Nothing is asserted: the same, and both outputs name the first of them. Somebody wrote to the input who should
     not have."""
@@ -310,7 +310,7 @@ def stored_again_changed_and_copied_as_the_first(run: RunData) -> Expected:
     return {"duplicate": {place_of(row) for row in rows}, "lost": {("input", 2, again["offset"])}}
 
 
-@mutant(DELETES, unknown="input/0 starts at 79: no fault deleted its records beyond 77")
+@mutant(DELETES, unknown="input/0 starts at offset 79, but no fault deleted its records beyond 77")
 def deleted_further_than_the_fault(run: RunData) -> Expected:
     """Nothing is asserted: the log starts behind the low watermark that the brokers gave back to the fault."""
     start = run.pinned("input", 0)

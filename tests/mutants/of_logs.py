@@ -66,7 +66,7 @@ def input_unread_and_without_output(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="input/0: 595 visible in the log, the reader saw 594 records")
+@mutant(ZOMBIE, unknown="input/0: 595 records are visible in the log, but the reader saw 594")
 def input_unread(run: RunData) -> Expected:
     """Nothing is asserted: the reader missed an input that the log shows, and its output is there."""
     run.inputs.remove(run.inputs[50])
@@ -211,7 +211,7 @@ def observed_before_it_was_deleted(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="output/0: 595 visible in the log, the reader saw 594 records")
+@mutant(ZOMBIE, unknown="output/0: 595 records are visible in the log, but the reader saw 594")
 def output_unread(run: RunData) -> Expected:
     """Nothing is asserted: the reader missed a record that the log shows as visible."""
     row = pick(run)
@@ -219,7 +219,7 @@ def output_unread(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ZOMBIE, unknown="output/0: 665 offsets, the log's batches account for 648")
+@mutant(ZOMBIE, unknown="output/0: 665 offsets, but the log's batches account for 648")
 def batch_not_in_the_log(run: RunData) -> Expected:
     """Nothing is asserted by absence: a batch with one record is in no replica's log, and its record is unread."""
     row = pick(run)

@@ -300,7 +300,7 @@ def position_shown_and_in_no_log(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ABORTS, alone=True, unknown="the group's log was compacted: 1 record of it is gone")
+@mutant(ABORTS, alone=True, unknown="the group's log was compacted: 1 of its records is gone")
 def position_compacted_away(run: RunData) -> Expected:
     """Nothing is asserted: the group's log was compacted, and a transaction's position is not in it any more."""
     run.commits.remove(turns(run, 0)[3])

@@ -282,7 +282,7 @@ def ledger_mode_lost(run: RunData) -> Expected:
     return lose(run, row)
 
 
-@mutant(ZOMBIE, "ledger", unknown="output/0: 595 visible in the log, the reader saw 594 records")
+@mutant(ZOMBIE, "ledger", unknown="output/0: 595 records are visible in the log, but the reader saw 594")
 def ledger_mode_output_unread(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: the reader missed an output that the log shows as visible."""
     run.outputs.remove(pick(run))

@@ -86,7 +86,7 @@ def _lane_of(batch: Row) -> tuple[int, int]:
     return batch["producer_id"], batch["producer_epoch"]
 
 
-@mutant(ZOMBIE, unknown="output/0: 595 visible in the log, the reader saw 594 records")
+@mutant(ZOMBIE, unknown="output/0: 595 records are visible in the log, but the reader saw 594")
 def sequence_with_a_gap_in_an_incomplete_partition(run: RunData) -> Expected:
     """Nothing is asserted: the reader missed an output of the partition in which a producer's sequence numbers leave
     some out."""
@@ -95,7 +95,7 @@ def sequence_with_a_gap_in_an_incomplete_partition(run: RunData) -> Expected:
     return {}
 
 
-@mutant(ABORTS, alone=True, unknown="stock/0: 605 offsets, the log's batches account for")
+@mutant(ABORTS, alone=True, unknown="stock/0: 605 offsets, but the log's batches account for")
 def aborted_batch_not_in_the_log(run: RunData) -> Expected:
     """Nothing is asserted: an aborted batch is in no replica's log, and the sequence numbers leave its records out."""
     batch = next(each for each in run.log("stock", 0) if each["fate"] == "aborted")

@@ -243,7 +243,7 @@ def archived_too_early(run):
     return {"lost": last.places}
 
 
-@mutant(SHARE, unknown="not been accepted, rejected or exhausted")
+@mutant(SHARE, unknown="not been accepted or rejected, nor reached the delivery limit")
 def released_and_not_delivered_yet(run):
     """Nothing is asserted: records without outputs were released, and await their next delivery."""
     Last(run).answer(RELEASE, stored=AVAILABLE)

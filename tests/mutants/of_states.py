@@ -18,7 +18,7 @@ without_offsets = partial(mutant, APP_BY_KEY, model=ACCOUNTS, described=_NO_OFFS
 with_ids = partial(mutant, APP_EACH, model=ACCOUNTS, described=_WITH_IDS, prefix="with-ids-")
 last_values = partial(mutant, APP_BY_KEY, model=LAST, alone=True)  # a stretch and a rest are facts of a whole folder
 _BEHIND = "from the model, but nothing shows that the application had processed the last inputs"
-_OVERWRITTEN = "a loss would have left no trace, since later inputs have overwritten its inputs"
+_OVERWRITTEN = "a loss would have left no trace, since later inputs overwrote the inputs"
 _IN_FLIGHT = 230  # the first input that was sent well after the fault had hit
 
 

@@ -235,7 +235,7 @@ def changelog_wrong_where_a_sum_is_under_another_key(run: RunData) -> Expected:
     return {**corrupted, "wrong-aggregate": {place_of(row)}}
 
 
-@mutant(TOTALS, unknown="sums/0: 405 visible in the log, the reader saw 404 records")
+@mutant(TOTALS, unknown="sums/0: 405 records are visible in the log, but the reader saw 404")
 def total_unread_in_an_incomplete_partition(run: RunData) -> Expected:
     """Nothing is asserted: the reader missed a total, and the next one of its key continues from it."""
     run.outputs.remove(pick(run, "sums"))

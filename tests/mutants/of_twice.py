@@ -146,7 +146,12 @@ def spread_with_two_in_one_of_them(run: RunData) -> Expected:
     return {"duplicate": {place_of(each) for each in (first, second, more)}}
 
 
-@mutant(TWICE, pipeline=_SPREAD, alone=True, unknown="the table of a partition is incomplete: op-pack-output/1")
+@mutant(
+    TWICE,
+    pipeline=_SPREAD,
+    alone=True,
+    unknown="the records that were read of a partition are incomplete: op-pack-output/1",
+)
 def spread_and_one_unread(run: RunData) -> Expected:
     """Nothing is asserted: of an input with a record in each of two partitions, the reader missed the one in the other
     partition."""

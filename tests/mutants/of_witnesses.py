@@ -254,7 +254,7 @@ def doubled_before_what_a_reset_read_again(run: RunData) -> Expected:
     return {"reset-reprocess": places - wrong, "duplicate": wrong}
 
 
-@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic that the ledger does not have")
+@mutant(ZOMBIE, "ledger", unknown="1 output names offsets of the input topic at which onceproof sent no record")
 def ledger_mode_input_stored_twice_and_read_once(run: RunData) -> Expected:
     """Ledger mode, nothing is asserted: an input may stand in the log a second time, which the ledger does not know;
     one output came out, and names that one."""

@@ -208,5 +208,8 @@ def test_a_format_that_is_too_new_names_its_version_and_the_remedy(unpack, capsy
     if name != "manifest.json":
         manifest.seal(folder)
     assert main.main(["report" if name == "results.json" else "verify", str(folder)]) == 2
-    says = rf"onceproof: .*{name}: .*schema_version 99 is too new: onceproof .* reads up to \d+; upgrade onceproof .*\n"
+    says = (
+        f"onceproof: .*{name}: .*schema_version 99 is too new: onceproof .* reads versions up to \\d+; upgrade "
+        "onceproof .*\\n"
+    )
     assert re.fullmatch(says, capsys.readouterr().err)

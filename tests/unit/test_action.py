@@ -103,7 +103,10 @@ def test_onceproof_gets_only_the_first_signal_of_a_cancelled_job(workspace):
 
     environment = {**os.environ, "ONCEPROOF_PYTHON": sys.executable}
     job = github_action.run(workspace, {}, environment=environment, skipped=("install",), meanwhile=cancel)
-    assert (job.status, job.outputs["headline"]) == (143, "ERROR: interrupted; everything that it started has ended")
+    assert (job.status, job.outputs["headline"]) == (
+        143,
+        "ERROR: interrupted; all processes that it started have ended",
+    )
 
 
 def test_an_installation_that_fails_is_in_the_summary_and_not_saved(workspace):

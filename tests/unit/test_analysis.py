@@ -44,7 +44,7 @@ def test_the_conclusion_says_what_broke_where_and_what_to_do(matrix):
     in_order(
         section(text, "## Conclusion"),
         "read_committed isolation and the atomicity of transactions broke in 4 of 7 runs",
-        "None of it is new: each finding is a known bug or limit.",
+        "Nothing here is new: each finding is a known bug or limit.",
         "**1. Aborted reads after a late EndTxn (KAFKA-17754).**",
         "*Broke:* read_committed isolation, in 3 runs, on Kafka 3.9.2 with Java client 4.3.1 and librdkafka 2.16.0 "
         "(transaction version 0); Kafka 4.4.0 with librdkafka 2.16.0 (transaction version 1).",
@@ -122,7 +122,7 @@ def test_unknown_runs_alone_conclude_nothing(matrix):
 def test_a_bug_where_it_is_recorded_as_fixed_is_news(matrix):
     rewrite(run_of(matrix, MARKER_PROVED) / "results.json", as_expected=False)
     conclusion = section(analysis(matrix), "## Conclusion")
-    assert "None of it is new" not in conclusion
+    assert "Nothing here is new" not in conclusion
     in_order(conclusion, "**1. Aborted reads and torn", "*New:* the scenario records this bug as fixed for Kafka 4.4.0")
 
 

@@ -68,7 +68,7 @@ def test_of_many_late_requests_the_one_in_the_anomaly_is_named(tmp_path):
         shutil.rmtree(each)
     shutil.rmtree(tmp_path / "retried-abort")  # it would be the example of the same bug
     text = analysis(tmp_path)
-    assert "None of it is new" in text and "*Held:*" not in text  # each run of a hunt has other faults
+    assert "Nothing here is new" in text and "*Held:*" not in text  # each run of a hunt has other faults
     told = section(text, re.search(r"^### \d+\. Aborted reads after a late EndTxn \(KAFKA-17754\)", text, re.M)[0])
     in_order(told, "that worker-0 sent for transaction 9 was held", "while worker-0 had transaction 10 open")
     stall = section(text, re.search(r"^### \d+\. A stalled pipeline \(KAFKA-20090\)", text, re.M)[0])

@@ -71,7 +71,7 @@ def test_an_error_that_implies_a_state_is_not_injected(api, answer, state):
 @pytest.mark.parametrize(
     ("keys", "says"),
     [
-        ({"api": "EndTxn", "answer": "MESSAGE_TOO_LARGE"}, "no broker gives MESSAGE_TOO_LARGE to EndTxn"),
+        ({"api": "EndTxn", "answer": "MESSAGE_TOO_LARGE"}, "no broker answers EndTxn with MESSAGE_TOO_LARGE"),
         ({"api": "Fetch", "answer": "OFFSET_OUT_OF_RANGE"}, "allowed: close, NOT_LEADER_OR_FOLLOWER"),
         ({"api": "WriteTxnMarkers", "answer": "close"}, "api: WriteTxnMarkers; allowed: InitProducerId"),
         ({"api": "Produce", "answer": "MESSAGE_TOO_LARGE", "effect": "applied"}, "to Produce: refused"),

@@ -47,7 +47,7 @@ print([name for name in ("pyspark", "docker", "confluent_kafka", "jpype") if nam
         (lambda: onceproof.run_scenario("copy-ring", kafka="4"), "kafka version '4': allowed"),
         (lambda: onceproof.verify("nowhere"), "nowhere: no tables/"),
         (lambda: onceproof.read_results("nowhere"), "results.json: no such file"),
-        (lambda: onceproof.audit(), "either log directories or run"),
+        (lambda: onceproof.audit(), "one of these: log directories, run"),
     ],
 )
 def test_bad_input(call, says):

@@ -195,7 +195,7 @@ def test_a_changed_byte_is_named_and_found_by_the_other_replica(tmp_path: Path) 
     written[90] ^= 1
     one = directory(tmp_path / "b1", out=bytes(written), states=decided(2))
     places, reasons = judged(one)
-    assert places == [] and any("out/0 offset 0: the bytes do not have their CRC" in each for each in reasons)
+    assert places == [] and any("out/0 offset 0: the batch does not match its CRC" in each for each in reasons)
     other = directory(tmp_path / "b2", node=2, out=committed(2), states=decided(2))
     places, _ = judged(one, other)
     assert {each[0] for each in places} == {"replica-divergence"}
@@ -209,7 +209,7 @@ def test_a_partition_with_damaged_bytes_is_not_judged(tmp_path: Path) -> None:
         kind -= 1
     written[kind] = 0  # an abort
     places, reasons = judged(directory(tmp_path / "b1", out=bytes(written), states=decided(2)))
-    assert places == [] and any("out/0 offset 10: the bytes do not have their CRC" in each for each in reasons)
+    assert places == [] and any("out/0 offset 10: the batch does not match its CRC" in each for each in reasons)
 
 
 def test_sequence_numbers_are_judged(tmp_path: Path) -> None:
@@ -240,7 +240,7 @@ def test_a_damaged_replica_is_not_replaced_by_a_shorter_one(tmp_path: Path, reac
     if reaches == 3:
         assert places == [("replica-divergence", "out", 0, 22)] * 2 and reasons == []
     else:
-        assert places == [] and reasons == ["out/0 offset 22: the bytes do not have their CRC"]
+        assert places == [] and reasons == ["out/0 offset 22: the batch does not match its CRC"]
 
 
 @pytest.mark.parametrize("again", [0, 1])
@@ -296,10 +296,10 @@ def test_compacted_states_are_before_the_window(tmp_path: Path) -> None:
     done = audit.audit(
         copies.of_directories([directory(tmp_path / "b1", out=committed(3), states=kept)], session, stopped=True)
     )
-    assert done.limits[0].says.startswith("2 transactions ended before the window")
+    assert done.limits[0].says.startswith("2 transactions ended before the audited range")
     # These records have no timestamps, so nothing shows to which marker the remaining decision belongs.
     [reason] = done.reasons
-    assert done.verdict == "unknown" and "no timestamps match markers and states" in reason.says
+    assert done.verdict == "unknown" and "no timestamps link markers to the coordinators' log" in reason.says
 
 
 @pytest.mark.parametrize("only_the_first", [True, False])
@@ -334,12 +334,12 @@ def test_bad_input_gets_one_line(tmp_path: Path, capsys: pytest.CaptureFixture[s
     (tmp_path / "empty").mkdir()
     (tmp_path / "file").write_text("")
     assert "log directories of several clusters" in refused(capsys, str(one), str(other))
-    assert ": broker 1 has this partition twice" in refused(capsys, str(one), str(one))
-    assert "no broker's log directory at or below it" in refused(capsys, str(tmp_path / "empty"))
+    assert ": broker 1 has two folders for this partition" in refused(capsys, str(one), str(one))
+    assert "no broker's log directory was found in it" in refused(capsys, str(tmp_path / "empty"))
     assert "no such directory" in refused(capsys, str(tmp_path / "none"))
     assert "no such directory" in refused(capsys, str(tmp_path / "file"))
-    assert "expected either log directories or --run RUN" in refused(capsys)
-    assert "expected either log directories or --run RUN" in refused(capsys, str(one), "--run", str(one))
+    assert "expected one of these: log directories, --run RUN" in refused(capsys)
+    assert "expected one of these: log directories, --run RUN" in refused(capsys, str(one), "--run", str(one))
     assert "batches.parquet: no such file" in refused(capsys, "--run", str(tmp_path))
 
 

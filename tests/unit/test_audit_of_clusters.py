@@ -67,7 +67,7 @@ def test_brokers_that_were_stopped_and_copied_one_after_the_other(tmp_path: Path
     for path in (one, other):
         (path / ".kafka_cleanshutdown").touch()
     places, [reason] = judged(one, other, stopped=False)
-    assert places == [] and "undecided whether a marker is surplus or missing among 1 transaction" in reason
+    assert places == [] and "cannot be decided whether a marker is surplus or missing among 1 transaction" in reason
 
 
 def test_a_partition_whose_records_have_expired(tmp_path: Path) -> None:
@@ -106,7 +106,7 @@ def test_replicas_are_compared_as_far_as_two_of_them_reach(tmp_path: Path) -> No
         (path / "replication-offset-checkpoint").unlink()
     places, reasons = judged(one, other, behind, stopped=False)
     assert places == [] and len(reasons) == 3 and "undecided" in reasons[0]
-    assert "out/0 on broker 2 offset 22: the bytes do not have their CRC" in reasons
+    assert "out/0 on broker 2 offset 22: the batch does not match its CRC" in reasons
     assert any(each.startswith("replicas of 2 partitions were not compared") for each in reasons)
 
 

@@ -75,7 +75,7 @@ def test_a_late_marker_behind_the_cut_is_found_by_times_or_by_epochs(tmp_path):
     assert [(each.topic, each.start, each.end) for each in done.window.partitions][-1] == ("well", 3, 12)
     done = judged(written(tmp_path / "untimed", cut, timed=False))
     assert places(done) == late[:1]
-    assert "undecided whether a marker is surplus or missing among 9 transactions" in done.reasons[0].says
+    assert "cannot be decided whether a marker is surplus or missing among 9 transactions" in done.reasons[0].says
 
 
 def test_an_abort_by_hand_is_a_finding_only_in_a_transaction_that_was_committed(tmp_path):
@@ -119,7 +119,7 @@ def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
     assert (sample["offset"], sample["age_s"], sample["abort"], sample["transactional_id"]) == (12, 79, command, "hung")
     told = capsys.readouterr().out
     assert f"to abort it: {command}" in told and "again/0" not in told
-    assert finding["count"] == 1 and "as `kafka-transactions.sh abort` writes it: aborted/0 offset 12" in told
+    assert finding["count"] == 1 and "as `kafka-transactions.sh abort` writes: aborted/0 offset 12" in told
     [page] = (tmp_path / "runs").glob("*/report.html")
     assert command in page.read_text() and "invalid: hung-transaction" in page.read_text()
     first = {name: (page.parent / name).read_text() for name in ("results.json", "examination.json", "report.html")}
@@ -169,7 +169,7 @@ def test_stale_replicas_and_those_of_an_earlier_topic(tmp_path):
         (path / "out-0" / "partition.metadata").write_text(f"version: 0\ntopic_id: {topic_id}")
     done = judged(tmp_path)
     assert (done.verdict, done.compared["spans"]) == ("valid", 5)
-    assert "the topics out were deleted and made again" in done.limits[0].says
+    assert "the topics out were deleted and created again" in done.limits[0].says
 
 
 @pytest.mark.long

@@ -162,7 +162,7 @@ def test_init_writes_what_runs_as_it_is(tmp_path: Path, capsys: pytest.CaptureFi
     assert sorted(each.name for each in folder.iterdir()) == ["app.toml", "copier.py", "test_app.py"]
     assert scenario.load(folder / "app.toml").app is not None
     assert main(["init", str(folder)]) == 2
-    assert f"{folder}/app.toml: it is there already; allowed: " in capsys.readouterr().err
+    assert f"{folder}/app.toml: it already exists; allowed: " in capsys.readouterr().err
 
 
 def test_init_where_nothing_can_be_written(capsys: pytest.CaptureFixture[str]) -> None:

@@ -53,7 +53,7 @@ def test_a_java_file_that_is_missing_is_refused() -> None:
 
 
 def test_the_folder_of_a_build_needs_a_build() -> None:
-    with pytest.raises(ValueError, match="allowed only with a key build"):
+    with pytest.raises(ValueError, match="allowed only if `build` is set"):
         AppSpec(command=("{build}/orders",))
 
 

@@ -18,7 +18,7 @@ from tests.plans import reasons
 EXISTING = {"bootstrap": "127.0.0.1:1"}
 KILL = {"kill": ["a", "{id}"], "start": ["b", "{id}"]}
 OF_NODES = ["kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers", "power-failure"]
-AGED = {"aged": "only a cluster of Kafka that onceproof starts can age"}
+AGED = {"aged": "only a Kafka cluster that onceproof starts can be aged"}
 WHEN = {"worker": 0, "phase": "produced", "count": 3}
 MINE = """
 from dataclasses import replace
@@ -59,7 +59,7 @@ def mine(tmp_path):
 )
 def test_a_fault_is_refused_on_an_existing_cluster_only(fault, why):
     assert len(scenario({}, fault).faults) == 1
-    with pytest.raises(BadInput, match=f"{fault['name']}: not with cluster.bootstrap: {why}"):
+    with pytest.raises(BadInput, match=f"{fault['name']}: cannot be combined with cluster.bootstrap: {why}"):
         scenario(EXISTING, fault)
 
 
@@ -100,7 +100,7 @@ def test_a_fault_of_a_user_asks_as_ours_do(mine):
 
 def test_a_battery_skips_the_plans_whose_faults_need_what_is_missing(mine):
     assert reasons(battery_plans.obstacle, scenario({})) == {}
-    never = AGED | {"power-failure": "it acts on a node, and onceproof has not started the cluster"}
+    never = AGED | {"power-failure": "it acts on a broker or controller, and onceproof did not start this cluster"}
     why = "it acts on a node of the cluster, and there is no cluster.commands."
     kills = dict.fromkeys(("kill-coordinator@before-commit", "kill-leader"), why + "kill")
     stops = dict.fromkeys(("stop-group-coordinator", "roll-brokers"), why + "stop")

@@ -92,7 +92,7 @@ def test_what_does_not_fit_is_left_out_with_its_reason(supplying):
         (Case(id="../x", faults=[{}]), "fault 'mine': cases: id: '../x'; allowed: at most 40 of"),
         (Case(id="x"), "fault 'mine': cases: x: faults: none; allowed: "),
         (Case(id="x", faults=[{"lasts": 1}]), r"(?s)case 'x': faults: .*lasts"),
-        (Case(id="rebalances", faults=[{}]), "case 'rebalances': it is supplied twice"),
+        (Case(id="rebalances", faults=[{}]), "case 'rebalances': it is defined twice"),
         (Case(id="x", faults={"lasts_s": 1}), "fault 'mine': cases: TypeError"),
     ],
 )

@@ -121,7 +121,7 @@ def test_a_batch_that_is_committed_three_times_is_told_once(tmp_path):
 @pytest.mark.parametrize(
     ("path", "deleted", "found_bytes", "says"),
     [
-        ("part-1", False, 2, "its next process wrote a file of the same name, with 2 bytes in place of 1."),
+        ("part-1", False, 2, "its next process wrote a file of the same name, with 2 bytes instead of 1."),
         ("part-1", True, None, "its next process deleted that file."),
         ("part-1", False, None, None),
         ("other-part-1", False, 2, None),

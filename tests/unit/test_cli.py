@@ -103,7 +103,7 @@ def test_a_report_of_changed_results_is_refused(
         path.write_text(text.replace(old, new))
         assert path.read_text() != text
         assert main.main(["report", str(folder)]) == 2
-        assert f"{path}: not what it was when the run was judged" in capsys.readouterr().err
+        assert f"{path}: it has changed since the run was judged" in capsys.readouterr().err
         path.write_text(text)
     assert main.main(["report", str(folder)]) == 0
 

@@ -45,7 +45,7 @@ def test_no_code_matches_a_message():
 @pytest.mark.parametrize(
     "code",
     [
-        '"after the heal" in each.says',
+        '"after the faults were healed" in each.says',
         "stall.reason == other",
         "re.match(pattern, symptom.signature.lower())",
         'says.replace("a", "b")',

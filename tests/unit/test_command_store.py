@@ -34,8 +34,8 @@ def test_lines_are_rows_as_they_were_printed():
     [
         ("echo {}; echo bad {env:SECRET} >&2; exit 3", {}, r"^its command ended with the status 3: bad \*\*\*$"),
         ("echo {}; kill -9 $$", {}, "was ended by signal 9"),
-        ("""printf '{}\\n{"n": 4'""", {}, "^line 2 of its command is no whole JSON object"),
-        ("echo '[{}, {}]'", {}, "^line 1 of its command is no whole JSON object"),
+        ("""printf '{}\\n{"n": 4'""", {}, "^line 2 of its command is not a complete JSON object"),
+        ("echo '[{}, {}]'", {}, "^line 1 of its command is not a complete JSON object"),
         ("yes {}", {"output_mb": 1}, "prints more than 1 MiB"),
         ("echo {}; exec >&- 2>&-; sleep 60", {"timeout_s": 0.1}, "has not ended after 0.1 s"),
     ],
@@ -103,7 +103,7 @@ def described(keys, **tables):
         ({"command": "dump {classpath}"}, {}, "allowed only with a table"),
         ({"command": "dump 'open"}, {}, "No closing quotation"),
         ({"command": []}, {}, "store.command: empty"),
-        ({"command": "dump redis://me:hush@db"}, {}, "it has a password"),
+        ({"command": "dump redis://me:hush@db"}, {}, "it contains a password"),
         ({"command": "dump", "after_stop": True}, {"done": {"by": "sentinel"}}, "done.by: sentinel; allowed: group"),
     ],
 )
@@ -114,7 +114,9 @@ def test_bad_keys_are_refused(keys, tables, says):
 
 
 def test_reconcile_has_no_placeholders_of_a_run():
-    assert "{state}: allowed here" in OutputSpec(store={"name": "command", "command": "a {state}"}).problem(run=False)
+    assert "{state}: unknown placeholder; allowed here" in OutputSpec(
+        store={"name": "command", "command": "a {state}"}
+    ).problem(run=False)
 
 
 def test_runs_that_would_write_to_one_place_are_not_side_by_side():

@@ -42,7 +42,7 @@ def test_the_example_is_read_as_compose_reads_it(monkeypatch):
     assert read.summary == [
         "migrations, postgres, redis: started afresh for each run",
         "kafka: replaced by the run's cluster",
-        "topics, ui: left out as a part or a tool of Kafka",
+        "topics, ui: left out because it is a part of Kafka or a tool for it",
     ]
     assert (read.kafka.hosts, read.kafka.ports) == (("kafka",), (9092, 9093, 29092))
     assert set(read.services["billing"]["depends_on"]) == {"migrations", "redis"}
@@ -279,12 +279,15 @@ def test_a_table_has_a_fixed_name_only_in_a_database_that_begins_empty(app, outp
     [
         (
             {"output": {"table": "t", "jdbc": "jdbc:postgresql://127.0.0.1/theirs"}},
-            "outputs.invoices.table: allowed with",
+            "outputs.invoices.table: allowed only with",
         ),
         ({"output": {"table": "t"}, "workload": {"database": "jdbc:postgresql://127.0.0.1/theirs"}}, "table: allowed"),
         ({"workload": {"database": "sqlite"}}, "workload.database: allowed with app.compose: postgresql"),
-        ({"app": {"compose": {"file": "c", "service": "a"}, "port": 9092}}, "port: not with compose"),
-        ({"app": {"compose": {"file": "c", "service": "a"}, "ready": "tcp: 8080"}}, "ready: tcp: not with compose"),
+        ({"app": {"compose": {"file": "c", "service": "a"}, "port": 9092}}, "port: cannot be combined with compose"),
+        (
+            {"app": {"compose": {"file": "c", "service": "a"}, "ready": "tcp: 8080"}},
+            "ready: tcp cannot be combined with compose",
+        ),
     ],
 )
 def test_a_description_that_cannot_work_is_refused(given, says):
@@ -305,7 +308,7 @@ def test_a_project_needs_no_placeholder_to_find_the_brokers():
         ("--service billing", "--service: allowed with --compose FILE"),
         ("--compose compose.yaml", "--service: missing; allowed: billing, kafka, "),
         ("--compose compose.yaml --service billing --beside cache", "--beside: cache; allowed: billing, "),
-        ("--compose compose.yaml --service billing -- java", "--compose: not with a command"),
+        ("--compose compose.yaml --service billing -- java", "--compose: cannot be combined with a command"),
         ("--compose compose.yaml --compose more.yaml --service billing", "app.compose: services.redis.pid: host: "),
     ],
 )

@@ -76,7 +76,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"outputs": {"enriched": {"input": "key"}, "other": {}}, "app": {"command": ["orders"]}},
-        "outputs.other.input: missing; allowed: in every table of outputs, or in none",
+        "outputs.other.input: missing; allowed: `input` in every [outputs.NAME] table, or in none",
     ),
     (
         {"outputs": {"enriched": {}}},
@@ -86,7 +86,10 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ({"load": {"value": "orders.xls"}}, "load.value: allowed: json, FILE.py:NAME, FILE.parquet, and FILE.jsonl"),
     ({"load": {"value": "orders.jsonl", "aborted": 0.1}}, "load.aborted: 0.1; allowed with orders.jsonl: 0, "),
     ({"load": {"id": "header: id"}}, "load.id: allowed: key, value, json: $.PATH, sql: EXPRESSION"),
-    ({"outputs": {"enriched": {}}, "model": None, "load": {"id": "key"}}, "load.id: not without `input` in [outputs]"),
+    (
+        {"outputs": {"enriched": {}}, "model": None, "load": {"id": "key"}},
+        "load.id: no output says where it has this id; allowed: only with `input` in [outputs.NAME]",
+    ),
     (
         {"outputs": {"enriched": {"input": "header: a", "columns": {"total": "header: b"}}}},
         "outputs.enriched: headers a, b; allowed: one header for each topic",
@@ -97,7 +100,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ({"app": {"command": ["x"], "position": "somewhere"}}, "app.position: "),
     (
         {"app": {"command": ["x"], "position": "none"}, "done": {"by": "group"}},
-        "done.by: group; allowed with app.position none: sentinel, quiet",
+        'done.by: "group" cannot be combined with app.position = "none"; allowed: sentinel, quiet',
     ),
     (
         {
@@ -115,11 +118,11 @@ WRONG: list[tuple[dict[str, Any], str]] = [
             "outputs": {"rows": {"jdbc": "{env:DB}", "input": "key"}},
             "model": {"sql": "SELECT number, key, text FROM inputs", "compare": "steps"},
         },
-        "model.compare: steps; allowed with jdbc: each, final-per-key, since rows have no order",
+        "model.compare: steps needs ordered outputs, and rows have no order; allowed with jdbc: each, final-per-key",
     ),
     (
         {"outputs": {"rows": {"jdbc": "{env:DB}", "input": "key", "partition": "input"}}, "app": {"command": ["x"]}},
-        "outputs.rows.partition: not with jdbc, since rows have no order and no partition",
+        "outputs.rows.partition: cannot be combined with jdbc, since rows have no order and no partition",
     ),
     (
         {
@@ -137,11 +140,11 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"app": {"command": ["x", "{database_port}"]}},
-        'app: {database_port}: allowed with workload.database = "postgresql"',
+        'app: {database_port}: allowed only with workload.database = "postgresql"',
     ),
     (
         {"app": {"command": ["x"], "assignment": "fixed"}},
-        "app.ready: group; allowed with app.assignment fixed: reading, log: REGEX, tcp: PORT",
+        'app.ready: "group" cannot be combined with app.assignment = "fixed"; allowed: reading, log: REGEX, tcp: PORT',
     ),
     (
         {"app": {"command": ["x"], "assignment": "fixed", "ready": "tcp: 80"}, "outputs": None, "model": None}
@@ -155,7 +158,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         {"done": {"by": "sentinel"}, "outputs": {"enriched": {"input": "key", "each": "0..1"}}, "model": None},
         "done.by: sentinel; allowed: with a query as the model, or if each table of outputs has `input` and each input",
     ),
-    ({"model": GOOD["model"] | {"deleted": "gone"}}, "deleted: allowed with sql, and compare = final-per-key"),
+    ({"model": GOOD["model"] | {"deleted": "gone"}}, 'deleted: allowed only with sql and compare = "final-per-key'),
     (
         {"done": {"by": "sentinel"}, "outputs": None, "model": None, "workload": {"name": "copy"}},
         "done: allowed only with tables [outputs.TOPIC]",
@@ -166,7 +169,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
             "done": {"by": "sentinel"},
             "faults": [{"name": "delete-records", "at_s": 3.0, "to": "behind"}],
         },
-        "faults[0].name: delete-records: needs the offsets that a group commits",
+        "faults[0].name: delete-records: this fault needs an application that commits its offsets in a consumer group",
     ),
     (
         {"app": {"command": ["x"], "position": "group"}, "outputs": None, "model": None, "workload": {"name": "copy"}},

@@ -228,7 +228,7 @@ def test_references_with_different_outputs_give_no_verdict(tmp_path):
     lose(other := stamped(1))
     results = judge(with_references(tmp_path, stamped(1), stamped(1), other))
     assert results.headline == "unknown: indeterminate (by a reference run)"
-    assert "1 input has another number of outputs on output" in results.reasons[0].says
+    assert "1 input has a different number of outputs on output" in results.reasons[0].says
 
 
 def with_two_sources(run, folder):

@@ -74,7 +74,7 @@ def test_the_runtime_of_the_variable(machine: Path, monkeypatch: pytest.MonkeyPa
 @pytest.mark.parametrize(
     ("info", "component", "says"),
     [
-        ({"SecurityOptions": ["name=rootless"]}, "Engine", "a rootless engine is not supported yet"),
+        ({"SecurityOptions": ["name=rootless"]}, "Engine", "a rootless Docker engine is not supported yet"),
         ({"SecurityOptions": ["name=rootless"]}, "Podman Engine", "Podman is not supported yet"),
         ({"OSType": "windows"}, "Engine", "containers of windows are not supported yet"),
     ],

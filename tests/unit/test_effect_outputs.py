@@ -56,23 +56,26 @@ def test_a_plan_has_the_keys_only_if_they_are_set_and_is_read_again(tmp_path):
     [
         ({"service": "yes"}, "service: allowed: true, or a table with status, body"),
         ({"service": {"staus": 200}}, "service.staus: unknown key"),
-        ({"service": {"status": 500}}, "service.status: Input should be less than or equal to 299"),
-        ({"service": {"status": 204, "body": "a"}}, "service.body: not with the status 204"),
-        ({"service": {"upstream": "http://127.0.0.1", "status": 201}}, "service.status: not with upstream"),
+        ({"service": {"status": 500}}, "service.status: must be less than or equal to 299"),
+        ({"service": {"status": 204, "body": "a"}}, "service.body: a response with the status 204"),
+        (
+            {"service": {"upstream": "http://127.0.0.1", "status": 201}},
+            "service.status: cannot be combined with upstream",
+        ),
         ({"service": {"upstream": "http://me:hush@127.0.0.1"}}, "service.upstream: allowed: an http or https URL"),
         ({"service": {"upstream": "127.0.0.1:80"}}, "service.upstream: allowed: an http or https URL"),
         ({"service": {"idempotency_key": "Idempotency-Key"}}, "service.idempotency_key: Idempotency-Key; allowed: h"),
-        ({"service": True, "file": True}, "file: not with service"),
-        ({"service": True, "topic": "a"}, "topic: allowed for a topic, not for a service"),
-        ({"service": True, "order": "per-partition"}, "order: not with service"),
+        ({"service": True, "file": True}, "file: cannot be combined with service"),
+        ({"service": True, "topic": "a"}, "topic: allowed only for a topic, not for a service"),
+        ({"service": True, "order": "per-partition"}, "order: cannot be combined with service"),
         ({"service": True, "input": "path: ("}, "input: 'path: (': not a regular expression"),
         ({"service": True, "input": "path: (a)(b)"}, "input: 'path: (a)(b)': 2 groups"),
         ({"service": True, "input": "key: $.a"}, "input: key: $.a; allowed with service: json: $.a"),
         ({"service": True, "columns": {"a": "header: Cookie"}}, "columns.a: header: Cookie; allowed: a header without"),
         ({"input": "query: id"}, "input: query: id; allowed with service"),
-        ({"file": "csv"}, "file: Input should be 'jsonl', 'avro' or 'parquet'"),
+        ({"file": "csv"}, "file: must be 'jsonl', 'avro' or 'parquet'"),
         ({"file": True, "input": "header: a"}, "input: header: a; allowed with file: json"),
-        ({"file": True, "value_format": "text"}, "value_format: allowed for a topic, not for a file"),
+        ({"file": True, "value_format": "text"}, "value_format: allowed only for a topic, not for a file"),
     ],
 )
 def test_what_does_not_fit_is_refused_in_a_line(output, says):
@@ -87,7 +90,12 @@ def test_an_application_must_be_told_where_its_output_is():
 
 
 def test_calls_have_no_steps_and_are_not_reconciled():
-    with pytest.raises(BadInput, match="compare: steps; allowed with service"):
+    with pytest.raises(
+        BadInput, match="compare: steps needs ordered outputs, and rows have no order; allowed with service"
+    ):
         described(out={"service": True}, model={"sql": "SELECT 1", "compare": "steps"})
-    with pytest.raises(BadInput, match=r"outputs\.out\.service: only a run records its calls; allowed here"):
+    with pytest.raises(
+        BadInput,
+        match="outputs\\.out\\.service: the calls of an HTTP endpoint are recorded only during a run; allowed here",
+    ):
         reconciliation.parse({"inputs": {"in": {}}, "outputs": {"out": {"service": True}}}, where="a.toml")

@@ -89,11 +89,14 @@ def test_an_index_that_cannot_be_read_is_no_mistake_of_the_description(wheels):
 @pytest.mark.parametrize(
     ("app", "says"),
     [
-        ({"python": {"requirements": ["orders=1.0"]}}, "'orders=1.0': allowed: a package's name and versions"),
-        ({"python": {"requirements": ["-r requirements.txt"]}}, "allowed: a package's name and versions"),
-        ({"python": {"requirements": ["orders @ file:///orders.whl"]}}, "allowed: a package's name and versions"),
+        (
+            {"python": {"requirements": ["orders=1.0"]}},
+            "'orders=1.0': this is not a requirement; allowed: a package's name and version",
+        ),
+        ({"python": {"requirements": ["-r requirements.txt"]}}, "allowed: a package's name and version"),
+        ({"python": {"requirements": ["orders @ file:///orders.whl"]}}, "allowed: a package's name and version"),
         ({"python": {"requirements": []}}, "app.python.requirements"),
-        ({"python": {"requirements": ["orders"]}, "image": "orders:test"}, "python: not with image"),
+        ({"python": {"requirements": ["orders"]}, "image": "orders:test"}, "python: cannot be combined with image"),
         ({"java": {"jars": [CONNECTOR + "{spark_version}"]}}, "app.java.jars"),
     ],
 )
@@ -108,7 +111,7 @@ def test_jars_may_have_the_version_of_the_pyspark_that_python_has(tmp_path, monk
     monkeypatch.setattr(jars, "artifacts", lambda coordinates: asked.extend(coordinates) or tmp_path)
     java, own = {"jars": [CONNECTOR + "{pyspark_version}"]}, {"requirements": ["orders"]}
     described(java=java).app.prepare()
-    with pytest.raises(BadInput, match="if its requirements include pyspark"):
+    with pytest.raises(BadInput, match="only if the requirements of [app.python] include pyspark"):
         described(java=java, python=own).app.prepare()
     [packages] = environments.interpreter(["orders"]).parents[1].glob("lib/*/site-packages")
     publish(tmp_path, "pyspark", "3.5.6")

@@ -61,4 +61,4 @@ def test_an_engine_that_ends_its_events_is_no_silence() -> None:
     assert over.wait(10)
     watch.close()
     assert exits == [Exit("broker2", 137)]
-    assert blind == ["exits of containers were not watched any more: the engine ended its events"]
+    assert blind == ["onceproof can no longer see whether containers exit: the Docker engine closed its event stream"]

@@ -189,7 +189,7 @@ def test_first_ends_at_a_finding_and_a_pattern_must_match(tmp_path):
     state = Paper(tmp_path, lambda ids: list(range(len(ids)))).explore(first=True)
     assert len(state.failed) == 1
     assert not [each for each in state.cells if each.status == "safe"]
-    with pytest.raises(BadInput, match="no cell is left"):
+    with pytest.raises(BadInput, match="no case is left"):
         Paper(tmp_path).explore(only=["Endtxn"])
 
 

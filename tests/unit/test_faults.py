@@ -137,7 +137,7 @@ def test_a_forgotten_producer_must_have_written_again(noted: list[str], says: st
     [
         ({"to": "end", "reassign": False, "at_s": 1}, "to: end; allowed without reassign"),
         ({"to": "past", "at_s": 1}, "to: past; allowed with reassign: up-to, end"),
-        ({"when": AT}, "when: not with reassign of an input"),
+        ({"when": AT}, "when: cannot be combined with reassign on an input"),
         ({"topic": "middle", "at_s": 1}, "needs when, with the worker that writes middle"),
         ({"topic": "middle", "when": AT}, "at polled or begun"),
     ],

@@ -20,7 +20,7 @@ def test_replicas_must_have_been_taken_and_added_again() -> None:
     assert missing(fault, taken, added) is None
     assert "taken" in str(missing(fault, taken))
     assert "no step" in str(missing(fault))
-    assert "a replica less" in str(missing(fault, {**taken, "replicas": 3}, added))
+    assert "was missing a replica" in str(missing(fault, {**taken, "replicas": 3}, added))
     assert "no leader moved" in str(missing(fault, {**taken, "leaders_moved": 0}, added))
 
 

@@ -101,8 +101,8 @@ def test_a_file_of_another_format_is_not_corrupted(tmp_path, ours, theirs):
     ("name", "content", "says"),
     [
         ("a", b"ORC\x11\0", "it is ORC"),
-        ("a", packed("brotli")(CONTENTS["jsonl"] * 99), "it is no text"),
-        ("a", b"\x82SNAPPY\0", "it is no text"),
+        ("a", packed("brotli")(CONTENTS["jsonl"] * 99), "it is not text"),
+        ("a", b"\x82SNAPPY\0", "it is not text"),
         ("a", CONTENTS["jsonl"].decode().encode("utf-16"), "it is UTF-16"),
         ("a", json.dumps([{"n": 1}], indent=1).encode(), "it is JSON with values over several lines"),
         ("a.csv", b'"n"\n1\n', "it is CSV"),

@@ -188,7 +188,7 @@ def test_a_command_that_exits_by_itself_failed(
     monkeypatch.setattr(commands, "doctor", ends)
     assert main.main(["doctor"]) == commands.FAILED
     told = capsys.readouterr().err
-    assert told.startswith(f"onceproof: ended by code of a file that it loaded: {type(error).__name__}")
+    assert told.startswith(f"onceproof: code in a file that it loaded ended the command: {type(error).__name__}")
     assert told.count("\n") == 1
 
 

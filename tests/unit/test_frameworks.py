@@ -58,7 +58,7 @@ def test_init_writes_a_description_with_exactly_its_files_and_a_test(tmp_path, m
 def test_init_writes_nothing_if_one_file_is_there(tmp_path, capsys):
     (tmp_path / "CopyJob.java").write_text("mine")
     assert main(["init", str(tmp_path), "--for", "flink"]) == 2
-    assert "CopyJob.java: it is there already; allowed: a folder without app.toml, " in capsys.readouterr().err
+    assert "CopyJob.java: it already exists; allowed: a folder without app.toml, " in capsys.readouterr().err
     assert [each.read_text() for each in tmp_path.iterdir()] == ["mine"]
 
 

@@ -20,7 +20,7 @@ name = "kill"
 target = "broker-1"
 at_s = 1
 """
-INT, FLOAT, HUGE = "Input should be a valid integer", "Input should be a valid number", "1" + "0" * 26
+INT, FLOAT, HUGE = "must be an integer", "must be a number", "1" + "0" * 26
 
 
 def work(line: str) -> str:
@@ -73,29 +73,29 @@ _RANGES = {
 
 def _numbers() -> Iterator[tuple[str, str, str]]:
     for key, (low, high) in _RANGES.items():
-        yield f"{key}, too low", work(f"{key} = {int(low) - 1}"), f"workload.{key}: Input should be greater than"
-        yield f"{key}, too high", work(f"{key} = {int(high) + 1}"), f"workload.{key}: Input should be less than"
+        yield f"{key}, too low", work(f"{key} = {int(low) - 1}"), f"workload.{key}: must be greater than"
+        yield f"{key}, too high", work(f"{key} = {int(high) + 1}"), f"workload.{key}: must be less than"
         yield f"{key}, far too high", work(f"{key} = {HUGE}"), f"or equal to {high}"
         yield f"{key}, a fraction", work(f"{key} = 1.5"), f"workload.{key}: {INT}"
         yield f"{key}, a text", work(f'{key} = "100"'), f"workload.{key}: {INT}"
         yield f"{key}, nan", work(f"{key} = nan"), f"workload.{key}: {INT}"
     for key in ("static_member", "observer"):
-        yield f"{key}, a number", work(f"{key} = 1"), f"workload.{key}: Input should be a valid boolean"
+        yield f"{key}, a number", work(f"{key} = 1"), f"workload.{key}: must be a boolean"
     for value in ("-0.1", "3.1", "nan", "inf", "-inf"):
-        yield f"key_skew, {value}", work(f"key_skew = {value}"), "workload.key_skew: Input should be"
+        yield f"key_skew, {value}", work(f"key_skew = {value}"), "workload.key_skew: must be"
     for value in ("-1", "3601", "nan", "inf", '"1"', "true"):
-        yield f"at_s, {value}", kill("", at=f"at_s = {value}"), "faults[0].at_s: Input should be"
+        yield f"at_s, {value}", kill("", at=f"at_s = {value}"), "faults[0].at_s: must be"
     for value in ("0", "-1", "601", "nan", "inf", '"1"'):
-        yield f"lasts_s, {value}", kill(f"lasts_s = {value}"), "faults[0].lasts_s: Input should be"
+        yield f"lasts_s, {value}", kill(f"lasts_s = {value}"), "faults[0].lasts_s: must be"
     for value in ("0", "101", "1.5", HUGE):
-        yield f"periods, {value}", table("random", f"periods = {value}"), "random.periods: Input should be"
+        yield f"periods, {value}", table("random", f"periods = {value}"), "random.periods: must be"
     for value in ("19", "601", "nan", "true"):
-        yield f"period_s, {value}", table("random", f"period_s = {value}"), "random.period_s: Input should be"
+        yield f"period_s, {value}", table("random", f"period_s = {value}"), "random.period_s: must be"
     for value in ("-1", "65", HUGE, "0.5"):
         yield f"open, {value}", table("expect", f"open_transactions_at_fault = {value}"), "open_transactions_at_fault: "
     yield "more open than producers", table("expect", "open_transactions_at_fault = 3"), "3; allowed: 0 to 2"
     for value in ("-1", "3", HUGE):
-        says = "bug.transaction_version.0: Input should be"
+        says = "bug.transaction_version.0: must be"
         yield f"bug, {value}", table("bug", f'issue = "K-1"\ntransaction_version = [{value}]'), says
 
 
@@ -107,25 +107,25 @@ _REPLACE = f'name = "replace"\nby = 1\nfenced = "epoch"\n{_WHEN}'
 
 
 def _faults() -> Iterator[tuple[str, str, str]]:
-    yield "no start", kill("", at=""), "faults[0].scenario: give exactly one of at_s, when and after"
-    yield "two starts", kill(_WHEN), "give exactly one of at_s, when and after"
+    yield "no start", kill("", at=""), "faults[0].scenario: say when the fault starts: give at_s, when"
+    yield "two starts", kill(_WHEN), "give at_s, when"
     yield "after itself", kill("", at="after = 0"), "faults[0].after: 0; allowed: the number of an earlier fault"
-    yield "after, negative", kill("", at="after = -1"), "faults[0].after: Input should be greater"
-    yield "after, far away", kill("", at=f"after = {HUGE}"), "faults[0].after: Input should be less"
+    yield "after, negative", kill("", at="after = -1"), "faults[0].after: must be greater"
+    yield "after, far away", kill("", at=f"after = {HUGE}"), "faults[0].after: must be less"
     for key, value, says in (
         ("worker", "2", "faults[0].when.worker: 2; allowed: 0 to 1"),
-        ("worker", "-1", "faults[0].when.worker: Input should be greater"),
-        ("worker", "99", "faults[0].when.worker: Input should be less"),
-        ("phase", '"ended"', "faults[0].when.phase: Input should be 'polled', "),
-        ("count", "0", "faults[0].when.count: Input should be greater"),
-        ("count", HUGE, "faults[0].when.count: Input should be less than or equal to 1000000"),
+        ("worker", "-1", "faults[0].when.worker: must be greater"),
+        ("worker", "99", "faults[0].when.worker: must be less"),
+        ("phase", '"ended"', "faults[0].when.phase: must be 'polled', "),
+        ("count", "0", "faults[0].when.count: must be greater"),
+        ("count", HUGE, "faults[0].when.count: must be less than or equal to 1000000"),
         ("count", "1.0", f"faults[0].when.count: {INT}"),
         ("extra", "1", "faults[0].when.extra: unknown key; allowed: count, phase, worker"),
     ):
         keys = {"worker": "0", "phase": '"begun"', "count": "1"} | {key: value}
         at = ", ".join(f"{name} = {each}" for name, each in keys.items())
         yield f"when.{key}, {value}", kill("", at=f"when = {{ {at} }}"), says
-    yield "when, a text", kill("", at='when = "begun"'), "faults[0].when: Input should be a valid dictionary"
+    yield "when, a text", kill("", at='when = "begun"'), "faults[0].when: must be a table"
     for target in ("broker-0", "broker-4", "broker-1\\n", "worker-0", "", "leader:output/6", "leader:output/9999999"):
         yield f"kill, {target!r}", kill("").replace("broker-1", target), "faults[0].target: "
     yield "leader of no topic", kill("").replace("broker-1", "leader:stock/0"), "allowed topics: input, output"
@@ -139,12 +139,20 @@ def _faults() -> Iterator[tuple[str, str, str]]:
         ("fault of a device", 'name = "/dev/zero:X"\nat_s = 1', "no Python file at /dev/zero"),
         ("fault of a long name", f'name = "{"a" * 5000}.py:X"\nat_s = 1', "not the name of a Python file"),
         ("fault with a colon alone", 'name = ":"\nat_s = 1', "faults[0].name: "),
-        ("unknown mode", _PARTITION.replace("cut", "tear"), "faults[0].mode: Input should be 'cut', "),
-        ("links of a worker", f'{_PARTITION}\nlinks = "nodes"', "links and direction: only of a target that is a node"),
+        ("unknown mode", _PARTITION.replace("cut", "tear"), "faults[0].mode: must be 'cut', "),
+        (
+            "links of a worker",
+            f'{_PARTITION}\nlinks = "nodes"',
+            "links and direction: allowed only if the target is a node",
+        ),
         ("peer of a ring", f'{_PARTITION}\npeer = "broker-1"'.replace("worker-0", "ring"), "peer: must be a node's"),
         ("peer by chance", f'{_PARTITION}\npeer = "broker-random"', "peer: must be a node's number or role"),
-        ("no such peer", f'{_PARTITION}\npeer = "database"'.replace("worker-0", "broker-1"), "no node connects to it"),
-        ("no database", f'{_PARTITION}\npeer = "database"', 'allowed with workload.database = "postgresql"'),
+        (
+            "no such peer",
+            f'{_PARTITION}\npeer = "database"'.replace("worker-0", "broker-1"),
+            "no node connects to the database",
+        ),
+        ("no database", f'{_PARTITION}\npeer = "database"', 'allowed only with workload.database = "postgresql"'),
         (
             "no such partition to elect in",
             'name = "unclean-election"\nat_s = 1\ntarget = "follower-1:output/9"',
@@ -156,26 +164,26 @@ def _faults() -> Iterator[tuple[str, str, str]]:
             'name = "retention"\nat_s = 1\ntopic = "output"',
             "allowed: no topic of this workload",
         ),
-        ("no toxic", 'name = "degrade"\ntarget = "worker-0"\nat_s = 1', "faults[0].toxic: Field required"),
+        ("no toxic", 'name = "degrade"\ntarget = "worker-0"\nat_s = 1', "faults[0].toxic: missing"),
         ("unknown toxic", 'name = "degrade"\ntoxic = "acid"\ntarget = "worker-0"\nat_s = 1', "faults[0].toxic: Input "),
-        ("unknown API", _REQUEST.replace("EndTxn", "EndTx"), "faults[0].api: Input should be 'Produce', "),
-        ("too many requests", f"{_REQUEST}\nrequests = 1001", "faults[0].requests: Input should be less"),
+        ("unknown API", _REQUEST.replace("EndTxn", "EndTx"), "faults[0].api: must be 'Produce', "),
+        ("too many requests", f"{_REQUEST}\nrequests = 1001", "faults[0].requests: must be less"),
         ("until another worker", f"{_REQUEST}\nuntil = {_WHEN[7:].replace('0', '3', 1)}", "until.worker: 3; allowed"),
         ("no topic", 'name = "refuse-writes"\ntopic = "stock"\nat_s = 1', "faults[0].topic: stock; allowed: output"),
-        ("no such end", 'name = "delete-records"\nto = "far"\nat_s = 1', "faults[0].to: Input should be 'behind', "),
-        ("zombie past nothing", f"{_ZOMBIE}\npast = []", "faults[0].past: Tuple should have at least 1 item"),
-        ("zombie past the end", f'{_ZOMBIE}\npast = ["end"]', "faults[0].past.0: Input should be 'session' or "),
+        ("no such end", 'name = "delete-records"\nto = "far"\nat_s = 1', "faults[0].to: must be 'behind', "),
+        ("zombie past nothing", f"{_ZOMBIE}\npast = []", "faults[0].past: must have at least 1 item"),
+        ("zombie past the end", f'{_ZOMBIE}\npast = ["end"]', "faults[0].past.0: must be 'session' or "),
         ("zombie without a transaction", f'{_ZOMBIE}\npast = ["transaction"]', "past: no transaction is open at begun"),
         ("replaced by nobody", _REPLACE.replace("by = 1", "by = 3"), "faults[0].by: 3; allowed: 0 to 1"),
-        ("replaced and fenced by luck", _REPLACE.replace('"epoch"', '"luck"'), "faults[0].fenced: Input should be "),
-        ("hijack of a role", 'name = "hijack"\ntarget = "worker-random"\nat_s = 1', "faults[0].target: String should"),
+        ("replaced and fenced by luck", _REPLACE.replace('"epoch"', '"luck"'), "faults[0].fenced: must be "),
+        ("hijack of a role", 'name = "hijack"\ntarget = "worker-random"\nat_s = 1', "faults[0].target: must"),
         (
             "kill late",
             'name = "kill-worker"\ntarget = "worker-0"\nafter_s = 31\nat_s = 1',
-            "after_s: Input should be le",
+            "after_s: must be le",
         ),
-        ("rebalances too often", 'name = "rebalances"\nevery_s = 0.1\nat_s = 1', "every_s: Input should be greater"),
-        ("upgrade to no release", 'name = "upgrade"\nto = "4.x"\nat_s = 1', "faults[0].to: String should match"),
+        ("rebalances too often", 'name = "rebalances"\nevery_s = 0.1\nat_s = 1', "every_s: must be greater"),
+        ("upgrade to no release", 'name = "upgrade"\nto = "4.x"\nat_s = 1', "faults[0].to: not a valid value"),
         ("feature of a strange name", 'name = "raise-feature"\nfeature = "A b"\nat_s = 1', "faults[0].feature: String"),
         (
             "level of no integer",
@@ -184,33 +192,33 @@ def _faults() -> Iterator[tuple[str, str, str]]:
         ),
     ):
         yield name, fault(lines), says
-    yield "a hundred and one faults", GOOD + KILL * 101, "faults: 101 of them; allowed: at most 100"
+    yield "a hundred and one faults", GOOD + KILL * 101, "faults: there are 101; allowed: at most 100"
     yield "faults as a table", table("faults", 'name = "kill"'), "faults: expected tables [[faults]]"
     yield "faults as numbers", f"faults = [1, 2]\n{GOOD}", "faults[0].name: missing"
     yield "faults as a text", f'faults = "kill"\n{GOOD}', "faults: expected tables [[faults]]"
 
 
 def _tables() -> Iterator[tuple[str, str, str]]:
-    yield "empty", "", "name: Field required"
+    yield "empty", "", "name: missing"
     yield "no workload", HEAD, "workload.name: missing; allowed: bank, "
-    yield "workload as a text", f'{HEAD}workload = "copy"\n', "workload: Input should be a valid dictionary"
-    yield "two workloads", f'{HEAD}[[workload]]\nname = "copy"\n', "workload: Input should be a valid dictionary"
+    yield "workload as a text", f'{HEAD}workload = "copy"\n', "workload: must be a table"
+    yield "two workloads", f'{HEAD}[[workload]]\nname = "copy"\n', "workload: must be a table"
     yield (
         "unknown table",
         table("workloads", "a = 1"),
         "workloads: unknown key; did you mean workload?; allowed: about, app, bug, ",
     )
     yield "a database for a copy", work('database = "postgresql"'), "workload.database: postgresql; allowed with"
-    yield "no database", work('database = "mysql"'), "workload.database: String should match"
+    yield "no database", work('database = "mysql"'), "workload.database: not a valid value"
     yield "unknown key", work("record = 1"), "workload.record: unknown key; did you mean records?; allowed: "
     yield "a key with a line break", work('"a\\nb" = 1'), "workload.a\\nb: unknown key; allowed: "
     yield "a key that moves the cursor", work('"a\\u001b[2J" = 1'), "workload.a\\x1b[2J: unknown key"
-    yield "a date as name", GOOD.replace('"x"', "2020-01-01"), "name: Input should be a valid string"
+    yield "a date as name", GOOD.replace('"x"', "2020-01-01"), "name: must be a string"
     for name in ("", "X", "a b", "-a", "a" * 81, "../x", "a\\n", "é"):
-        yield f"name {name[:9]!r}", GOOD.replace('"x"', f'"{name}"'), "name: String should match pattern"
-    yield "no words about it", GOOD.replace("a test", ""), "about: String should have at least 1 character"
-    yield "many words about it", GOOD.replace("a test", "a" * 2001), "about: String should have at most 2000 char"
-    yield "colours about it", GOOD.replace("a test", "\\u001b[31m"), "about: String should match pattern"
+        yield f"name {name[:9]!r}", GOOD.replace('"x"', f'"{name}"'), "name: not a valid value"
+    yield "no words about it", GOOD.replace("a test", ""), "about: must have at least 1 character"
+    yield "many words about it", GOOD.replace("a test", "a" * 2001), "about: must have at most 2000 char"
+    yield "colours about it", GOOD.replace("a test", "\\u001b[31m"), "about: not a valid value"
     for name, says in (
         ("copi", "workload.name: unknown workload 'copi'; did you mean copy?; allowed: bank, "),
         (":", "workload.name: workload ':': no Python file"),
@@ -221,9 +229,9 @@ def _tables() -> Iterator[tuple[str, str, str]]:
     ):
         yield f"workload {name[:12]!r}", GOOD.replace('"copy"', f'"{name}"'), says
     for client in ("sarama", "java==", "java==3.9", "java\\n", "java==3.٣.1", "librdkafka>=2"):
-        yield f"client {client!r}", work(f'client = "{client}"'), "workload.client: String should match pattern"
+        yield f"client {client!r}", work(f'client = "{client}"'), "workload.client: not a valid value"
     for key, value in (("group_protocol", "share"), ("assignor", "sticky"), ("auto_offset_reset", "none")):
-        yield key, work(f'{key} = "{value}"'), f"workload.{key}: Input should be "
+        yield key, work(f'{key} = "{value}"'), f"workload.{key}: must be "
     says = "workload.message_timeout_ms: 5000; allowed: at most transaction_timeout_ms, 1000"
     yield "transactions too short", work("transaction_timeout_ms = 1000"), says
     says = "workload.workers: 1; allowed: 2 to 4, because a chain has two services"
@@ -235,15 +243,15 @@ def _tables() -> Iterator[tuple[str, str, str]]:
         ("version", f"4.{'9' * 5000}.1", "cluster.version: 4.999"),
         ("version", "2.8.1", "cluster.version: 2.8.1; allowed: "),
         ("system", "pulsar", "cluster.system: unknown system 'pulsar'; allowed: kafka"),
-        ("system", "", "cluster.system: String should have at least 1 character"),
+        ("system", "", "cluster.system: must have at least 1 character"),
         ("system", "a\\u0000b.py:X", "cluster.system: system 'a\\x00b.py:X': not the name of a Python file"),
     ):
         yield f"cluster.{key} {value[:9]!r}", table("cluster", f'{key} = "{value}"'), says
-    yield "five brokers", table("cluster", "brokers = 5"), "cluster.brokers: Input should be 3"
+    yield "five brokers", table("cluster", "brokers = 5"), "cluster.brokers: must be 3"
     for name in ("", "A", "a b", "a;b", "a\\n"):
-        yield f"feature {name!r}", table("cluster.features", f'"{name}" = 1'), "String should match pattern"
+        yield f"feature {name!r}", table("cluster.features", f'"{name}" = 1'), "not a valid value"
     for level in ("-1", "32768", HUGE, "true", '"2"', "1.0"):
-        says = "cluster.features.transaction.version: Input should be"
+        says = "cluster.features.transaction.version: must be"
         yield f"level {level[:9]}", table("cluster.features", f'"transaction.version" = {level}'), says
     for value in ("[1]", "2020-01-01", "{ a = 1 }", "nan", "inf"):
         for where in ("cluster.settings", "client.config"):
@@ -251,10 +259,10 @@ def _tables() -> Iterator[tuple[str, str, str]]:
     for key in ("bootstrap.servers", "metadata.broker.list", "client.id", "group.id", "transactional.id"):
         yield f"client's {key}", table("client.config", f'"{key}" = "x"'), f"client.config.{key}: allowed: settings of"
     yield "client.conf", table("client.conf", '"linger.ms" = 5'), "client.conf"
-    yield "client as a number", f"client = 3\n{GOOD}", "client: Input should be a valid dictionary"
-    yield "unknown verdict", table("expect", 'verdict = "unknown"'), "expect.verdict: Input should be 'valid', "
-    yield "unknown finding", table("expect", 'findings = ["loss"]'), "expect.findings.0: Input should be 'lost', "
-    yield "findings as a text", table("expect", 'findings = "lost"'), "expect.findings: Input should be a valid tuple"
+    yield "client as a number", f"client = 3\n{GOOD}", "client: must be a table"
+    yield "unknown verdict", table("expect", 'verdict = "unknown"'), "expect.verdict: must be 'valid', "
+    yield "unknown finding", table("expect", 'findings = ["loss"]'), "expect.findings.0: must be 'lost', "
+    yield "findings as a text", table("expect", 'findings = "lost"'), "expect.findings: must be a list"
     yield (
         "valid with findings",
         table("expect", 'verdict = "valid"\nfindings = ["lost"]'),
@@ -263,25 +271,25 @@ def _tables() -> Iterator[tuple[str, str, str]]:
     yield (
         "error of no call",
         table("expect", 'client_error = { code = "X" }'),
-        "expect.client_error.call: Field required",
+        "expect.client_error.call: missing",
     )
     yield (
         "error with more",
         table("expect.client_error", 'call = "a"\ncode = "b"\nx = 1'),
         "client_error.x: unknown key",
     )
-    yield "a bug without an issue", table("bug", 'issue = ""'), "bug.issue: String should have at least 1 character"
-    yield "fixed as a number", table("bug", 'issue = "K-1"\nfixed = 3'), "bug.fixed: Input should be a valid tuple"
+    yield "a bug without an issue", table("bug", 'issue = ""'), "bug.issue: must have at least 1 character"
+    yield "fixed as a number", table("bug", 'issue = "K-1"\nfixed = 3'), "bug.fixed: must be a list"
     yield "fixed nowhere", table("bug", 'issue = "K-1"\nfixed = [{ kafka = "new" }]'), "expected a version specifier"
     yield "fixed in no client", table("bug", 'issue = "K"\nfixed = [{ client = "go" }]'), "bug.fixed.0.client: Input sh"
-    yield "checks as a text", f'checks = "order"\n{GOOD}', "checks: Input should be a valid tuple"
-    yield "checks as numbers", f"checks = [1]\n{GOOD}", "checks.0: Input should be a valid string"
+    yield "checks as a text", f'checks = "order"\n{GOOD}', "checks: must be a list"
+    yield "checks as numbers", f"checks = [1]\n{GOOD}", "checks.0: must be a string"
     yield (
         "too many checks",
         "checks = [" + '"order", ' * 101 + f"]\n{GOOD}",
-        "checks: Tuple should have at most 100 items",
+        "checks: must have at most 100 items",
     )
-    yield "collect as a text", table("collect", 'read_uncommitted = "yes"'), "collect.read_uncommitted: Input should be"
+    yield "collect as a text", table("collect", 'read_uncommitted = "yes"'), "collect.read_uncommitted: must be"
 
 
 def _texts() -> Iterator[tuple[str, str, str]]:
@@ -303,15 +311,19 @@ _APP = 'command = ["true"]'
 def _apps() -> Iterator[tuple[str, str, str]]:
     """Applications that cannot be run."""
     for what, keys, says in (
-        ("no command", "stop_s = 3", "app: command: missing; allowed: a program and its arguments, or a key image"),
+        (
+            "no command",
+            "stop_s = 3",
+            "app: command: missing; allowed: a program and its arguments, or set `image` instead",
+        ),
         ("an empty command", "command = []", "app: command: missing; allowed: "),
-        ("a command as a text", 'command = "copy.py"', "app.command: Input should be a valid tuple"),
-        ("an empty word", 'command = ["sh", ""]', "app.command.1: String should have at least 1 character"),
-        ("a null character", 'command = ["a\\u0000b"]', "app.command.0: String should match pattern"),
+        ("a command as a text", 'command = "copy.py"', "app.command: must be a list"),
+        ("an empty word", 'command = ["sh", ""]', "app.command.1: must have at least 1 character"),
+        ("a null character", 'command = ["a\\u0000b"]', "app.command.0: not a valid value"),
         ("an unknown key", f"{_APP}\nimages = 1", "app.images: unknown key; did you mean image?"),
-        ("an impossible image", 'image = "a b"', "app.image: String should match pattern"),
-        ("no image", 'image = ""', "app.image: String should match pattern"),
-        ("an image with {python}", 'image = "a"\ncommand = ["{python}"]', "{python}: not with image"),
+        ("an impossible image", 'image = "a b"', "app.image: not a valid value"),
+        ("no image", 'image = ""', "app.image: not a valid value"),
+        ("an image with {python}", 'image = "a"\ncommand = ["{python}"]', "{python}: cannot be combined with image"),
         (
             "ready in another way",
             f'{_APP}\nready = "soon"',
@@ -326,20 +338,24 @@ def _apps() -> Iterator[tuple[str, str, str]]:
             "app: {topic:orders}: allowed: {topic:input}, {topic:output}",
         ),
         ("an impossible variable", f'{_APP}\nenv = {{ "A B" = "1" }}', "app.env.A B"),
-        ("a list as a variable", f"{_APP}\nenv = {{ A = [1] }}", "app.env.A: Input should be a valid string"),
-        ("no time to end", f"{_APP}\nstop_s = 0", "app.stop_s: Input should be greater than 0"),
-        ("a day to end", f"{_APP}\nstop_s = 86400", "app.stop_s: Input should be less than or equal to 120"),
+        ("a list as a variable", f"{_APP}\nenv = {{ A = [1] }}", "app.env.A: must be a string"),
+        ("no time to end", f"{_APP}\nstop_s = 0", "app.stop_s: must be greater than 0"),
+        ("a day to end", f"{_APP}\nstop_s = 86400", "app.stop_s: must be less than or equal to 120"),
     ):
         yield f"app, {what}", table("app", keys), says
     app = table("app", _APP)
     for name in ("sums", "chain", "produce", "copy-fixed"):
         yield f"app as {name}", app.replace('name = "copy"', f'name = "{name}"'), "allowed with [app]: a workload "
     late = '\n[[faults]]\nname = "kill-worker"\ntarget = "worker-0"\nwhen = { worker = 0, phase = "polled", count = 2 }'
-    yield "app at a phase that cannot be seen", app + late, "faults[0].when.phase: polled: not with [app]"
+    yield (
+        "app at a phase that cannot be seen",
+        app + late,
+        ("faults[0].when.phase: polled: cannot be combined with [app]"),
+    )
     moved = (
         '\n[[faults]]\nname = "replace"\nby = 1\nfenced = "epoch"\nwhen = { worker = 0, phase = "begun", count = 2 }'
     )
-    yield "app that is replaced", app + moved, "faults[0].name: replace: not with [app], since"
+    yield "app that is replaced", app + moved, "faults[0].name: replace: cannot be combined with [app], since"
 
 
 SCENARIOS = [*_numbers(), *_faults(), *_tables(), *_texts(), *_apps()]
@@ -406,12 +422,12 @@ OPTIONS = [
     (["matrix", _SHIPPED, "--baseline", "/dev/null"], "/dev/null: this is not a file of the cells of a matrix"),
     (["matrix", _SHIPPED, "--baseline", "/proc/none/last.json"], "/proc/none: cannot be written: "),
     (["matrix", _SHIPPED, "--baseline", "x.json", "--against", "x.json"], "not allowed with"),
-    (["matrix", _SHIPPED, "--baseline", "x.json", "--shard", "1/2"], "--baseline: not with --shard"),
+    (["matrix", _SHIPPED, "--baseline", "x.json", "--shard", "1/2"], "--baseline: cannot be combined with --shard"),
     *((["matrix", _SHIPPED, "--shard", each], "allowed: K/N") for each in ("0/2", "3/2", "2", "1/1000")),
     (["matrix", _SHIPPED, "--durations", "/none.md"], "--durations: allowed only with --shard"),
-    (["matrix", _SHIPPED, "--shard", "1/2", "--durations", "/none.md"], "no file with seconds of scenarios"),
+    (["matrix", _SHIPPED, "--shard", "1/2", "--durations", "/none.md"], "this file has no durations of scenarios"),
     (["matrix", _SHIPPED, "--shard", "1/2", "--durations", "/dev/zero"], "/dev/zero: not a file"),
-    (["merge", "/none"], "/none: no shard in it"),
+    (["merge", "/none"], "/none: it contains no shard"),
     (["soak", "--count", "many"], "--count: 'many': allowed: "),
     (["soak", "--hours", "0"], "--hours: '0': allowed: hours, from 0.001 to 999"),
     (["soak", "--hours", "1", "--count", "2"], "--count: not allowed with argument --hours"),

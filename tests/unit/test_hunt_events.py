@@ -150,7 +150,7 @@ def test_verify_divides_a_finding_between_a_known_bug_and_what_is_new(hunted_run
 
 
 def test_verify_applies_no_recogniser_to_a_folder_without_a_plan(tmp_path):
-    with pytest.raises(BadInput, match="allowed with the run of a workload"):
+    with pytest.raises(BadInput, match="allowed: the run of a built-in workload"):
         known_bugs.samples_max(Namespace(known_bugs=True), tmp_path)
 
 

@@ -293,7 +293,7 @@ def test_only_something_new_fails_a_hunt(runs, capsys, name, status):
     ("words", "says"),
     [
         (["--minutes", "3"], "--minutes: allowed with --hunt"),
-        (["--hunt", "--hours", "1"], "--hours: not with --hunt"),
+        (["--hunt", "--hours", "1"], "--hours: cannot be combined with --hunt"),
         (["--hunt", "--previous", "4.4.0"], "allowed: a published release before"),
         (["--hunt", "--resume", "none"], "hunt.json: no such file"),
         (["--hunt", "--resume", ".", "--kafka", "4.2.0"], "allowed with --resume .: 4.1.0"),

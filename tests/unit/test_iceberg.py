@@ -180,7 +180,7 @@ def test_what_cannot_be_read_is_never_left_out(lake, damage):
         ({"catalog": "http://127.0.0.1", "table": "a.b"}, True, "catalog: allowed in a run: rest"),
         ({"catalog": "rest", "table": "a.b"}, False, "catalog: allowed for reconcile"),
         ({"catalog": "rest", "table": "orders"}, True, "table: allowed: a name with its namespace"),
-        ({"catalog": "rest", "table": "a.b", "path": "s3"}, True, "path: allowed without catalog"),
+        ({"catalog": "rest", "table": "a.b", "path": "s3"}, True, "path: cannot be combined with catalog"),
         ({"catalog": "rest", "table": "a.b", "warehouse": "w"}, True, "warehouse: allowed for reconcile"),
         ({"table": "a.b"}, True, "table: allowed with catalog"),
         ({"path": "gs://a/b"}, False, "path: a URL"),

@@ -166,8 +166,8 @@ def test_the_users_own_keys_go_first_and_then_none_are_asked_for(lake):
     ("config", "says"),
     [
         ({}, "the catalog does not say how s3://lake/"),
-        ({"s3.remote-signing-enabled": "true", "s3.endpoint": "http://127.0.0.1:1"}, "offers remote signing"),
-        ({"s3.endpoint": "http://me:Hunter@127.0.0.1"}, "is no URL"),
+        ({"s3.remote-signing-enabled": "true", "s3.endpoint": "http://127.0.0.1:1"}, "offers only remote signing"),
+        ({"s3.endpoint": "http://me:Hunter@127.0.0.1"}, "is not a URL"),
         ({"scan-planning-mode": "server"}, "only its catalog may plan scans"),
     ],
 )
@@ -235,7 +235,7 @@ def test_a_runs_client_heeds_the_separator_of_namespaces(lake):
 @pytest.mark.parametrize(
     ("keys", "says"),
     [
-        ({**OAUTH, "token": "{env:T}"}, "token: allowed without credential"),
+        ({**OAUTH, "token": "{env:T}"}, "token: cannot be combined with credential"),
         ({"scope": "a"}, "scope: allowed with credential"),
         ({"oauth_server": "http://127.0.0.1"}, "oauth_server: allowed with credential"),
         ({"signing_name": "glue"}, "signing_name: allowed with access_key"),

@@ -83,7 +83,7 @@ def test_bad_input(tmp_path, page, capsys):
         (["paimon"], "paimon: no such sink; allowed: iceberg-connect"),
         (["--batteries", str(tmp_path / "none")], "allowed: the folder of a battery"),
         (["--batteries", str(tmp_path)], "the battery of orders; allowed: that of iceberg-connect"),
-        (["--newest", "--batteries", str(tmp_path)], "--batteries: not with"),
+        (["--newest", "--batteries", str(tmp_path)], "--batteries: cannot be combined with"),
     ):
         assert lakes.main([str(page), *arguments]) == 2
         assert says in capsys.readouterr().err

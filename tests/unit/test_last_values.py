@@ -107,7 +107,7 @@ def test_a_cleaner_that_has_reached_the_end_leaves_only_the_keys_to_judge(tmp_pa
     left = [log[0], replace(log[1], records=log[1].records[:1])]
     done = judged(cleaned_logs.write(tmp_path, {"t": [left] * replicas}))
     assert done.verdict == verdict
-    assert any("the cleaner has reached the end" in each.says for each in (*done.limits, *done.reasons))
+    assert any("each partition has been compacted up to its end" in each.says for each in (*done.limits, *done.reasons))
 
 
 def some_cleaning(dice, log):

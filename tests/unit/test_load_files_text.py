@@ -180,7 +180,7 @@ BROKEN_THIRD_LINES = [
     ('{"key": "a"}', "no value; "),
     ("7", "no value; "),
     ('{"value": 1, "payload": 2}', "both value and payload"),
-    ('{"value": 1, "note": 2}', "field 'note' is no part of a record"),
+    ('{"value": 1, "note": 2}', "field 'note' is not part of a record"),
     ('{"value": "\\ud83d"}', "\\ud83d is half of a surrogate pair"),
     ('{"offset": 1, "payload": "\\udc80"}', "\\udc80 is half of a surrogate pair"),
     ('{"value": {"a": "\udce9"}}', "byte 0xe9 is not UTF-8"),
@@ -206,7 +206,12 @@ def test_a_broken_line_is_named(read, name, line, says):
 
 
 BROKEN_FILES = [
-    ("a.jsonl", '{"id": 1}\n' + GOOD, {}, "line 2: a record with a field value or payload, but the file began"),
+    (
+        "a.jsonl",
+        '{"id": 1}\n' + GOOD,
+        {},
+        "line 2: this is a record with a `value` or `payload` field, but the file began",
+    ),
     ("a.jsonl", '{"a": {"b": 1}}\n{"a": {"c": 1}}', {"key_field": "a.b"}, "line 2: key_field 'a.b': no field 'b'; "),
     ("a.jsonl", GOOD, {"key_field": "a"}, "line 1: key_field and timestamp_field are for plain values"),
     ("a.jsonl", GOOD, {"layout": "rows"}, "layout 'rows'; allowed: auto, records, values"),

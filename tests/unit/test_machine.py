@@ -92,6 +92,6 @@ def test_a_matrix_bounds_the_rate_of_a_bug() -> None:
         [*[cell] * 3, *[other] * 3, replace(other, result="refuted"), replace(cell, kafka="3.9.2")]
     )
     assert said == [
-        "late-end-txn  4.3.1  java  classic: refuted in 3 runs: rate below 63% at 95%",
+        "late-end-txn  4.3.1  java  classic: refuted in 3 runs: the rate is below 63% with 95% confidence",
         "late-end-txn  4.3.1  librdkafka  classic: proved in 3 of 4 runs (19% to 99%)",
     ]

@@ -50,8 +50,8 @@ def python(code, *arguments):
     [
         ({"kill": ["true"]}, "cluster.commands.start"),
         (BOTH | {"kill": "docker kill kafka-{id}"}, "cluster.commands.kill"),
-        (BOTH | {"start": []}, "start: no program; allowed: a program with its arguments"),
-        (BOTH | {"stop": [""]}, "stop: no program"),
+        (BOTH | {"start": []}, "start: the command is empty; allowed: a program with its arguments"),
+        (BOTH | {"stop": [""]}, "stop: the command is empty"),
         (BOTH | {"kill": ["a", "\0"]}, "cluster.commands.kill"),
         (BOTH | {"kill": ["a", "kafka-{broker}"]}, r"kill: \{broker}; allowed: the placeholder \{id}"),
         (BOTH | {"pause": ["a"]}, "pause and resume: only one is given"),
@@ -66,7 +66,7 @@ def test_a_wrong_table_is_refused_in_one_line(commands, says):
 
 
 def test_commands_are_for_an_existing_cluster():
-    with pytest.raises(BadInput, match="commands: allowed with bootstrap"):
+    with pytest.raises(BadInput, match="commands: allowed only with bootstrap"):
         scenario(commands=BOTH)
 
 
@@ -92,7 +92,7 @@ def test_neither_consent_gives_the_other(writes, commands, says):
     ("options", "says"),
     [
         (["--allow-writes"], "allowed with --allow-commands on the command line"),
-        (["--kafka", "4.3.1"], "--kafka: not with --cluster"),
+        (["--kafka", "4.3.1"], "--kafka: cannot be combined with --cluster"),
     ],
 )
 def test_a_hunt_is_refused_before_it_connects(tmp_path, capsys, options, says):

@@ -166,7 +166,7 @@ def test_objects_in_the_place_of_no_output_are_not_lost(tmp_path):
 @pytest.mark.parametrize(
     ("keys", "run", "says"),
     [
-        ({"path": "s3://abc/d"}, True, "store.path: allowed for reconcile"),
+        ({"path": "s3://abc/d"}, True, "store.path: allowed only for reconcile"),
         ({"endpoint": "http://127.0.0.1:1"}, True, "store.endpoint: allowed for reconcile"),
         ({"prefix": "../a"}, True, "store.prefix: "),
         ({}, False, "store.path: missing"),

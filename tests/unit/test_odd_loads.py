@@ -54,22 +54,22 @@ def odd(kind: str, **keys: Any) -> dict[str, Any]:
         (odd("poison", topic="output"), {}, "topic: output; allowed: input"),
         (odd("poison"), OUTBOX, "topic: input; allowed: an input that is a topic"),
         (odd("poison"), {"model": TOTALS}, "not with a model by key"),
-        (odd("poison"), {"model": {"reference": "fault-free"}}, "not with a reference run"),
+        (odd("poison"), {"model": {"reference": "fault-free"}}, "cannot be combined with a reference run"),
         (odd("tombstone"), {"model": {"sql": STEPS["sql"]}}, "not with a model that combines several records"),
         (odd("tombstone", topic="customers"), TWO, "not with an input that has no outputs of its own"),
         (odd("tombstone"), {"outputs": BY_KEY, "load": {"value": "a.csv"}}, "not with ids in the keys of a load file"),
         (odd("null-key"), {"load": {"id": "key"}}, "not with ids that are taken from keys"),
         (odd("null-key"), TWO, "not with several inputs and no model"),
-        (odd("null-key"), {"load": {"never": ["null-key"]}}, 'not with "null-key" in load.never'),
-        (odd("poison"), COPY | {"load": {"never": ["poison"]}}, 'not with "poison" in load.never'),
+        (odd("null-key"), {"load": {"never": ["null-key"]}}, 'cannot be combined with "null-key" in load.never'),
+        (odd("poison"), COPY | {"load": {"never": ["poison"]}}, 'cannot be combined with "poison" in load.never'),
         (
             {"name": "add-partitions", "at_s": 1},
             {"load": {"never": ["new-partition"]}},
             '"new-partition" in load.never',
         ),
-        (LATE, {}, "allowed with an input that is a table"),
+        (LATE, {}, "allowed only with an input that is a table"),
         (LATE | {"input": "other"}, OUTBOX, "input: other; allowed: outbox"),
-        (LATE, OUTBOX | {"model": STEPS}, "not with a reference run or a model by key"),
+        (LATE, OUTBOX | {"model": STEPS}, "cannot be combined with a reference run or a model by key"),
         (LATE, OUTBOX | {"inputs": {"o": {"jdbc": "{database}", "never": ["late-commit"]}}}, "in inputs.o.never"),
     ],
 )
@@ -81,7 +81,7 @@ def test_what_cannot_be_judged_or_never_happens_is_refused(fault, tables, says):
 
 @pytest.mark.parametrize(
     ("load", "says"),
-    [({"never": ["aborted"], "aborted": 0.1}, "aborted: 0.1; allowed with"), ({"never": ["rain"]}, "new-partition")],
+    [({"never": ["aborted"], "aborted": 0.1}, "aborted: 0.1 contradicts"), ({"never": ["rain"]}, "new-partition")],
 )
 def test_never_is_validated(load, says):
     with pytest.raises(BadInput, match=says):

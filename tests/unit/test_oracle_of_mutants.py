@@ -32,17 +32,17 @@ _SAYS = {
     "not-in-sync": "the replica of op-pack-{about} is not in the ISR",
     "missing": "inputs have no output, but a partition is incomplete",
     "in-part": "inputs were never acknowledged and are not known to be in the log",
-    "visible": "{about}: {:} visible in the log, the reader saw",
-    "offsets": "{about}: {:} offsets, the log's batches account for",
+    "visible": "{about}: {:} records are visible in the log, but the reader saw",
+    "offsets": "{about}: {:} offsets, but the log's batches account for",
     "last-stable-offset": "{about}: the LSO {:} is below the high watermark",
     "damaged": "{topic}",
     "open": "is still open in op-pack-{about}",
     "nobody-watched": "vacuous: the live observer saw nothing of op-pack-{about}",
     "not-consumed": "inputs {:} have no output",
-    "unacknowledged": "not been accepted, rejected or exhausted",
+    "unacknowledged": "not been accepted or rejected, nor reached the delivery limit",
     "not-committed": "at or above the committed offset, so",
-    "strangers": "records of op-pack-{about} are not in the ledger",
-    "foreign": "{about} outputs name offsets of the input topic that the ledger does not have",
+    "strangers": "records of op-pack-{about} are not among those that onceproof sent",
+    "foreign": "{about} outputs name offsets of the input topic at which onceproof sent no record",
     "nobody-assigned": "no worker reported that the group assigned it partition {partition}",
     "not-assigned": "committed offsets without having reported an assignment",
     "undecided": "transactions cannot be judged: compaction removed",
@@ -51,15 +51,15 @@ _SAYS = {
     "position": "the last one in its log is",
     "unconfirmed": "only its catalog knows",
     "keys-behind": "nothing shows that the application had processed the last inputs",
-    "overwritten": "later inputs have overwritten its inputs",
-    "without-effect": "none of its inputs changes what is compared",
+    "overwritten": "later inputs overwrote the inputs",
+    "without-effect": "no input that was sent during it changes the compared",
     "may-be-open": "window may still be open",
     "copied": "inputs share their ids",
     "group-not-stable": "below the high watermark",
 }
 _SINGULAR = {"are": "is", "is": "is", "have": "has", "has": "has", "were": "was", "was": "was"}
 # The text of this mutant is of the output that is missing; the place is that of the partition that the reader missed.
-_OF_THE_PARTITION = "the table of a partition is incomplete: op-pack-"
+_OF_THE_PARTITION = "the records that were read of a partition are incomplete: op-pack-"
 
 
 @pytest.fixture(autouse=True)

@@ -247,7 +247,7 @@ def test_the_plugin_is_light(site: Path, project: Path) -> None:
 @pytest.mark.parametrize(
     ("options", "says"),
     [
-        (("-n1", "-p", "xdist.plugin"), "chaos tests share clusters and cannot run in parallel under pytest-xdist"),
+        (("-n1", "-p", "xdist.plugin"), "chaos tests share clusters, so pytest-xdist cannot run them in parallel"),
         (("--chaos-kafka", "4.1"), "--chaos-kafka: kafka version '4.1': allowed: "),
     ],
 )

@@ -140,7 +140,7 @@ ATTRIBUTES = {
     '"wiring": Wiring(position="sometimes")': "wiring.position: Input should be 'in-transaction', 'after', 'before' ",
     '"wiring": {"transactional": "perhaps"}': "wiring.transactional: Input should be a valid boolean",
     '"changelog": "log"': "changelog: 'log'; allowed: output",
-    '"changelog": "output"': "changelog: needed with state, and only with state",
+    '"changelog": "output"': "changelog: give it together with state, or give neither",
     '"intermediate_topic": "hop"': "intermediate_topic: 'hop'; allowed: output",
     '"aggregate": Aggregate(total=1, amount="1")': "aggregate.total: Input should be a valid string (got 1)",
     '"colour": "red"': "cannot be loaded: TypeError: ",

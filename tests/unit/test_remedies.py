@@ -46,7 +46,7 @@ def refusal(tmp_path: Path, old: str, new: str) -> str:
     [
         ('"billing"', "\u201cbilling\u201d", "write straight quotes"),
         ('name = "billing"', 'name =\u00a0"billing"', "write ordinary spaces"),
-        ('name = "billing"', '```toml\nname = "billing"', "without the lines of Markdown"),
+        ('name = "billing"', '```toml\nname = "billing"', "Markdown fence lines around the file's text"),
         ('name = "billing"', "", 'as in name = "billing"'),
         ('"billing"', '"Billing Service"', "write a name of a-z, 0-9 and -"),
         ("#app", "transactional = False", "write true or false, in lower case"),
@@ -81,8 +81,12 @@ def refusal(tmp_path: Path, old: str, new: str) -> str:
         ("#app", '[app.env]\nspring.datasource.password = "Hunter2"', "write SPRING_DATASOURCE_PASSWORD,"),
         ("#app", '[app.env]\n"server.port" = "1"', "write SERVER_PORT,"),
         ('input = "json: $.number"', 'from_inputs = ["orders"]', "remove from_inputs"),
-        ("{bootstrap}", "${bootstrap}", "app.command: ${bootstrap} keeps its $ when it is filled; write {bootstrap}"),
-        ("{bootstrap}", "{BOOTSTRAP}", "is no placeholder, and stays as it is; write {bootstrap}"),
+        (
+            "{bootstrap}",
+            "${bootstrap}",
+            "app.command: ${bootstrap} keeps its $ when the placeholder is filled in; write {bootstrap}",
+        ),
+        ("{bootstrap}", "{BOOTSTRAP}", "is not a placeholder, so it stays as it is; write {bootstrap}"),
         ("{bootstrap}", "--brokers={bootstrap.servers}", "write {bootstrap}"),
         ("{bootstrap}", "{ bootstrap }", "write {bootstrap}"),
         ("{bootstrap}", "--db=localhost:5432 -b localhost:9092", "write {bootstrap} for it, or port = 9092 in [app]"),
@@ -122,7 +126,7 @@ def test_a_wait_may_have_a_unit():
         ("{topic:orders}", "{topic.orders}", "write {topic:orders}"),
         ("{topic:orders}", "orders", 'names = "fixed"'),
         ('"{bootstrap}", ', "", "nothing tells the program where the brokers are"),
-        ('"true"', '"true", ">", "log"', "no shell reads it"),
+        ('"true"', '"true", ">", "log"', "it does not run in a shell"),
     ],
 )
 def test_what_may_work_gets_a_warning(tmp_path, old, new, says):

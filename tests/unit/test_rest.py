@@ -63,8 +63,8 @@ def test_a_relay_with_duplicates_is_not_stopped_at_the_right_number(app, sizes, 
     ("answers", "reasons"),
     [
         ([True], []),
-        ([False], ["the last inputs have no outputs 1 s after lag 0"]),
-        ([], ["the outputs cannot be read 1 s after lag 0: OSError: database is locked"]),
+        ([False], ["the last inputs still have no outputs 1 s after the lag reached 0"]),
+        ([], ["the outputs still cannot be read 1 s after the lag reached 0: OSError: database is locked"]),
     ],
 )
 def test_a_query_that_fails_does_not_mean_that_outputs_are_missing(answers, reasons, monkeypatch, tmp_path):

@@ -58,7 +58,7 @@ def test_a_killed_verdict_is_resumed(
     assert len(list(left.glob("*.json"))) == len(whole.checks) - 1
     with caplog.at_level("INFO", logger="onceproof"):
         resumed = judge(folder)
-    assert f"took the results of {len(whole.checks) - 1} checks" in caplog.text
+    assert f"reusing the results of {len(whole.checks) - 1} checks" in caplog.text
     assert resumed.headline == whole.headline and not left.exists()
     assert (folder / "results.json").read_text() == (tmp_path / "another" / "results.json").read_text()
 

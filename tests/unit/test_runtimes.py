@@ -70,7 +70,7 @@ def engine(tmp_path):
 
 
 def test_auto_takes_an_engine_of_this_kernel(engine):
-    assert runtimes.of(ClusterSpec()).line == "runtime: docker (a Docker engine of this kernel answers)"
+    assert runtimes.of(ClusterSpec()).line == "runtime: docker (a local Docker engine answers)"
 
 
 def test_auto_takes_local_without_an_engine():
@@ -83,8 +83,8 @@ def test_auto_takes_local_without_an_engine():
         ({"KernelVersion": "6.10.14-linuxkit"}, r"another kernel \(6.10.14-linuxkit\)"),
         ({"ahead_s": 2}, r"clock differs from this machine's by \+[12]\.\d\d s"),
         ({"ahead_s": -3600}, "clock differs from this machine's by -3600"),
-        ({"SystemTime": None}, "does not tell its time"),
-        ({"Name": "outside-of-this-container"}, "of the host outside-of-this-container"),
+        ({"SystemTime": None}, "does not report its time"),
+        ({"Name": "outside-of-this-container"}, "on the host outside-of-this-container"),
     ],
 )
 def test_an_engine_of_another_machine_is_never_used(engine, differs, why):

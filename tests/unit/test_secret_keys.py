@@ -175,7 +175,7 @@ def test_each_copy_gets_its_secrets_back():
     assert repeat.load(repeated, "app.toml") == replay.plan_of(Path(), explicit=loaded)[0] == loaded
     assert repeat.load(of_battery, "app.toml").model_copy(update={"name": loaded.name}) == loaded
     assert len([each for each in secrets if " " not in each]) == DESCRIPTION.count("Hunter") - 2  # the two settings
-    with pytest.raises(BadInput, match=r"app\.env\.DB_PASSWORD, .* are not in it; give --scenario FILE"):
+    with pytest.raises(BadInput, match="app\\.env\\.DB_PASSWORD, .* are not stored in it; give --scenario FILE"):
         replay.plan_of(Path())
     with pytest.raises(BadInput, match=r"workload\.database, .*: \*\*\* stands for a secret"):
         preflight.check(scenario.load(of_battery), "copy")
@@ -184,7 +184,7 @@ def test_each_copy_gets_its_secrets_back():
 def test_a_password_is_not_taken_for_another_host():
     repeat.command(scenario.load(Path("app.toml")), 1, runs=Path())
     Path("app.toml").write_text(DESCRIPTION.replace("127.0.0.1/shop?user", "127.0.0.2/shop?user"))
-    with pytest.raises(BadInput, match=r"the values of workload\.database are not in it"):
+    with pytest.raises(BadInput, match="the values of workload\\.database are not stored in it"):
         repeat.load(next(Path("repeat").iterdir()), "app.toml")
 
 

@@ -147,7 +147,10 @@ def test_everything_is_escaped(port: int, runs: Path) -> None:
 
 def test_only_the_loopback_unless_told(runs: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["serve", str(runs), "--host", "0.0.0.0"]) == 2
-    assert "--host 0.0.0.0: other machines reach this address; allowed with --to-others" in capsys.readouterr().err
+    assert (
+        "--host 0.0.0.0: other machines can reach this address; allowed only with --to-others"
+        in capsys.readouterr().err
+    )
     assert main(["serve", str(runs), "--host", "no such host"]) == 2
     assert main(["serve", str(tmp_path / "none")]) == 2
     assert "no such folder" in capsys.readouterr().err

@@ -244,8 +244,8 @@ def test_then_no_input_is_lost(serve, tmp_path, keys, found, left, doubted):
     ("keys", "says"),
     [
         ({"records": "csv"}, "service.records: csv; allowed: one, array"),
-        ({**SEARCH, **KEYED}, "service.idempotency_key: not with elasticsearch"),
-        ({"reused_key": "refuse"}, "service.reused_key: refuse; allowed with an idempotency_key"),
+        ({**SEARCH, **KEYED}, "service.idempotency_key: cannot be combined with elasticsearch"),
+        ({"reused_key": "refuse"}, "service.reused_key: refuse; allowed only with an idempotency_key"),
     ],
 )
 def test_keys_that_do_not_fit_are_refused(keys, says):

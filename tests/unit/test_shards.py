@@ -99,9 +99,9 @@ def test_what_is_a_change_and_what_the_baseline_keeps(before, now, changed, kept
     [
         ("valid", "valid", "no result has changed"),
         ("lost", "duplicate", "2 results have changed"),
-        ("lost", "", "1 result has changed, and 1 of 2 cells was not run"),
-        ("valid", "", "1 of 2 cells was not run; of the others, no result has changed"),
-        ("", "", "2 of 2 cells were not run"),
+        ("lost", "", "1 result has changed, and 1 of 2 cases was not run"),
+        ("valid", "", "1 of 2 cases was not run; of the others, no result has changed"),
+        ("", "", "2 of 2 cases were not run"),
     ],
 )
 def test_the_headline_counts_what_was_not_run(a, b, says):
@@ -155,7 +155,7 @@ def test_a_change_is_reported_although_its_shard_was_cut_short(night, capsys):
         changed, not_run, _, last = capsys.readouterr().out.splitlines()[1:]
         assert changed.startswith("changed: copy-ring ") and "→ invalid: lost" in changed
         assert not_run.endswith("-shard-2-of-2 was cut short (1 cell)")
-        assert last == "1 result has changed, and 1 of 4 cells was not run"
+        assert last == "1 result has changed, and 1 of 4 cases was not run"
         assert baseline() == ["valid", "valid", "invalid", "invalid"]
     page = Path("night/matrix.html").read_text().partition("</style>")[2]
     order = ["<h1>1 result has changed", "What changed", "copy-ring", "What was not run", "copy-minority", "All cells"]
@@ -188,7 +188,7 @@ def test_all_shards_together_are_the_whole_matrix(night, capsys):
 def test_an_interrupted_matrix_has_saved_its_baseline_and_resumes_with_the_old_one(night, capsys):
     assert night("night", "invalid stop", "--baseline=last.json") == 130
     assert capsys.readouterr().out.splitlines()[-1] == (
-        "FAILED: 1 result has changed, and 3 of 4 cells were not run; 0 cells passed, 1 failed, 3 not decided; "
+        "FAILED: 1 result has changed, and 3 of 4 cases were not run; 0 cells passed, 1 failed, 3 not decided; "
         "`--resume` goes on"
     )
     assert baseline() == ["invalid", "valid", "valid", "invalid"]

@@ -278,7 +278,7 @@ def test_a_race_that_was_seen_before_an_interruption_is_not_forgotten(paper):
 def test_another_battery_is_not_resumed(paper, options, says):
     paper.battery(quick=True)
     stored = (paper.folder / campaign.FILE).read_text()
-    with pytest.raises(BadInput, match=f"--resume: .* is of {says}"):
+    with pytest.raises(BadInput, match=f"--resume: .* belongs to {says}"):
         paper.battery(resume=True, quick=bool(options), **options)
     assert (paper.folder / campaign.FILE).read_text() == stored
 
@@ -407,7 +407,7 @@ def test_the_file_of_a_plan_has_the_table_collect_once(tmp_path):
 @pytest.mark.parametrize("other", ["--only=poison", "--print"])
 def test_quick_does_not_go_with_a_run_for_each_plan(capsys, other):
     assert main(["battery", str(APP), "--quick", other]) == 2
-    assert f"--quick: not with {other.partition('=')[0]}, " in capsys.readouterr().err
+    assert f"--quick: cannot be combined with {other.partition('=')[0]}, " in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

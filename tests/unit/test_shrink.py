@@ -142,7 +142,7 @@ def test_runs_that_prove_nothing_are_neither_failures_nor_passes() -> None:
     trials = Trials(scenario=scenario(), cls="duplicate")
     trials.until(lambda _: judged(set(), (Reason(kind="stalled", says="it hangs"),)))
     assert (trials.failures, trials.passes, trials.nothing) == (0, 0, 12)
-    assert trials.says == "no run came to a verdict; 12 proved nothing"
+    assert trials.says == "no run reached a verdict; 12 proved nothing"
     trials = Trials(scenario=scenario(), cls="duplicate")
     trials.until(lambda _: judged({"duplicate", "lost"}, (Reason(kind="stalled", says="it hangs"),)))
     assert (trials.failures, trials.found) == (3, {"duplicate", "lost"})
@@ -200,7 +200,7 @@ def test_a_replay_takes_secrets_from_the_scenario(tmp_path: Path) -> None:
     run = GoodRun()
     run.raw["client"] = {"config": {"sasl.password": "secret"}}
     folder = run.write(tmp_path / "secret")
-    with pytest.raises(BadInput, match=r"sasl\.password are not in it; give --scenario FILE"):
+    with pytest.raises(BadInput, match="sasl\\.password are not stored in it; give --scenario FILE"):
         replay.plan_of(folder)
     explicit = parse(run.raw, where="test")
     made, _ = replay.plan_of(folder, explicit=explicit)

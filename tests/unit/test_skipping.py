@@ -31,7 +31,7 @@ def test_a_matrix_lists_a_skipped_cell_and_a_cluster_that_did_not_start(tmp_path
     names, cells = ["copy-disk-full", "copy-hijacked", "copy-ring", "copy-minority"], tmp_path / "cells.json"
     assert main.main(["matrix", *names, "--runs", str(tmp_path), "--json", str(cells)]) == 3
     assert [(each["result"], each["as_expected"]) for each in json.loads(cells.read_text())] == [
-        ("skipped: cluster.disk_mb: needs root, which may mount a file system", None),
+        ("skipped: cluster.disk_mb: needs root, to mount a file system", None),
         *[("unknown: harness-error", False)] * 3,
     ]
     assert tried == ["copy-hijacked", "copy-ring"]

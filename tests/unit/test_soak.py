@@ -248,7 +248,7 @@ def test_a_matrix_that_is_resumed_keeps_its_results() -> None:
     done = [replace(wanted[0][0], result="valid", as_expected=True, seed=4, report="r.html"), wanted[1][0]]
     again = matrix.resumed(wanted, done)
     assert [cell.result for cell, _ in again] == ["valid", ""]
-    with pytest.raises(BadInput, match="other cells than the command"):
+    with pytest.raises(BadInput, match="different cases from those that the command"):
         matrix.resumed(wanted, done[:1])
 
 

@@ -61,7 +61,9 @@ def test_a_copy_in_part_is_damage(spark: SparkSession, run: Path, tmp_path: Path
     assert judged.verdict == "unknown"
     assert "is missing" in judged.reasons[0].says
     (tmp_path / "there" / "run" / "manifest.json").unlink()
-    with pytest.raises(BadInput, match=r"there/run: no folder with a manifest\.json; allowed: the URI of a run folder"):
+    with pytest.raises(
+        BadInput, match="there/run: no folder with a manifest\\.json is there; allowed: the URI of a run folder"
+    ):
         there.fetch(tmp_path / "again")
 
 
@@ -104,7 +106,10 @@ def test_storage_that_is_silent_is_not_waited_for(
     [
         (["s3a://"], "allowed: SCHEME://…/FOLDER, such as s3a://bucket/runs"),
         (["runs/copy-1", "--storage", "bucket"], "'bucket': allowed: SCHEME://…/FOLDER"),
-        (["s3a://bucket/copy-1", "--storage", "s3a://bucket"], "--storage: not with s3a://bucket/copy-1"),
+        (
+            ["s3a://bucket/copy-1", "--storage", "s3a://bucket"],
+            "--storage: cannot be combined with s3a://bucket/copy-1",
+        ),
     ],
 )
 def test_no_uri_is_bad_input(arguments: list[str], says: str, capsys: pytest.CaptureFixture[str]) -> None:

@@ -32,10 +32,13 @@ def parsed(**keys):
 @pytest.mark.parametrize(
     ("keys", "says"),
     [
-        ({"action": "refuse", "output": "folder"}, "output: folder: the run does not see the commits"),
-        ({"action": "refuse", "end": "kill"}, "end: kill: not with refuse; allowed with: hold"),
+        ({"action": "refuse", "output": "folder"}, "output: folder: onceproof cannot see the commits"),
+        (
+            {"action": "refuse", "end": "kill"},
+            "end: kill: cannot be combined with the action refuse; allowed with: hold",
+        ),
         ({"action": "kill-after", "end": "504"}, "allowed with: refuse, lose-answer, hold"),
-        ({"action": "refuse", "deliver": "before-restart"}, "deliver: not with refuse"),
+        ({"action": "refuse", "deliver": "before-restart"}, "deliver: cannot be combined with the action refuse"),
         ({"action": "hold", "maintenance": "expiry"}, "allowed: before-restart"),
         ({"action": "kill-after", "output": "objects", "maintenance": "expiry"}, "objects: none"),
         ({"action": "refuse", "commit": "first"}, "allowed: at_s = 0"),

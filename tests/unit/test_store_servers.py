@@ -265,7 +265,7 @@ USERS = 's3 = { endpoint = "http://127.0.0.1:1", bucket = "tests", access_key = 
         (USERS.replace("//", "//me:hush@"), "", r"app\.s3\.endpoint: .*without a user"),
         ('s3 = { access_key = "a" }', "", "secret_key: missing"),
         (USERS, "{s3_bucket}", r"together with \{s3_prefix\}"),
-        ('iceberg_catalog = { uri = "http://127.0.0.1:1" }', "", "iceberg_catalog: allowed with s3"),
+        ('iceberg_catalog = { uri = "http://127.0.0.1:1" }', "", "iceberg_catalog: allowed only with s3"),
     ],
 )
 def test_bad_servers_are_refused_without_their_secrets(tmp_path, text, placeholders, says):

@@ -91,7 +91,7 @@ def test_an_engine_with_containers_of_others_is_kept(
 ) -> None:
     monkeypatch.setenv("OTHERS", "database")
     says = say_all(capsys, dry_run=False)
-    assert "kept: packages and engine, because the engine has containers of others: database" in says
+    assert "kept: packages and engine, because the engine has containers that onceproof did not start: database" in says
     assert not (tmp_path / "bin" / "apt-get.log").exists()
 
 
@@ -110,7 +110,7 @@ def test_the_cache_is_removed_without_an_engine(
 
 def test_files_of_others_in_the_home_are_kept(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (home / "thesis.txt").touch()
-    assert f"kept: {home}, because thesis.txt is not of onceproof" in say_all(capsys, dry_run=False)
+    assert f"kept: {home}, because thesis.txt does not belong to onceproof" in say_all(capsys, dry_run=False)
     assert [each.name for each in home.iterdir()] == ["thesis.txt"]
 
 

@@ -64,9 +64,9 @@ def test_a_run_that_shows_what_it_claims() -> None:
 @pytest.mark.parametrize(
     ("event", "says"),
     [
-        (_at(4, Exited, "worker-0", incarnation=1, code=-9), "worker-0 did not run when it was injected"),
+        (_at(4, Exited, "worker-0", incarnation=1, code=-9), "worker-0 was not running when it was injected"),
         (_at(6, Exited, "worker-0", incarnation=1, code=-9), ""),
-        (_at(7.4, FaultMissed, fault=_FAULT, reason="nobody came"), "it did not take its course: nobody came"),
+        (_at(7.4, FaultMissed, fault=_FAULT, reason="nobody came"), "it was cut short: nobody came"),
     ],
 )
 def test_a_fault_that_met_nobody_or_was_cut_short(event: Event, says: str) -> None:

@@ -105,18 +105,30 @@ def zombie_kept_its_partitions(run: GoodRun) -> None:
 @pytest.mark.parametrize(
     ("mutate", "kind", "says"),
     [
-        (unread, "indeterminate", "incomplete: op-test-1-output/1: 40 visible in the log, the reader saw 39"),
-        (short_log, "indeterminate", "incomplete: op-test-1-output/1: 42 offsets, the log's batches account for 22"),
+        (
+            unread,
+            "indeterminate",
+            "incomplete: op-test-1-output/1: 40 records are visible in the log, but the reader saw 39",
+        ),
+        (
+            short_log,
+            "indeterminate",
+            "incomplete: op-test-1-output/1: 42 offsets, but the log's batches account for 22",
+        ),
         (still_written, "indeterminate", "somebody wrote while it was read"),
-        (never_quiet, "harness-error", "the run ended before it came to rest"),
+        (never_quiet, "harness-error", "the run ended before the pipeline was idle"),
         (stalled, "stalled", "waited 120 s for lag 0"),
-        (start_moved, "indeterminate", "op-test-1-input/1 starts at 9: no fault deleted its records"),
-        (start_moved_further_than_deleted, "indeterminate", "starts at 9: no fault deleted its records beyond 7"),
+        (start_moved, "indeterminate", "op-test-1-input/1 starts at offset 9, but no fault deleted its records"),
+        (
+            start_moved_further_than_deleted,
+            "indeterminate",
+            "starts at offset 9, but no fault deleted its records beyond 7",
+        ),
         (acknowledged_nobody_knows_where, "indeterminate", "1 input has no output, but a partition is incomplete or"),
-        (compacted, "indeterminate", "the group's log was compacted: 3 records of it are gone"),
+        (compacted, "indeterminate", "the group's log was compacted: 3 of its records are gone"),
         (nobody_watched, "vacuous", "the live observer saw nothing of op-test-1-output"),
         (fault_missed, "vacuous", "fault 0-kill never happened: it did not come"),
-        (zombie_kept_its_partitions, "vacuous", "was never taken for dead"),
+        (zombie_kept_its_partitions, "vacuous", "was never considered dead"),
     ],
     ids=lambda value: value.__name__ if callable(value) else "",
 )
@@ -163,7 +175,7 @@ def test_a_missing_table_is_never_valid(spark: SparkSession, good_run: GoodRun, 
 
 def test_a_path_that_spark_takes_for_a_pattern_is_refused(good_run: GoodRun, tmp_path: Path) -> None:
     folder = good_run.write(tmp_path / "run[1]")
-    with pytest.raises(BadInput, match=r"run\[1\]: Spark takes a path with one of \*\?\[\]\{\}"):
+    with pytest.raises(BadInput, match="run\\[1\\]: Spark treats a path that contains one of \\*\\?\\[\\]\\{\\}"):
         judge(folder)
 
 

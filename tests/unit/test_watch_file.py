@@ -24,7 +24,7 @@ ONE = '[pipelines.a]\ninput = "orders"\n'
         (f"every = 5\n{ONE}", "every: allowed: [defaults]"),
         (f'{ONE}groop = "b"', "pipelines.a.groop: unknown key"),
         (f'{ONE}max_lag = "soon"', "pipelines.a.max_lag: 'soon': allowed"),
-        (f'{ONE}id = ["key"]', "pipelines.a.id: allowed: a text or a number"),
+        (f'{ONE}id = ["key"]', "pipelines.a.id: allowed: a string or a number"),
         (f'{ONE}no_payloads = "yes"', "allowed: true or false"),
         ('[pipelines."../a"]', "name: '../a': allowed"),
         (f'[defaults]\nstate = "one"\n{ONE}[pipelines.b]', "pipelines.b.state: that of a"),

@@ -127,7 +127,7 @@ def test_a_commit_that_no_broker_acknowledged(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.rows[-1].update(answered=None, response=None)
     assert told.differences() == [
-        "transaction 1 of worker-0.1 was committed, as the worker says, but no broker told its client so"
+        "the worker reports that transaction 1 of worker-0.1 was committed, but no broker confirmed that to its client"
     ]
 
 
@@ -162,7 +162,7 @@ def test_an_abort_whose_client_asked_for_the_commit(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.events[-1]["type"] = "fail"
     assert told.differences() == [
-        "transaction 1 of worker-0.1 was aborted, as the worker says, but its client asked for its commit"
+        "the worker reports that transaction 1 of worker-0.1 was aborted, but its client asked to commit it"
     ]
 
 
@@ -240,7 +240,9 @@ def test_other_offsets(told: Told) -> None:
 def test_a_transaction_that_no_worker_began(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.events = [each for each in told.events if each["event"] == "started"]
-    assert told.differences() == ["transaction 1 of the requests of worker-0.1 was begun by no worker"]
+    assert told.differences() == [
+        "the requests of worker-0.1 have a transaction 1, which the worker never reported to have begun"
+    ]
 
 
 def test_the_next_process_of_a_worker(told: Told) -> None:
@@ -268,4 +270,4 @@ def test_many_differences_are_counted(told: Told) -> None:
             each["type"] = "fail"
     says = told.differences()
     assert len(says) == 6
-    assert says[-1] == "the witnesses differ in 8 places"
+    assert says[-1] == "the workers' reports and their requests differ in 8 places"

@@ -39,7 +39,10 @@ from onceproof.verifiers.markers.logs import PRODUCER, DataLog, TransactionLogs
 from onceproof.verifiers.spark.frames import among, rows, small
 from onceproof.verifiers.spark.session import SMALL, adapt
 
-CLAIM = "each marker is that of a decision, each decision has its markers, and no batch is missing or repeated"
+CLAIM = (
+    "each marker matches a PrepareCommit or PrepareAbort of its coordinator, no marker is missing, and no batch is "
+    "missing or repeated"
+)
 _ROWS_EACH = 20  # nothing is kept in a hash table for each row, so a task takes so many times the usual number
 
 
@@ -158,7 +161,7 @@ def _audit(copies: LogCopies, count: int) -> Audit:
         *_ids_left_out(ids),
     ]
     if any(log.holed for log in judged.values()) and all(log.whole_from > log.last for log in judged.values()):
-        says = "no marker and no sequence number was judged, since the cleaner has reached the end of each partition"
+        says = "no marker and no sequence number was judged, since each partition has been compacted up to its end"
         if copies.keys:
             limits.append(Limit(says=f"{says}; the last values of their keys were"))
         else:
@@ -229,13 +232,13 @@ def _with_open(copies: LogCopies, whole: DataFrame, chosen: Mapping[Place, tuple
 
 def _compacted(judged: Mapping[Place, Log]) -> Iterator[Limit]:
     if holed := [f"{topic}/{partition}" for (topic, partition), log in sorted(judged.items()) if log.holed]:
-        says = "markers judged behind the last missing offset, since compaction removes batches and markers"
+        says = "markers judged only after the last missing offset, since compaction removes batches and markers"
         yield Limit(says=f"{counted(len(holed), 'partition|partitions has|have its|their')} {says}: {first_of(holed)}")
 
 
 def _ids_left_out(ids: Sequence[object]) -> Iterator[Limit]:
     if len(ids) == coordinators.IDS_MAX:
-        yield Limit(says=f"all transactional ids are judged, and the {coordinators.IDS_MAX:,} latest ones are listed")
+        yield Limit(says=f"all transactional ids are judged, but only the latest {coordinators.IDS_MAX:,} are listed")
 
 
 def _window(judged: Mapping[Place, Log], tally: matching.Tally) -> Window:

@@ -151,14 +151,17 @@ def _hidden(connection: Connection, listed: Set[str], names: Set[str]) -> Iterat
 
 def _refused(names: Sequence[str]) -> Reason:
     says = f"{counted(len(names), 'topic|topics is|are')} not judged, since {acl(first_of(names))} is missing"
-    return unknown(f"{says}; --topics names those to judge", "topics-refused")
+    return unknown(f"{says}; choose the topics to judge with --topics", "topics-refused")
 
 
 def _say_what_is_missing(
     copies: LogCopies, wanted: Mapping[str, Topic], coordinators: Topic, offsets: Topic | None
 ) -> None:
     if coordinators.exists and not coordinators.readable:
-        says = "without it no marker is compared with a decision, so torn and hung transactions are not judged"
+        says = (
+            "without it markers cannot be compared with the coordinators' log, so torn and hung transactions are not "
+            "judged"
+        )
         copies.reasons.append(unknown(f"{acl(COORDINATORS)} is missing; {says}", "states-unread"))
     if refused := [name for name, each in wanted.items() if not each.readable and name != OFFSETS]:
         copies.reasons.append(_refused(refused))

@@ -27,7 +27,7 @@ from onceproof.verifiers.collect import commits, segments
 from onceproof.verifiers.markers.findings import first_of
 from onceproof.verifiers.spark.frames import rows
 
-LEADERS_ONLY = "--leaders-only judges without the followers"
+LEADERS_ONLY = "with --leaders-only, the audit does not need the followers"
 _BATCH_BYTES = 200  # there may be as many batches as the logs have of these, rarely more
 _UNKNOWN = {"marker": "cast(NULL AS bigint) AS marker", "fate": "cast(NULL AS string) AS fate"}
 
@@ -118,7 +118,9 @@ def with_reasons_of_topics(copies: LogCopies) -> LogCopies:
 def of_run(folder: Path, start: Start) -> LogCopies:
     """Read the tables of a run's folder. Raises BadInput when they are missing or damaged."""
     if manifest.of_audit(folder):
-        raise BadInput(f"--run: {folder} is an audit's folder, which `onceproof verify` judges again; allowed: a run's")
+        raise BadInput(
+            f"--run: {folder} is an audit's folder, which `onceproof verify` judges again; allowed: the folder of a run"
+        )
     batches, known = (folder / "tables" / f"{name}.parquet" for name in ("batches", "states"))
     for path in (batches, known):
         if not path.exists():
@@ -177,7 +179,8 @@ def of_directories(
     """
     found = directories.read(paths, topics)
     says = (
-        "were deleted and made again; the replicas of the other incarnation, and the ends of the logs, are not judged"
+        "were deleted and created again; the replicas of the other topic of that name, and the ends of the logs, are "
+        "not judged"
     )
     spark = start(records=found.size // _BATCH_BYTES)
 

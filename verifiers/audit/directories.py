@@ -85,7 +85,7 @@ def _replicas(directories: Sequence[Path]) -> Iterator[Replica]:
             if not named or int(named[2]) > _PARTITION_MAX:
                 continue
             if (folder.name, broker) in seen:
-                raise BadInput(f"{folder}: {broker} has this partition twice")
+                raise BadInput(f"{folder}: {broker} has two folders for this partition")
             seen.add((folder.name, broker))
             yield Replica(topic=named[1], partition=int(named[2]), broker=broker, folder=folder)
 
@@ -117,7 +117,7 @@ def _directories(path: Path) -> list[Path]:
         level = [child for each in others for child in each.iterdir() if child.is_dir()]
     if found:
         return sorted(found)
-    raise BadInput(f"{path}: no broker's log directory at or below it: no {_META}")
+    raise BadInput(f"{path}: no broker's log directory was found in it, since no folder has a {_META}")
 
 
 def _meta(directory: Path) -> dict[str, str]:

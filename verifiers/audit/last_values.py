@@ -100,7 +100,8 @@ def _ranges(
 def judge(copies: LogCopies, held: logs.Held, states: DataFrame) -> tuple[list[Finding], list[Reason], list[Limit]]:
     """Return what the differences show. `states` are those behind which none is missing."""
     says = (
-        f"{counted(copies.overwritten, 'key|keys is|are')} not compared, since each was written again behind the window"
+        f"{counted(copies.overwritten, 'key|keys is|are')} not compared, since each was written again after the "
+        "audited range"
     )
     limits = [Limit(says=says)] * bool(copies.overwritten)
     if copies.differences is None:

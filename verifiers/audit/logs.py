@@ -204,7 +204,7 @@ def uncompared(copies: LogCopies, held: Mapping[Place, Mapping[str, Log]], range
                 )
             # A finding has it if it was compared, and `reasons` if the partition would be judged by it.
             if log.damaged is not None and broker != chosen(of) and not _inside(ranges, place, broker, log.damaged):
-                says = f"{where} offset {log.damaged}: the bytes do not have their CRC"
+                says = f"{where} offset {log.damaged}: the batch does not match its CRC"
                 yield unknown(says, "damaged-batch", [place])
     if silent:
         says = f"replicas of {counted(len(silent), 'partition')} were not compared, since it is not known how far"
@@ -239,10 +239,10 @@ def reasons(held: Mapping[Place, Mapping[str, Log]], judged: Container[Place]) -
     best = {place: of[chosen(of)] for place, of in sorted(held.items())}
     for (topic, partition), log in best.items():
         if log.damaged is not None:
-            says = f"{topic}/{partition} offset {log.damaged}: the bytes do not have their CRC"
+            says = f"{topic}/{partition} offset {log.damaged}: the batch does not match its CRC"
             yield unknown(says, "damaged-batch", [(topic, partition)])
     with_holes = (place for place in best if place in judged and any(log.holed for log in held[place].values()))
     if holed := list(with_holes):
-        says = "offsets are missing, and no cleaner-offset-checkpoint has them"
+        says = "offsets are missing, and no cleaner-offset-checkpoint shows that compaction removed them"
         those = counted(len(holed), "partition|partitions was|were")
         yield unknown(f"{those} judged only in part, since {says}: {_first_places(holed)}", "offsets-missing", holed)

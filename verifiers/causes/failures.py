@@ -18,7 +18,7 @@ _SAYS = {
     "answer-lost": "the connection to {} broke after a write",
     "throttled": "{} answered 429",
     "slow": "{} answered late",
-    "items-refused": "{} refused some items inside an answer 200",
+    "items-refused": "{} refused some items inside a response with the status 200",
     "killed": "the database of {} was down",
     "held": "the writes to {} were held back",
 }

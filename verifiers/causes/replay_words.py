@@ -8,7 +8,8 @@ from onceproof.verifiers.causes.run import Run, inputs
 
 _SAYS: dict[Happened, str] = {
     "forgotten": "State was lost at a restart: the model gives {rows} if it forgets {inputs}.",
-    "overwritten": "An older value has won: the model gives {rows} without the newest inputs of their keys, {inputs}.",
+    "overwritten": "An older value overwrote a newer one: the model gives {rows} without the newest inputs of their "
+    "keys, {inputs}.",
     "dropped": "Inputs were dropped: the model gives {rows} without {inputs}.",
     "unwritten": "Outputs were not written: {rows} lack {inputs}, which the later outputs of other keys include.",
     "repeated": "Inputs were applied twice: the model gives {rows} if it repeats {inputs}.",

@@ -45,10 +45,10 @@ from onceproof.verifiers.evidence.check import (
 from onceproof.verifiers.evidence.tables import TRANSACTION
 
 CLAIM = (
-    "each acknowledged commit can be read, and the coordinators' log, if it is read, has it as a decision of its own"
+    "each acknowledged commit can be read, and has its own PrepareCommit in the coordinators' log, if that log is read"
 )
 _VANISHED = "commits were acknowledged, but nothing of their transactions is visible"
-_SHARED = "one decision of a coordinator ended the outputs of several acknowledged commits"
+_SHARED = "one PrepareCommit or PrepareAbort ended the outputs of several acknowledged commits"
 _UNREADABLE = {
     "aborted": ("torn-transaction", "an abort marker has ended them"),
     "truncated": ("torn-transaction", "the log ends before them"),

@@ -54,8 +54,8 @@ def _judge(tables: Tables) -> Judged:
         found = finding(
             tables,
             "aborted-read",
-            "outputs were read although the log shows them as aborted or open, or their worker had not called commit, "
-            "or outputs were made from aborted inputs",
+            "outputs were visible although their transaction was aborted, open or never asked to commit, or they "
+            "came from aborted inputs",
             seen.groupBy(*PLACE).agg(F.max("number").alias("number")).join(header, PLACE, "left"),
             partial(_seen, tables),
         )
@@ -66,7 +66,7 @@ def _judge(tables: Tables) -> Judged:
         found = finding(
             tables,
             "torn-transaction",
-            "parts of transactions are not visible although other parts of the same transactions are",
+            "transactions are only partly visible",
             hidden,
             partial(_part, tables),
         )

@@ -27,7 +27,7 @@ CLAIM = "every offset of every judged partition is accounted for as a visible, a
 
 def _judge(tables: Tables) -> Judged:
     reasons = [
-        _reason(code, f"the table of a partition is incomplete: {each.name}: {says}", each.place)
+        _reason(code, f"the records that were read of a partition are incomplete: {each.name}: {says}", each.place)
         for each, code, says in incomplete_partitions.problems(tables)
     ]
     reasons += [
@@ -37,7 +37,7 @@ def _judge(tables: Tables) -> Judged:
     reasons += [
         _reason(
             "unexplained-deletion",
-            f"{each.name} starts at {each.start}: no fault deleted its records beyond {to}",
+            f"{each.name} starts at offset {each.start}, but no fault deleted its records beyond {to}",
             each.place,
         )
         for each in tables.input_partitions.values()
@@ -45,7 +45,7 @@ def _judge(tables: Tables) -> Judged:
     ]
     compared = tables.sizes("partitions", "offsets", "batches", "commits")
     why = tables.snapshot.narrower
-    limits = [Limit(says=f"the proof is by the client protocol alone, since {why}")] if why else []
+    limits = [Limit(says=f"the proof uses only the client protocol, since {why}")] if why else []
     return Judged(compared=compared, reasons=reasons + _positions(tables), limits=limits)
 
 
@@ -64,7 +64,7 @@ def _positions(tables: Tables) -> list[Reason]:
     in_log = {(row["topic"], row["partition"]): row["last"]["position"] for row in rows(last)}
     shown = tables.snapshot.committed
     gone = tables.gone_from("__consumer_offsets")
-    compacted = f"the group's log was compacted: {counted(gone, 'record|records of it is|are')} gone"
+    compacted = f"the group's log was compacted: {counted(gone, 'of its records is|are')} gone"
     reasons = [_reason("group-log-compacted", compacted)] if gone else []
     reasons += [
         _reason(
@@ -96,7 +96,7 @@ def _damaged(tables: Tables) -> list[Reason]:
     if not found:
         return []
     first = f"the first in {found[0]['topic']}/{found[0]['partition']} at offset {found[0]['first']}"
-    says = f"the bytes of {counted(len(found), 'batch|batches')} do not have their CRC, {first}"
+    says = f"the bytes of {counted(len(found), 'batch|batches')} do not match their CRC, {first}"
     return [_reason("damaged-batch", says, *sorted({(each["topic"], each["partition"]) for each in found}))]
 
 

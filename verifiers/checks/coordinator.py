@@ -51,7 +51,9 @@ from onceproof.verifiers.markers import findings as markers
 from onceproof.verifiers.markers import matching
 from onceproof.verifiers.spark.frames import among
 
-CLAIM = "each marker in a partition is that of its coordinator's decision, and each decision has its markers"
+CLAIM = (
+    "each marker in a partition matches a PrepareCommit or PrepareAbort of its coordinator, and no marker is missing"
+)
 
 
 def _judge(tables: Tables) -> Judged:

@@ -91,20 +91,26 @@ from onceproof.verifiers.spark.frames import small
 
 CLAIM = "every input below the committed offset has exactly the outputs that it should have, and no other output exists"
 _SAYS = {
-    "lost": "inputs {processed} lack an output that they should have",
+    "lost": "{lost}",
     "reset-skip": "inputs were skipped because the log start moved beyond the committed offset",
     "duplicate": "outputs belong to inputs that have more outputs than they should have",
     "reset-reprocess": "outputs belong to inputs that were processed again after records had been deleted and a "
     "consumer had been reset to an earlier offset",
     "phantom": "outputs belong to no input of the run",
-    "corrupted": "outputs differ from what their input gives, are in the wrong partition, or have a header that "
-    "contradicts their payload",
+    "corrupted": "outputs differ from what their input should give, are in the wrong partition, or have a header "
+    "that contradicts their payload",
 }
-_RECORDED = {"processed": "below the committed offset", "pending": "at or above the committed offset"}
-_ACKNOWLEDGED = {"processed": "that their share group has ended", "pending": "that its group may still deliver"}
+_RECORDED = {
+    "lost": "inputs below the committed offset lack an output that they should have",
+    "pending": "at or above the committed offset",
+}
+_ACKNOWLEDGED = {
+    "lost": "inputs lack an output, although their share group will never deliver them again",
+    "pending": "that the share group may still deliver",
+}
 _INFERRED = {
-    "processed": "before others of their partition that have an output",
-    "pending": "behind all of their partition that have an output",
+    "lost": "inputs lack an output, although later inputs of their partition have theirs",
+    "pending": "at the end of a partition",
 }
 # By class: the kind of its reason, its code, and what it says.
 _UNSURE: Mapping[str, tuple[ReasonKind, str, str]] = {
@@ -124,8 +130,8 @@ _UNSURE: Mapping[str, tuple[ReasonKind, str, str]] = {
     "unread": (
         "indeterminate",
         "input-not-read",
-        "output|outputs names|name offsets of the input topic that the ledger does not have, and ledger mode did "
-        "not read it",
+        "output|outputs names|name offsets of the input topic at which onceproof sent no record, and ledger mode "
+        "does not read that topic",
     ),
 }
 _OPEN = "input|inputs has|have no output yet, since its|their window was still open when the load ended"
@@ -133,8 +139,8 @@ _MAY_BE_OPEN = (
     "input|inputs has|have no output, but its|their window may still be open, since no newer row without a partner "
     "is there either; "
 )
-_DECLARE = "say window = { size_s = …, grace_s = … } in [model], and send a load that is longer than that"
-_DECLARED = "look whether the application writes such rows at all, or send a load that is longer than its window"
+_DECLARE = "set window = { size_s = …, grace_s = … } in [model], and send a load that is longer than that"
+_DECLARED = "check whether the application writes such rows at all, or send a load that is longer than its window"
 _COPIED = Reason(
     kind="indeterminate",
     code="repeated-ids",
@@ -308,7 +314,7 @@ def _limits(tables: Tables) -> Iterator[Limit]:
 
 
 def _worded(tables: Tables, says: str) -> str:
-    """Fill in the words for the inputs that are processed, and for those that are pending."""
+    """Fill in the words for lost and for pending inputs, which depend on how progress is known."""
     claim = tables.pipeline.claim
     return says.format(**_ACKNOWLEDGED if claim.acknowledges else _RECORDED if claim.records_progress else _INFERRED)
 

@@ -30,7 +30,7 @@ from onceproof.verifiers.evidence.check import (
 from onceproof.verifiers.evidence.tables import TRANSACTION
 from onceproof.verifiers.spark.frames import columns
 
-CLAIM = "the history tells of every transaction that the log shows, and no event of it is missing"
+CLAIM = "the history has every transaction that the log shows, and no event is missing from it"
 _SHOWN = 5
 _SEEN = ("log", "begin", "outcome")
 

@@ -32,7 +32,7 @@ from onceproof.verifiers.evidence.check import (
     rows,
 )
 
-CLAIM = "every acknowledged input that no fault deleted is unchanged at its offset"
+CLAIM = "every acknowledged input is still at its offset, unchanged, unless a fault deleted it"
 
 
 def _judge(tables: Tables) -> Judged:
@@ -64,7 +64,10 @@ def _strange(tables: Tables) -> list[Reason]:
     [row] = rows(strange.orderBy("partition", "offset").limit(1))
     first = tables.input_place(row["partition"], row["offset"])
     those = counted(strange.count(), f"record|records of {first['topic']} is|are")
-    says = f"{those} not in the ledger, the first at partition {first['partition']} offset {first['offset']}"
+    says = (
+        f"{those} not among those that onceproof sent, the first at partition {first['partition']} offset "
+        f"{first['offset']}"
+    )
     places = (tables.input_place(each["partition"], 0) for each in rows(strange.select("partition").distinct()))
     partitions = sorted((each["topic"], each["partition"]) for each in places)
     return [Reason(kind="indeterminate", code="not-in-ledger", says=says, partitions=partitions)]

@@ -66,11 +66,11 @@ from onceproof.verifiers.spark.frames import is_empty
 
 CLAIM = "the outputs can be decoded, and are what the model gives for the inputs"
 _UNDECODABLE = "outputs are not in the format of their topic"
-_EACH = "outputs are none of those that the model gives for their input"
+_EACH = "outputs differ from every output that the model gives for their input"
 _REPEATED = "inputs lack one of the outputs that the model gives for them, and have another one more than once"
-_AGAIN = "outputs belong to keys that were to be written once, and have several"
-_LONGER = "without window in [model] the run advances event time; or give it a load that closes more windows"
-_DECLARE = "if the application emits windows when they close, say window = { size_s = …, grace_s = … } in [model]"
+_AGAIN = "outputs belong to keys that should be written once, but were written several times"
+_LONGER = "remove window from [model], so that the run advances event time, or send a load that closes more windows"
+_DECLARE = "if the application emits windows when they close, set window = { size_s = …, grace_s = … } in [model]"
 _LEFT: tuple[tuple[ReasonKind, str, str], ...] = (
     ("stalled", "unprocessed-inputs", "is|are at or above the committed offset"),
     ("indeterminate", "inputs-without-offset", "has|have no known offset"),
@@ -98,7 +98,7 @@ def _judge(tables: Tables) -> Judged:
             )
         elif repeated is not None:
             says = f"keys of {name} have one value several times, and none has two; if each is to be written once"
-            limits.append(Limit(classes=["duplicate"], says=f"{says}, say once = true in [model]"))
+            limits.append(Limit(classes=["duplicate"], says=f"{says}, set once = true in [model]"))
     if expectation.of_state:
         at_end = [each for each in moments.of_run(tables) if each.rested is None]
         keys = sum(len(each.state.keys) for each in at_end)
@@ -123,14 +123,15 @@ def _of_keys(tables: Tables) -> list[Finding]:
 def _undecided(end: moments.Moment) -> Iterator[Reason]:
     sink = end.state.compared.sink
     if end.lacks_keys:
-        remedy = f'say where it is, as by columns = {{ key = "json: $.id" }} in [outputs.{sink.name}]'
+        remedy = f'say where the key is, as in columns = {{ key = "json: $.id" }} in [outputs.{sink.name}]'
         says = f"no output of {sink.name} has the model's key; {remedy}"
         yield Reason(kind="indeterminate", code="outputs-without-keys", says=says)
     elif end.undecided:
         those = counted(len(end.undecided), f"key|keys of {sink.name} differs|differ from the model")
         says = f"{those}, but nothing shows that the application had processed the last inputs"
         remedy = (
-            'if it writes later, say by = "quiet: 120s" in [done]; if a row has the id of its last input, say `input`'
+            'if it writes later, set by = "quiet: 120s" in [done]; if each row has the id of its last input, set '
+            "`input` to that field"
         )
         yield Reason(kind="stalled", code="keys-behind", says=f"{says}; {remedy}")
 
@@ -204,7 +205,8 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         ignored = sorted({*reference.varying, *expectation.ignore})
         differ = f"{', '.join(reference.varying)} differed between them" if reference.varying else "they were the same"
         says = (
-            f"the model of {name} is two runs without faults, so a mistake that it makes in both is not found; {differ}"
+            f"the model of {name} is the output of two runs without faults, so a mistake that the application makes "
+            f"in both is not found; {differ}"
         )
         yield Limit(
             classes=classes * bool(ignored and not _compares_values(tables, name, ignored)),
@@ -241,7 +243,7 @@ def _unstable(tables: Tables) -> Iterator[Reason]:
     for name, reference in reference_runs.of_sinks(tables).items():
         if reference.unstable is not None:
             those = counted(reference.unstable.count(), f"{what} has|have")
-            says = f"{those} another number of outputs on {name} in each reference run"
+            says = f"{those} a different number of outputs on {name} in each reference run"
             yield Reason(
                 kind="indeterminate", code="not-deterministic", says=f"{says}, so the application is not deterministic"
             )

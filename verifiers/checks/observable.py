@@ -27,14 +27,19 @@ from onceproof.verifiers.evidence.replay import Choice, NotReplayable
 from onceproof.verifiers.evidence.stretches import Stretch
 from onceproof.verifiers.spark.frames import integers
 
-CLAIM = "the loss of the inputs of each fault would have changed what is compared"
+CLAIM = "if the inputs that were sent during a fault had been lost, the compared outputs would show it"
 _MOST = 0.9
 _OVERWRITTEN = (
-    "later inputs have overwritten its inputs; give the load more keys, or let the fault recover before the next"
+    "later inputs overwrote the inputs that were sent during it; give the load more keys, or leave more time before "
+    "the next fault"
 )
-_WITHOUT_EFFECT = "none of its inputs changes what is compared; give the load more that do, or let their windows close"
+_WITHOUT_EFFECT = (
+    "no input that was sent during it changes the compared outputs; send more inputs that do, or let their windows "
+    "close"
+)
 _BY_REFERENCE = (
-    "later inputs have the keys of all of its inputs; give the load more keys, or write the model as a query"
+    "later inputs reuse the keys of all inputs that were sent during it; give the load more keys, or write the model "
+    "as a query"
 )
 
 

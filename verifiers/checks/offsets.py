@@ -68,11 +68,11 @@ from onceproof.verifiers.evidence.membership import BUCKET
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION, over_earlier
 from onceproof.verifiers.spark.frames import is_empty
 
-CLAIM = "committed offsets and visible outputs cover the same inputs, for each transaction and at rest"
+CLAIM = "committed offsets and visible outputs cover the same inputs, for each transaction and at the end of the run"
 _CLASS = "offset-divergence"
 _SAYS = (
-    "outputs are visible beyond the offset that their group or transaction committed, or committed offsets belong to "
-    "a transaction without visible outputs, go back, or are beyond the end of the log"
+    "outputs or committed offsets disagree: outputs are visible beyond the committed offset, or offsets were "
+    "committed without visible outputs, went back, or lie beyond the end of the log"
 )
 _OWN = ["source_partition", *TRANSACTION]
 

@@ -13,6 +13,7 @@ outputs and offsets that a failure at the wrong moment duplicates or loses. With
 kinds are still found: by the flag, and by the OffsetCommit requests that were confirmed.
 """
 
+from collections.abc import Callable, Iterable
 from functools import partial
 from operator import itemgetter
 from typing import Any
@@ -36,13 +37,14 @@ from onceproof.verifiers.evidence.check import (
     finding,
     place,
     position,
+    rows,
     told,
 )
 from onceproof.verifiers.evidence.tables import PLACE, TRANSACTION
 
-CLAIM = "every output and every committed offset is in the transaction in which the pipeline claims to put it"
-_SAYS_OUTPUTS = "outputs are outside of the transaction in which the pipeline claims to put them"
-_SAYS_OFFSETS = "offsets were committed outside of the transaction in which the pipeline claims to put them"
+CLAIM = "every output and every committed offset is in the transaction that, by the pipeline's claim, should contain it"
+_SAYS_OUTPUTS = "outputs in {} were written outside the transaction that should contain them"
+_SAYS_OFFSETS = "offsets of {} were committed outside the transaction that should contain them"
 
 
 def _in_wrong_transaction(tables: Tables) -> DataFrame | None:
@@ -59,24 +61,37 @@ def _in_wrong_transaction(tables: Tables) -> DataFrame | None:
 
 def _in_no_transaction(tables: Tables) -> list[Finding]:
     both = (non_transactional.outputs(tables), _output), (non_transactional.between(tables), place)
-    return [
-        it for frame, of in both for it in finding(tables, "unprotected", _SAYS_OUTPUTS, frame, partial(of, tables))
-    ]
+    return [it for frame, of in both for it in _of_outputs(tables, frame, partial(of, tables))]
+
+
+def _of_outputs(tables: Tables, frame: DataFrame | None, sample: Callable[[Any], Sample]) -> list[Finding]:
+    says = _SAYS_OUTPUTS.format(_named(map(tables.topic, _topics(frame))))
+    return finding(tables, "unprotected", says, frame, sample)
+
+
+def _topics(frame: DataFrame | None) -> list[str]:
+    return [] if frame is None else [row["topic"] for row in rows(frame.select("topic").distinct())]
+
+
+def _named(topics: Iterable[str]) -> str:
+    return ", ".join(sorted(set(topics)))
 
 
 def _by_presence(tables: Tables) -> list[Finding]:
     plain = sorted(plain_commits.confirmed(tables), key=itemgetter(*PLACE))
     shown = explained(tables, "unprotected", plain[: tables.samples_max])
-    found = [Finding(cls="unprotected", count=len(plain), says=_SAYS_OFFSETS, samples=shown)] if plain else []
+    says = _SAYS_OFFSETS.format(_named(each["topic"] for each in plain))
+    found = [Finding(cls="unprotected", count=len(plain), says=says, samples=shown)] if plain else []
     return _in_no_transaction(tables) + found
 
 
 def _judge(tables: Tables) -> Judged:
     findings = _in_no_transaction(tables)
-    findings += finding(tables, "unprotected", _SAYS_OUTPUTS, _in_wrong_transaction(tables), partial(_output, tables))
+    findings += _of_outputs(tables, _in_wrong_transaction(tables), partial(_output, tables))
     wrong = unprotected_writes.offsets(tables)
     order = ("topic", "partition", "position", "offset")
-    findings += finding(tables, "unprotected", _SAYS_OFFSETS, wrong, partial(_offset, tables), order=order)
+    says = _SAYS_OFFSETS.format(_named(_topics(wrong)))
+    findings += finding(tables, "unprotected", says, wrong, partial(_offset, tables), order=order)
     return Judged(compared=tables.sizes("outputs", "batches", "commits"), findings=findings)
 
 

@@ -19,12 +19,12 @@ from typing import Any
 from onceproof.verifiers.evidence import fingerprints, inconsistent_reads, random_reads
 from onceproof.verifiers.evidence.check import LOG, OBSERVER, Check, Judged, Reason, Sample, Tables, finding, place
 
-CLAIM = "every record that the live observer read is unchanged at its offset when the run is at rest"
+CLAIM = "every record that the live observer read is still at its offset, unchanged, at the end of the run"
 
 
 def _judge(tables: Tables) -> Judged:
     wrong, skipped = inconsistent_reads.inconsistent(tables), inconsistent_reads.skipped(tables)
-    says = "records that the live observer read are different at rest, or missing"
+    says = "records that the live observer read are different or missing at the end of the run"
     findings = finding(tables, "inconsistent-read", says, wrong, partial(_sample, tables))
     says = "the live observer did not get committed records, although it got later ones of their partitions"
     findings += finding(tables, "inconsistent-read", says, skipped, partial(_skipped, tables))

@@ -32,7 +32,10 @@ from onceproof.verifiers.evidence.check import LOG, Check, Judged, Need, Reason,
 from onceproof.verifiers.evidence.fingerprints import Fingerprint
 from onceproof.verifiers.spark.frames import small
 
-CLAIM = "all replicas of a judged partition hold the same batches below the high watermark, or their last values"
+CLAIM = (
+    "all replicas of a judged partition hold the same batches below the high watermark or, if it is compacted, the "
+    "same last values"
+)
 
 
 def _held(logs: Mapping[tuple[str, int, str], fingerprints.Log], each: PartitionSnapshot) -> set[Fingerprint]:

@@ -43,13 +43,18 @@ from onceproof.verifiers.evidence.check import (
 from onceproof.verifiers.evidence.share_holders import Conflict, Conflicts, broker_of
 from onceproof.verifiers.evidence.share_ledger import EXHAUSTED, PENDING, REJECTED, SKIPPED, Delivery, Mask, ShareLedger
 
-CLAIM = "each input of a share group ends once, has one holder at a time, and stays ended"
+CLAIM = (
+    "each input of a share group is held by one member at a time, and is never delivered again once it is accepted "
+    "or rejected"
+)
 _SAYS = {
-    "accepted-redelivery": "records were delivered again after a broker had confirmed that they had ended",
+    "accepted-redelivery": "records were delivered again after a broker had confirmed that they were accepted or "
+    "rejected",
     "lock-overlap": "records were delivered while a member held their locks",
     "aborted-read": "records of aborted transactions were delivered to a share group with read_committed",
-    "state-regression": "stored states of a share group went back, or lack an end that a broker had confirmed",
-    "lost": "inputs were passed by their share group, although nobody had accepted or rejected them",
+    "state-regression": "stored states of a share group went back, or lack an acknowledgement that a broker had "
+    "confirmed",
+    "lost": "inputs were skipped by their share group, although nobody had accepted or rejected them",
 }
 Place = tuple[str, int, int]
 Seen = tuple[str, NDArray[np.int64], Sample]  # a class, offsets of one partition, and what their samples say
@@ -139,7 +144,8 @@ def _among(ledger: ShareLedger, conflicts: Sequence[Conflict]) -> Mask:
 def _pending(ledgers: Iterable[ShareLedger]) -> list[Reason]:
     left = {each.partition: int((_inputs(each) & (each.ends == PENDING)).sum()) for each in ledgers}
     says = counted(
-        sum(left.values()), "input|inputs of a share group has|have not been accepted, rejected or exhausted"
+        sum(left.values()),
+        "input|inputs of a share group has|have not been accepted or rejected, nor reached the delivery limit",
     )
     places = [place for place, count in left.items() if count]
     return [Reason(kind="stalled", code="unacknowledged-inputs", says=says, partitions=places)] if places else []
@@ -177,7 +183,10 @@ def _without_outputs(tables: Tables, places: Sequence[Place]) -> list[Place]:
 
 
 def _limits(found: dict[ShareLedger, Conflicts]) -> Iterator[Limit]:
-    yield Limit(classes=["reordered"], says="a share group keeps no order, so none is asked of its outputs")
+    yield Limit(
+        classes=["reordered"],
+        says="a share group does not keep the order of records, so the order of its outputs is not checked",
+    )
     if stale := sum(int(_among(ledger, each.stale).sum()) for ledger, each in found.items()):
         says = "that had ended was|were delivered by a broker that may not have known of a newer leader"
         yield Limit(classes=["accepted-redelivery"], says=counted(stale, f"record|records {says}"))

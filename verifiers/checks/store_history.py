@@ -92,5 +92,5 @@ CHECK = Check(
     name="store-history",
     claim=commit_anomalies.CLAIM,
     run=_judge,
-    needs=(Need(says="no output is in a store that keeps a history", met=lambda tables: bool(tables.histories)),),
+    needs=(Need(says="no output is in a store that keeps a commit log", met=lambda tables: bool(tables.histories)),),
 )

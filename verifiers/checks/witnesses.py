@@ -29,7 +29,7 @@ from onceproof.harness.record.tables import REQUESTS as TABLE
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.verifiers.evidence.check import DECODED_REQUESTS, REQUESTS, TRANSACTIONAL, Check, Judged, Reason, Tables
 
-CLAIM = "what the workers say of their transactions is what their clients sent and were told"
+CLAIM = "what the workers report about their transactions matches the requests and responses of their clients"
 _SHOWN = 5
 _OF_A_TRANSACTION = ("begin", "writes", "invoke", "outcome")
 _START, _REQUEST, _RESPONSE = range(3)  # their order at equal times
@@ -100,7 +100,8 @@ def _judge(tables: Tables) -> Judged:
         if (key := of[mine]) is not None:
             seen.setdefault(key, {})[event["event"]] = event
     says = [
-        f"transaction {number} of the requests of worker-{worker}.{incarnation} was begun by no worker"
+        f"the requests of worker-{worker}.{incarnation} have a transaction {number}, which the worker never reported "
+        "to have begun"
         for (worker, incarnation, number), key in of.each()
         if key is None
     ]
@@ -112,7 +113,11 @@ def _judge(tables: Tables) -> Judged:
     ]
     if len(says) > _SHOWN:
         reasons.append(
-            Reason(kind="indeterminate", code="witnesses-differ", says=f"the witnesses differ in {len(says)} places")
+            Reason(
+                kind="indeterminate",
+                code="witnesses-differ",
+                says=f"the workers' reports and their requests differ in {len(says)} places",
+            )
         )
     return Judged(compared={"transactions": len(seen), "requests": tables.snapshot.rows.requests}, reasons=reasons)
 
@@ -145,9 +150,9 @@ def _differences(key: Key, theirs: dict[str, Any], seen: dict[str, dict[str, Any
     outcome, invoked = theirs.get("outcome"), theirs.get("invoke")
     told = seen.get("outcome", {}).get("type", "info")
     if outcome is not None and outcome.type == "ok" and told != "ok":
-        yield f"{name} was committed, as the worker says, but no broker told its client so"
+        yield f"the worker reports that {name} was committed, but no broker confirmed that to its client"
     elif outcome is not None and outcome.type == "fail" and "invoke" in seen:
-        yield f"{name} was aborted, as the worker says, but its client asked for its commit"
+        yield f"the worker reports that {name} was aborted, but its client asked to commit it"
     if invoked is None or told != "ok":
         return
     sent = seen["invoke"]

@@ -37,7 +37,7 @@ from onceproof.verifiers.evidence.check import DECODED_REQUESTS, LOG, Check, Fin
 from onceproof.verifiers.evidence.check import REQUESTS as RECORDED
 
 CLAIM = "each acknowledged batch is in the log as it was sent"
-_SAYS = "batches were acknowledged, and the log does not have them, or has others with their sequence numbers"
+_SAYS = "batches were acknowledged, but are missing from the log, or other batches have their sequence numbers"
 _PRODUCE, _ALL, _NONE = 0, -1, 0
 _COMPRESSION, _OF_THE_PRODUCER = "compression.type", "producer"
 Partition = tuple[str, int]

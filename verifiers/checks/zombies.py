@@ -50,8 +50,8 @@ def _judge(tables: Tables) -> Judged:
     findings, positions = _by_epoch(tables), zombie_writes.late_offsets(tables)
     if positions is not None:
         says = (
-            "offsets were committed by a producer of an older epoch, or by a group member after its successor had "
-            "committed, with no assignment back"
+            "offsets were committed by a producer with an older epoch, or by a group member that had lost the "
+            "partition to a successor"
         )
         found = finding(
             tables, "zombie-write", says, positions, partial(position, tables), order=("partition", "offset")
@@ -79,7 +79,7 @@ def _unassigned(tables: Tables) -> list[Reason]:
         Reason(
             kind="indeterminate",
             code="assignment-not-reported",
-            says=f"{says}, so commits of members without a partition are not known",
+            says=f"{says}, so commits by members that did not own the partition cannot be detected",
         )
     ]
 

@@ -64,7 +64,7 @@ __all__ = [
 ]
 
 
-_OR_NARROWER = '; proof = "client-protocol" in [cluster] does without it'
+_OR_NARROWER = '; with proof = "client-protocol" in [cluster], the run does not need it'
 # The classes that are no anomalies under a weaker guarantee.
 ALLOWED: Mapping[str, tuple[str, ...]] = {
     "exactly-once": (),
@@ -141,7 +141,9 @@ class Check:
             )
         found = Judged(compared={}, findings=self.by_presence(tables))
         if tables.snapshot.narrower:
-            return self._result(tables, found, "the proof is by the client protocol alone")
+            return self._result(
+                tables, found, "the proof uses only the client protocol, without Kafka's internal topics"
+            )
         return self._result(tables, replace(found, reasons=[replace(reason, says=says + _OR_NARROWER)]), need.says)
 
     def _result(self, tables: Any, judged: Judged, not_judged: str) -> CheckResult:

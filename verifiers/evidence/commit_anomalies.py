@@ -18,11 +18,14 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.record.results import Finding, Limit, Reason
 from onceproof.harness.record.store_history import Commit, StoreHistory
 
-CLAIM = "no batch or file is committed twice, no acknowledged commit is gone, and each file is as its commit says"
+CLAIM = (
+    "no batch or file is committed twice, no acknowledged commit is gone, and each file has the size and rows that "
+    "its commit records"
+)
 _SAYS = {
-    "corrupted": "committed files are gone, or do not have the size or the rows that their commits give",
+    "corrupted": "committed files are gone, or do not have the size or the rows that their commits record",
     "duplicate": "commits add a file or a batch that was committed before, so readers of the changes get it twice",
-    "lost": "commits were acknowledged, and are not in the history of their store",
+    "lost": "commits were acknowledged, but are not in the commit log of their store",
 }
 
 

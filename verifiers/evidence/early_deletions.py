@@ -17,9 +17,10 @@ from onceproof.verifiers.spark.frames import small
 _SAYS = "brokers deleted committed records that retention.bytes requires them to keep"
 EARLY_RETENTION = Cause(
     name="early-retention",
-    says="The log start of a tiered partition advanced until both tiers had less than `retention.bytes`.",
-    advice="This is a bug of Kafka. A new leader may count segments twice that are in both tiers, before 4.3.2 all of "
-    "them (KAFKA-20732). Raise retention.bytes by the size of the local log.",
+    says="The log start offset of a tiered partition advanced until local and remote storage together held less than "
+    "`retention.bytes`.",
+    advice="This is a bug of Kafka: a new leader may count segments twice if they are in both tiers, and before "
+    "4.3.2 it counts all of them twice (KAFKA-20732). Raise retention.bytes by the size of the local log.",
 )
 
 

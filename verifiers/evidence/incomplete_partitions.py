@@ -40,14 +40,18 @@ def _problem(tables: Tables, each: PartitionSnapshot) -> tuple[str, str] | None:
     if each.end != each.high_watermark:
         return "lso-behind", f"the LSO {each.end} is below the high watermark {each.high_watermark}"
     if (skipped := gaps(tables, each)) < 0 or (skipped and each.topic not in (tables.snapshot.uncompacted or ())):
-        hint = "; gaps are allowed if the broker tells the cleanup.policy delete" * bool(tables.snapshot.narrower)
-        return "incomplete-partition", f"{length} offsets, the log's batches account for {sum(offsets.values())}" + hint
+        hint = "; gaps are accepted only if the broker reports cleanup.policy=delete" * bool(tables.snapshot.narrower)
+        return "incomplete-partition", (
+            f"{length} offsets, but the log's batches account for {sum(offsets.values())}"
+        ) + hint
     if between or (index is not None and not tables.full):
         return None  # the topic was not read, so there is no count of records to compare
     read = ("outputs", role, partition) if index is None else ("inputs", "input", index)
     seen = fingerprints.contents(tables).get(read, fingerprints.NOTHING).rows
     if seen != offsets["visible"]:
-        return "incomplete-partition", f"{offsets['visible']} visible in the log, the reader saw {seen} records"
+        return "incomplete-partition", (
+            f"{offsets['visible']} records are visible in the log, but the reader saw {seen}"
+        )
     return None
 
 

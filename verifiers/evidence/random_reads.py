@@ -32,9 +32,11 @@ _ORDER = (*PLACE, "broker")
 _SERVED = "a read_committed consumer that began at a chosen offset got records of aborted transactions"
 UPLOADED_INDEX = Cause(
     name="uploaded-shadowed-abort",
-    says="A leader has uploaded a `.txnindex` that ends the search too early, so every broker exposes aborted records.",
-    advice="This is a bug of Kafka. No election and no rebuilt replica cures it, since remote storage keeps the index "
-    "until its segment expires. A consumer whose Fetch takes the rest of the segment is less exposed.",
+    says="A leader uploaded a `.txnindex` that ends the search for aborted transactions too early, so every broker "
+    "serves aborted records.",
+    advice="This is a bug of Kafka. Neither a leader election nor a rebuilt replica fixes it, since remote storage "
+    "keeps the index until its segment expires. A consumer is less exposed if each Fetch reads the rest of "
+    "the segment.",
 )
 
 
@@ -67,15 +69,14 @@ def _findings(tables: Tables) -> list[Finding]:
     refused = reads.join(small(tables.spark, starts, "topic string, partition int, start bigint"), _LANE)
     refused = refused.where("refused AND reached >= start AND reached < local_start")
     inconsistent = {
-        "a consumer that began at a chosen offset did not get committed records, although it got past them": (
+        "a consumer that began at a chosen offset skipped committed records": (
             unseen.join(log.where("fate = 'visible'"), PLACE)
         ),
-        "a consumer that began at a chosen offset got records that are different at rest": (
+        "a consumer that began at a chosen offset got records that are different at the end of the run": (
             got.join(at_rest, PLACE).where("digest != at_rest")
         ),
-        "a broker called offsets out of range that are retained in remote storage, so a consumer would skip them": (
-            refused.selectExpr(*_LANE, *how, "reached AS offset")
-        ),
+        "a broker answered OFFSET_OUT_OF_RANGE for offsets that remote storage still has, so a consumer would skip "
+        "them": (refused.selectExpr(*_LANE, *how, "reached AS offset")),
     }
     return [
         *_aborted(tables, _once(got.join(log.where("fate != 'visible'"), PLACE))),
@@ -141,7 +142,7 @@ def _not_read(tables: Tables, done: list[dict[str, Any]]) -> list[Reason]:
                 Reason(
                     kind="indeterminate",
                     code="remote-index-undecided",
-                    says=f"{says}, which could not be read at rest",
+                    says=f"{says}, which could not be read at the end of the run",
                     partitions=[(each.topic, each.partition)],
                 )
             )

@@ -29,10 +29,10 @@ _FILE = "tables/dropped.parquet"
 _LANE = ["topic", "partition"]
 WITHOUT_MARKER = Cause(
     name="abort-without-marker",
-    says="A Fetch response lists an aborted transaction, and no abort marker ends it before the next records of its "
-    "producer, whose commit was acknowledged.",
-    advice="This is a fault of the broker, so report it there. It must append an abort marker to each partition of a "
-    "transaction that it aborts, also when it recovers from a crash.",
+    says="A Fetch response lists an aborted transaction that has no abort marker. So consumers also drop the next "
+    "records of that producer, although their commit was acknowledged.",
+    advice="This is a bug of the broker, so report it to its makers. A broker must append an abort marker to each "
+    "partition of a transaction that it aborts, even when it recovers from a crash.",
 )
 
 

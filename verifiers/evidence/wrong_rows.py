@@ -52,7 +52,7 @@ def _of_moment(tables: Tables, moment: Moment, wrong: set[Key], *, explained: bo
     state = moment.state
     why = hypotheses.explain(tables, state, wrong) if explained else None
     rows = tables.gathered(state.compared.different(final_state.only(state.groups, wrong)))
-    says = f"{SAYS}, as seen when the load rested after the fault {moment.rested.fault}" if moment.rested else SAYS
+    says = f"{SAYS}, as seen while the load was paused after the fault {moment.rested.fault}" if moment.rested else SAYS
     found = finding(tables, CLASS, says, rows, partial(_sample, tables, moment, why), order=ORDER)
     if why is None:
         return found

@@ -39,7 +39,7 @@ _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]
     "no-generation": (
         fencing.no_generation,
         "KIP-447",
-        "offsets were sent in a transaction without the generation and member of the group, so a worker that has lost "
+        "offsets were sent in a transaction without the group's generation and member id, so a worker that has lost "
         "its partitions can still commit them",
     ),
     "unstable-offsets": (
@@ -63,8 +63,8 @@ _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]
     "commit-ahead": (
         offsets.commit_ahead,
         "KIP-98",
-        "inputs were committed or accepted before their outputs were acknowledged, so an instance that ends in between "
-        "loses them",
+        "inputs were committed or accepted before their outputs were acknowledged, so an instance that crashes in "
+        "between loses them",
     ),
     "acks": (
         records.acks,
@@ -84,7 +84,8 @@ _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]
     "new-transactional-id": (
         fencing.new_transactional_id,
         "KIP-447",
-        "a worker has a new transactional id at each start and sends no generation, so nothing fences its predecessor",
+        "a worker uses a new transactional id at each start and sends no group generation, so nothing fences its "
+        "predecessor",
     ),
     "shared-transactional-id": (
         fencing.shared_transactional_id,
@@ -92,7 +93,7 @@ _RULES: Mapping[LintName, tuple[Callable[[Design], Iterator[Request]], str, str]
         "instances that run at the same time share a transactional id and fence each other, so their transactions are "
         "aborted; each needs an id of its own",
     ),
-    "empty-commit": (transactions.empty_commit, "KIP-98", "transactions were committed in which nothing was sent"),
+    "empty-commit": (transactions.empty_commit, "KIP-98", "empty transactions were committed"),
     "short-timeout": (
         transactions.short_timeout,
         "KIP-98",

@@ -20,14 +20,14 @@ from onceproof.verifiers.spark.frames import rows
 
 # The kind of a row of `Rules.java` → its class, and what it means.
 KINDS = {
-    "torn": ("torn-transaction", "markers end transactions in another way than their coordinator decided"),
+    "torn": ("torn-transaction", "markers contradict the PrepareCommit or PrepareAbort of their coordinator"),
     "hung": (
         "hung-transaction",
-        "decisions have no marker in a partition, or batches belong to no transaction of a coordinator",
+        "transactions lack their marker in a partition, or batches belong to no transaction that a coordinator knows",
     ),
     "zombie": ("zombie-write", "markers of an older coordinator, or batches of an older producer epoch, were accepted"),
 }
-UNALIGNED = "their partition has too many transactions that do not fit the coordinators' decisions"
+UNALIGNED = "their partition has too many transactions that do not match the coordinators' log"
 _ORDER = [*PARTITION, "offset"]
 _OPEN_MAX = 100_000
 
@@ -71,7 +71,10 @@ def judge(logs: TransactionLogs, matched: DataFrame, tally: Tally, *, samples_ma
         limits.append(Limit(classes=("torn-transaction", "hung-transaction"), says=alike))
     elif alike:
         reasons.append(
-            unknown(f"{alike}; clocks that agree decide that, and --topics leaves these out", "clocks-disagree")
+            unknown(
+                f"{alike}; synchronised clocks would decide it, or leave these topics out with --topics",
+                "clocks-disagree",
+            )
         )
     return MarkerOutcome(findings=findings, reasons=reasons, limits=limits)
 
@@ -131,7 +134,10 @@ def _reasons(logs: TransactionLogs, tally: Tally, fates: Mapping[Fate, Sequence[
     if tally.unaligned:
         yield _not_judged("markers-unaligned", tally.unaligned, UNALIGNED)
     if undecided := fates["undecided"]:
-        why = "the ends of the logs may be missing, since a segment is cut off or brokers ran when they were read"
+        why = (
+            "the ends of the logs may be missing, since a segment is cut off or brokers were running while the logs "
+            "were read"
+        )
         yield _not_judged("log-ends-missing", len(undecided), why, undecided)
 
 
@@ -145,14 +151,14 @@ def _not_judged(code: str, count: int, why: str, still_open: Sequence[Sample] = 
 def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int) -> Iterator[Limit]:
     if (before := tally.before - tally.without_states * logs.missing) and not logs.of_run:
         why = f"compaction has removed their states from {COORDINATORS}, or they were not read"
-        yield Limit(says=f"{counted(before, 'transaction')} ended before the window: {why}")
+        yield Limit(says=f"{counted(before, 'transaction')} ended before the audited range: {why}")
     if after := tally.after + recent:
         those = counted(after, "transaction|transactions ends|end")
-        yield Limit(says=f"{those} after the window: in flight when the logs were read")
+        yield Limit(says=f"{those} after the audited range: in flight when the logs were read")
     if tally.aborted:
         first = matched.where("kind = 'aborted'").select(*_ORDER).orderBy(*_ORDER).limit(4)
         places = [f"{topic}/{number} offset {offset}" for topic, number, offset in rows(first)]
-        how = "hung until an abort without a decision, as `kafka-transactions.sh abort` writes it"
+        how = "hung until an abort marker that no coordinator had logged, such as `kafka-transactions.sh abort` writes"
         yield Limit(says=f"{counted(tally.aborted, 'transaction')} {how}: {first_of(places)}")
 
 
@@ -163,7 +169,7 @@ def _alike(matched: DataFrame, tally: Tally) -> str:
     doubtful = matched.where(f"tally.undecided > 0 OR by_clock AND {not tally.clocks_agree}").select(*PARTITION)
     places = [f"{topic}/{number}" for topic, number in rows(doubtful.distinct().orderBy(*PARTITION).limit(4))]
     return (
-        f"it is undecided whether a marker is surplus or missing among {counted(undecided, 'transaction')}: without "
-        "transaction version 2 they are alike, a log may lack its beginning or its end, and no timestamps match "
-        f"markers and states, in {first_of(places)}"
+        f"it cannot be decided whether a marker is surplus or missing among {counted(undecided, 'transaction')} in "
+        f"{first_of(places)}: without transaction version 2 their markers look alike, a log may lack its beginning or "
+        "its end, and no timestamps link markers to the coordinators' log"
     )

@@ -15,7 +15,10 @@ from onceproof.verifiers.reconcile.explain.tally import WAITING
 from onceproof.verifiers.reconcile.increments import ledger
 from onceproof.verifiers.reconcile.snapshot import Ledger, Snapshot
 
-CLAIM = "each record of the window is accounted for: an input that was processed has its outputs, and none has more"
+CLAIM = (
+    "each record of the examined range is accounted for: an input that was processed has its outputs, and none has "
+    "too many"
+)
 _JUDGED = ("matched", "compared-by-key", "replayed", "lost", "duplicate")
 _FOUND = ("lost", "duplicate", "aborted-input")
 
@@ -55,7 +58,10 @@ def of_accounts(
     untried = any(not each.ran and any(each.processed.values()) for each in found)
     untried = untried or snapshot.unproven or not snapshot.increment
     if untried and not judged and not unsure and not wrong:
-        says = "no input of the window was judged: it has none, or each is unprocessed, or its outputs have expired"
+        says = (
+            "no input was judged: the examined range is empty, or its inputs are not processed yet, or their outputs "
+            "have expired"
+        )
         unsure.append(Reason(kind="vacuous", code="no-input-judged", says=says))
     others = Ledger(unread=[each for each in unsure if each.code in reasons.KEPT], commits=commits)
     after, items = ledger.after(snapshot, (it for each in found for it in each.counted), others)

@@ -42,20 +42,21 @@ _MISSED = {
 }
 CLEANED_MARKER = Cause(
     name="cleaned-marker",
-    says="A replica lacks a marker that the others had before they were cleaned.",
-    advice="This is a bug of Kafka. Remove the replica from that broker and let it be replicated anew. Keep "
-    "delete.retention.ms above the longest outage of a broker, and empty the log directory of one that was down "
-    "longer.",
+    says="A replica lacks a transaction marker that the other replicas had before they were compacted.",
+    advice="This is a bug of Kafka. Remove the replica from that broker and let it be replicated again. Keep "
+    "delete.retention.ms above the longest outage of a broker, and empty the log directory of a broker that "
+    "was down for longer.",
 )
 CLEANED_TOMBSTONE = replace(
     CLEANED_MARKER,
     name="cleaned-tombstone",
-    says="A key has returned, because a replica lacks a tombstone by which the others were cleaned.",
+    says="A deleted key has returned, because one replica missed the tombstone that removed it from the others.",
 )
 _UNDECIDED = {
     "lagging": "one replica ends before offsets that another one has cleaned. If it has missed tombstones or markers "
     "there, it will serve wrong data once it is in sync; audit again then",
-    "torn": "segments may have been replaced while they were copied; --stopped or --bootstrap decides that",
+    "torn": "segments may have been replaced while they were copied; audit with --stopped or --bootstrap to rule "
+    "that out",
 }
 _OF_ITEM = f"OVER (PARTITION BY {', '.join(ITEM)})"
 _CLOCKS_MS = 5_000  # by which the clocks of a producer and a coordinator may differ

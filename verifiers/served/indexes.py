@@ -28,14 +28,16 @@ _RANGE = (
 _SERVES = "a replica serves records of aborted transactions to read_committed consumers"
 WRONG_INDEX = Cause(
     name="wrong-transaction-index",
-    says="The `.txnindex` of a replica disagrees with its markers, which exposes or hides records.",
-    advice="Keep that replica from leading. Stop its broker, and remove the .index and .txnindex files of the "
-    "partition: it rebuilds them from the segments when it starts.",
+    says="The `.txnindex` of a replica disagrees with its markers, so the replica serves aborted records or hides "
+    "committed ones.",
+    advice="Keep that replica from becoming the leader. Stop its broker, and remove the partition's .index and "
+    ".txnindex files; the broker rebuilds them from the segments when it starts.",
 )
 SHADOWED_ABORT = replace(
     WRONG_INDEX,
     name="shadowed-abort",
-    says="An entry of a replica's `.txnindex` ends the broker's search too early, which exposes aborted records.",
+    says="An entry in a replica's `.txnindex` ends the broker's search for aborted transactions too early, so the "
+    "replica serves aborted records.",
 )
 # The class, its description, the cause, and what the index does.
 _WRONG = {
@@ -55,7 +57,7 @@ _WRONG = {
 }
 _UNDECIDED = {
     "undecided": "a .txnindex and its markers disagree ({places}), but the broker may have been writing, or will "
-    "rebuild it; --stopped with a copy after a clean shutdown decides that",
+    "rebuild it; to decide, audit a copy made after a clean shutdown with --stopped",
     "stray": "a .txnindex has entries that end at no abort marker of their producer ({places}). Depending on where it "
     "begins to fetch, a consumer then skips committed records; have the broker rebuild the index",
 }
@@ -125,7 +127,7 @@ def _finding(wrong: str, found: Sequence[Row]) -> Finding:
         f"The .txnindex of {one['topic']}/{one['partition']} on {one['broker']} {does} of producer "
         f"{one['producer_id']} whose marker is at offset {one['marker']}."
     )
-    why += " Kafka writes such an entry when a follower catches up; it is no mistake of a client." * (
+    why += " Kafka writes such an entry when a follower catches up; it is not a client's mistake." * (
         wrong == "shadowed"
     )
     return Finding(cls=cls, count=one["count"], says=says, samples=samples, cause=replace(cause, says=why))

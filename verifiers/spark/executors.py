@@ -79,8 +79,8 @@ def check_folder(spark: SparkSession, folder: Path) -> None:
         shutil.rmtree(probe, ignore_errors=True)
     if seen < tasks:
         raise HarnessError(
-            f"{folder}: executors wrote {tasks} lines into a folder of this name, and {seen} are here; allowed: a "
-            "folder on storage that has the same path on the driver and on every executor"
+            f"{folder}: executors wrote {tasks} lines into a folder of this name, but only {seen} arrived here; "
+            "allowed: a folder on storage that has the same path on the driver and on every executor"
         )
 
 
@@ -88,7 +88,7 @@ def check_run(spark: SparkSession, file: str, here: Path) -> None:
     """Raise HarnessError unless executors read the same in a file of a run folder, by its path or its URI, as here."""
     try:
         found = _answers(spark.read.text([file] * _tasks(spark), wholetext=True))
-        problem = "" if found == {here.read_text()} else "they find another file there"
+        problem = "" if found == {here.read_text()} else "they find a different file at that path"
     except Exception as error:
         problem = _cause(error)
     if problem:

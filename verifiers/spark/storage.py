@@ -53,7 +53,7 @@ class Storage:
         Raises BadInput when there is no such folder, or when it has no `manifest.json`.
         """
         if not self._answer("an answer", lambda: self._files.exists(self._path("manifest.json"))):
-            raise BadInput(f"{self.uri}: no folder with a manifest.json; allowed: the URI of a run folder")
+            raise BadInput(f"{self.uri}: no folder with a manifest.json is there; allowed: the URI of a run folder")
         self._known = self._listed(self._path())
         sizes = {name: size for name, (size, _) in self._known.items()}
         source, target = self._path(), self._local(folder)
@@ -71,7 +71,7 @@ class Storage:
 
         def other() -> str:
             if self._files.exists(target) and not self._files.exists(self._path(_RUN)):
-                return f"what is there is no run folder, since it has no {_RUN}, and is not replaced"
+                return f"what is there is not a run folder, since it has no {_RUN}, so it is not replaced"
             self._files.mkdirs(part)
             beside = (folder.parent / part.getName()).exists()  # this file system may be mounted here
             self._files.delete(part, True)

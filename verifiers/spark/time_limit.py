@@ -146,7 +146,7 @@ def computed(compute: Callable[[], Result]) -> Callable[[], Result]:
         turn: _Turn | None = getattr(_mine, "turn", None)
         if turn is None or not turn.overdue:
             raise
-        says = f"what {turn.what} needs as well could not be computed in time ({_HINT})"
+        says = f"results that {turn.what} also needs could not be computed in time ({_HINT})"
         return _raising(Overdue(says))
     return lambda: result
 

@@ -59,7 +59,9 @@ def _elements(scanner: "_Scanner") -> Iterator[Row]:
         number += 1
         yield scanner.value(f"{scanner.where()}, element {number}")  # a whole array may be on one line
     if scanner.peek():
-        raise BadInput(f"{scanner.where()}: text after the array; allowed: one array, or in a .jsonl file one a line")
+        raise BadInput(
+            f"{scanner.where()}: text after the array; allowed: one array, or one value on each line of a .jsonl file"
+        )
 
 
 def _problem(error: json.JSONDecodeError) -> str:

@@ -70,12 +70,12 @@ class Converter:
             self._enveloped = enveloped
         elif enveloped and not self._enveloped:
             raise ValueError(
-                "a record with a field value or payload, but the file began with a plain value; "
-                'allowed: one layout in a file, or layout = "values" to send each as it is'
+                "this is a record with a `value` or `payload` field, but the file began with a plain value; allowed: "
+                'one layout in a file, or layout = "values" to send each as it is'
             )
         elif self._enveloped and others and named.keys() & _VALUES:
             raise ValueError(
-                f"field {fields.shortened(others[0])!r} is no part of a record, but the file began with a record; "
+                f"field {fields.shortened(others[0])!r} is not part of a record, but the file began with a record; "
                 'allowed: layout = "records" to ignore other fields, or layout = "values" to send each as it is'
             )
 

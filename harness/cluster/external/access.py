@@ -43,7 +43,7 @@ def connection(bootstrap: str, properties: Path | None) -> Connection:
     servers = [each.strip() for each in bootstrap.split(",")]
     if not all((found := _ADDRESS.fullmatch(each)) and 0 < int(found[1]) < 2**16 for each in servers):
         shown = without_password(bootstrap).rpartition("@")[2]
-        raise BadInput(f"bootstrap {shown!r:.100}: allowed: HOST:PORT without a user, or several of them with commas")
+        raise BadInput(f"bootstrap {shown!r:.100}: allowed: HOST:PORT without a user, or several separated by commas")
     reached = Connection(
         bootstrap=",".join(servers),
         security=_security(properties) if properties else {},
@@ -128,7 +128,8 @@ def _advice(error: Any, reached: Connection) -> str:
             return f"{theirs} is a setting of librdkafka; allowed: {ours}, as Kafka's Java client takes it"
     if kind == "SslAuthenticationException":
         return (
-            "allowed: a truststore with the brokers' CA, host names that their certificates have, a key that they trust"
+            "allowed: a truststore with the brokers' CA, host names that match their certificates, and a key that "
+            "they trust"
         )
     if reached.security.get("sasl.mechanism") == "OAUTHBEARER":
         return "allowed: a token endpoint that answers, a client that it knows, and a token that the cluster accepts"
@@ -164,7 +165,8 @@ class _Client:
         if len(missing) == len(servers):
             raise BadInput(
                 f"{self._reached.bootstrap}: no broker answered within {_DEADLINE_S:g} s; allowed: the address of a "
-                f"listener with the security.protocol {_protocol(self._reached)}, or a properties file with another one"
+                f"listener with the security.protocol {_protocol(self._reached)}, or a properties file with another "
+                "protocol"
             )
         server = next(each for each in servers if each not in missing)
         request = self._common.requests.MetadataRequest.Builder(jpype.java.util.ArrayList(), False)

@@ -62,7 +62,7 @@ def read(path: Path) -> list[Entry]:
     for each in entries:
         quotable = each.name.startswith((*OF_BROKERS, *OF_REGISTRY)) and not each.name.endswith(_MAY_HOLD_SECRETS)
         if quotable and _SECRET_SETTING.search(_VARIABLE.sub("", each.value)):
-            allowed = "one setting in a line, and a backslash at its end only to continue it"
+            allowed = "one setting on each line, with a backslash at the end only to continue the line"
             raise BadInput(f"{path}: line {each.line}: its value contains another setting; allowed: {allowed}")
     return entries
 
@@ -102,7 +102,7 @@ def check_protocol(entries: Sequence[Entry], protocol: str | None, path: Path) -
         raise BadInput(f"{path}: line {line}: {PROTOCOL}: allowed: {allowed}, without quotes or a comment")
     if (protocol or "").upper().endswith("SSL"):
         return
-    remedy = f"one line {PROTOCOL}=…, spelt so and without a prefix, with {allowed}"
+    remedy = f"one line {PROTOCOL}=…, spelt exactly like this and without a prefix, with {allowed}"
     seen = f"{PROTOCOL} is {protocol.upper()}" if protocol else f"Kafka's client finds no {PROTOCOL}"
     for what, asking in (("asks for TLS", _asks_for_tls), ("is about TLS or SASL", _is_about_security)):
         if (entry := next(filter(asking, entries), None)) and (asking is _asks_for_tls or protocol is None):

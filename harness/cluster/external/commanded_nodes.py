@@ -104,7 +104,7 @@ class CommandedNodes:
 
     def _id(self, node: str) -> int:
         if node not in self._ids:
-            raise HarnessError(f"{node} is no broker of the cluster; it has {', '.join(self._ids)}")
+            raise HarnessError(f"{node} is not a broker of the cluster, which has {', '.join(self._ids)}")
         return self._ids[node]
 
     def _ask(self, broker: int, timeout_s: float) -> bool:

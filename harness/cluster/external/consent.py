@@ -25,9 +25,12 @@ def check(bootstrap: str, *, commands: bool = False) -> None:
     """Raise BadInput unless writes are allowed, and the commands of a cluster that has `commands`."""
     if not any(writes for writes, _ in _given):
         flags = "--allow-writes (pytest: --chaos-allow-writes)"
-        raise BadInput(f"cluster.bootstrap: a run creates topics and groups at {bootstrap}; allowed with {flags}")
+        raise BadInput(
+            f"cluster.bootstrap: a run would create topics and groups at {bootstrap}; allowed only with {flags}"
+        )
     if commands and not any(allowed for _, allowed in _given):
         flags = "--allow-commands on the command line (pytest: --chaos-allow-commands)"
         raise BadInput(
-            f"cluster.commands: a run executes them to take down brokers of {bootstrap}; allowed with {flags}"
+            f"cluster.commands: a run would execute these commands to take down brokers of {bootstrap}; allowed only "
+            f"with {flags}"
         )

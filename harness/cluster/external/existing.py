@@ -277,7 +277,7 @@ def _delete_creations(folder: Path, say: Callable[[str], None]) -> bool:
         return False
     for line in (
         *(f"deleted {each}" for each in deleted),
-        *(f"left {each}, which may be in use; `onceproof clean` tries a group again" for each in left),
+        *(f"did not delete {each}, which may be in use; for a group, `onceproof clean` tries again" for each in left),
     ):
         say(f"{where['bootstrap']}: {line}")
     return not creations

@@ -16,5 +16,7 @@ def readable(admin: Admin, name: str) -> Topic:
     if not topic.exists:
         raise BadInput(f"topic {name[:250]}: no such topic{suggestion(name, admin.topics())}")
     if not topic.readable:
-        raise BadInput(f"topic {name[:250]}: may not be read; allowed: a principal with {acl(name[:250])}")
+        raise BadInput(
+            f"topic {name[:250]}: you are not authorised to read it; allowed: a principal with {acl(name[:250])}"
+        )
     return topic

@@ -127,7 +127,7 @@ def _tls(settings: Settings) -> ssl.SSLContext | None:
     config = _client_config(settings)
     if unknown := sorted(name for name in settings if not config.containsKey(name)):
         allowed = "the names of Kafka's Java client, such as ssl.truststore.location and ssl.keystore.location"
-        raise BadInput(f"{_PREFIX}{unknown[0]}: no such setting; allowed behind {_PREFIX}: {allowed}")
+        raise BadInput(f"{_PREFIX}{unknown[0]}: no such setting; allowed after {_PREFIX}: {allowed}")
     factory = _java("common.security.ssl.DefaultSslEngineFactory")()
     factory.configure(config)
     trusted, own = factory.truststore(), factory.keystore()

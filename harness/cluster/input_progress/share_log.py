@@ -69,7 +69,7 @@ class ShareLog:
         if not state.exists:
             return False
         if not state.readable:
-            raise AdminError(f"a share group is judged by {TOPIC}; it needs the ACL Read on that Topic")
+            raise AdminError(f"judging a share group needs the ACL Read on Topic {TOPIC}")
         starts = admin.offsets(state.partitions, "earliest", "read_uncommitted")
         settings = {"group.id": "onceproof-share-log", "enable.auto.commit": False, "auto.offset.reset": "earliest"}
         settings |= {"fetch.wait.max.ms": 100, "reconnect.backoff.max.ms": 1000, "log_level": 0}

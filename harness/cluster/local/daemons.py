@@ -80,7 +80,7 @@ class Daemons:
             found = [each for pid in pids if (each := process_ids.of(int(pid)))]
             if len(found) != 2:
                 starter.kill()
-                raise HarnessError(f"no process could be made for {name} within {_LAUNCH_DEADLINE_S:g} s")
+                raise HarnessError(f"no process could be started for {name} within {_LAUNCH_DEADLINE_S:g} s")
             self._record(Launch(name=name, command=words, image=image, shim=found[0], process=found[1]))
             starter.stdin.write(b"\n")
         self.planned.end(name)

@@ -57,7 +57,8 @@ def free_address(kind: str = "onceproof", *, containers: bool = True) -> Address
             return address
         release(address)
     raise HarnessError(
-        "no free block of a hundred ports in 19000 to 28999 with a free subnet in 10.213.0.0/24 to 10.213.99.0/24"
+        "there is no free block of 100 ports between 19000 and 28999 that also has a free subnet between "
+        "10.213.0.0/24 and 10.213.99.0/24"
     )
 
 
@@ -117,5 +118,5 @@ def free_ports(count: int, address: Address) -> list[int]:
     first = (address.ports % 10) * len(_OTHERS) // 10
     found = list(islice(filter(_port_free, (*_OTHERS[first:], *_OTHERS[:first])), count))
     if len(found) < count:
-        raise HarnessError(f"no {count} free ports in {_OTHERS[0]} to {_OTHERS[-1]}")
+        raise HarnessError(f"there are not {count} free ports between {_OTHERS[0]} and {_OTHERS[-1]}")
     return found

@@ -26,7 +26,7 @@ def why_impossible() -> str:
     if sys.platform != "linux":
         return "needs Linux, which mounts a tmpfs"
     if os.geteuid():
-        return "needs root, which may mount a file system"
+        return "needs root, to mount a file system"
     return "" if shutil.which("mount") else "needs the program mount"
 
 

@@ -11,7 +11,7 @@ from onceproof.harness.model.stores.store import FolderSpec
 from onceproof.harness.model.stores.store_servers import BUCKET, S3Keys
 
 ON_S3 = "s3"
-_ALLOWED = "allowed: a folder of this machine, or s3://BUCKET/PREFIX"
+_ALLOWED = "allowed: a folder on this machine, or s3://BUCKET/PREFIX"
 
 
 class TableSpec(FolderSpec, S3Keys):
@@ -31,7 +31,7 @@ class TableSpec(FolderSpec, S3Keys):
             return (
                 ""
                 if self.path in ("", ON_S3)
-                else "path: allowed for reconcile; a run provides a folder, or with s3 a prefix"
+                else "path: allowed only for reconcile, since a run provides its own folder or S3 prefix"
             )
         if "://" in self.path:
             return "" if self.path.startswith(("s3://", "s3a://")) else f"path: a URL; {_ALLOWED}"

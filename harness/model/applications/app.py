@@ -109,7 +109,10 @@ class PythonSpec(Strict):
             except InvalidRequirement:
                 by_name = False
             if not by_name:
-                raise ValueError(f"{text!r:.80}: allowed: a package's name and versions, such as quixstreams==3.28.1")
+                raise ValueError(
+                    f"{text!r:.80}: this is not a requirement; allowed: a package's name and version, such as "
+                    "quixstreams==3.28.1"
+                )
         return requirements
 
 
@@ -154,7 +157,10 @@ def _pyspark_version(python: PythonSpec | None) -> str:
         return importlib.metadata.version("pyspark")
     if version := environments.version(environments.interpreter(python.requirements), "pyspark"):
         return version
-    raise BadInput(f"app.java.jars: {_PYSPARK_VERSION}: allowed with [app.python]: if its requirements include pyspark")
+    raise BadInput(
+        f"app.java.jars: {_PYSPARK_VERSION}: this needs pyspark; allowed: only if the requirements of [app.python] "
+        "include pyspark"
+    )
 
 
 class NextSpec(Strict):
@@ -339,7 +345,8 @@ class AppSpec(Extended):
     def _known(self) -> "AppSpec":
         if self.iceberg_catalog and not self.users_s3:
             raise ValueError(
-                "iceberg_catalog: allowed with s3.endpoint, the server on which that catalog keeps its tables"
+                "iceberg_catalog: allowed only with s3.endpoint, which names the S3 server that holds the catalog's "
+                "tables"
             )
         for name in self.stages:
             try:
@@ -357,9 +364,11 @@ class AppSpec(Extended):
         if self.compose and (key := self._not_with_compose()):
             raise ValueError(key)
         if not self.command and not self.in_container and not self.stages:
-            raise ValueError("command: missing; allowed: a program and its arguments, or a key image in its place")
+            raise ValueError("command: missing; allowed: a program and its arguments, or set `image` instead")
         if self.python is not None and self.image is not None:
-            raise ValueError("python: not with image; allowed: packages that the image has")
+            raise ValueError(
+                "python: cannot be combined with image; allowed: the packages that are installed in the image"
+            )
         for key, known in (("group", ("prefix",)), ("transactional_id", ("prefix", "instance"))):
             if name := templates.unknown(getattr(self, key), known):
                 raise ValueError(f"{key}: {{{name}}}: allowed: {', '.join(f'{{{each}}}' for each in known)}")
@@ -370,11 +379,13 @@ class AppSpec(Extended):
 
     def _not_with_compose(self) -> str:
         refused = {
-            "stages: not with compose; allowed: one service under test": self.stages,
-            "python: not with compose; allowed: packages that the image has": self.python,
-            "port: not with compose; allowed: the host name and port of the project's Kafka service": self.port,
-            "schema_registry: not with compose, whose network is closed; allowed: the run's": self.schema_registry,
-            "ready: tcp: not with compose; allowed: group, log: REGEX": progress.ready(self.ready)[0] == "tcp",
+            "stages: cannot be combined with compose; allowed: one service under test": self.stages,
+            "python: cannot be combined with compose; allowed: the packages in the image": self.python,
+            "port: cannot be combined with compose; allowed: the address of the project's Kafka service": self.port,
+            "schema_registry: cannot be combined with compose, whose containers cannot reach other hosts; allowed: "
+            "the registry that onceproof starts": self.schema_registry,
+            "ready: tcp cannot be combined with compose; allowed: group, log: REGEX": progress.ready(self.ready)[0]
+            == "tcp",
         }
         return next((says for says, given in refused.items() if given), "")
 
@@ -396,12 +407,12 @@ class AppSpec(Extended):
         used = set(templates.placeholders(text))
         if name := templates.unknown(text, {*PLAIN, *(each for each in used if each.startswith(_KINDS))}):
             allowed = ", ".join(f"{{{each}}}" for each in (*PLAIN, *(f"{kind}NAME" for kind in _KINDS)))
-            return f"{{{name}}}: allowed: {allowed}; or {{{{{name}}}}} for this text"
+            return f"{{{name}}}: unknown placeholder; allowed: {allowed}; to get this text itself, write {{{{{name}}}}}"
         if "python" in used and self.in_container:
-            return "{python}: not with image; allowed: a program of the image"
+            return "{python}: cannot be combined with image; allowed: a program that is installed in the image"
         if "classpath" in used and self.java is None:
             return "{classpath}: allowed only with a table [app.java]"
-        return "{build}: allowed only with a key build" if "build" in used and not self.build else ""
+        return "{build}: allowed only if `build` is set" if "build" in used and not self.build else ""
 
     @property
     def schedule(self) -> tuple[int, ...]:

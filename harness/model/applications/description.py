@@ -89,54 +89,82 @@ class Description:
 
     def _of_inputs(self) -> Iterator[str]:
         if self.inputs and self.load != LoadSpec():
-            yield "load: not with tables [inputs.NAME]; allowed: its keys in one of them"
+            yield (
+                "load: cannot be combined with [inputs.NAME] tables; allowed: the same keys inside one of those tables"
+            )
         for name in self.loads.keys() & self.outputs.keys():
-            yield f"outputs.{name}: an input has this name; allowed: different names"
+            yield f"outputs.{name}: an input has the same name; allowed: different names"
         views = Counter(view_of(name).lower() for name in self.loads)
         if max(views.values()) > 1 or "inputs" in list(views)[1:]:
-            yield "inputs: two views of a model would have one name; allowed: names with other letters or digits"
+            yield (
+                "inputs: two inputs would get the same view name in the model's SQL; allowed: names that differ in "
+                "their letters or digits"
+            )
         yield from (f"{self.key_of(name)}.{wrong}" for name, each in self.loads.items() if (wrong := each.problem()))
         name, first = next(iter(self.loads.items()))
         if first.preload:
-            yield f"{self.key_of(name)}.preload: allowed beside another input, which is sent while the faults happen"
+            yield (
+                f"{self.key_of(name)}.preload: allowed only if there is another input, which is sent while the faults "
+                "happen"
+            )
         if first.records_per_s:
-            yield f"{self.key_of(name)}.records_per_s: allowed for further inputs; the first has that of [workload]"
+            yield (
+                f"{self.key_of(name)}.records_per_s: allowed only for further inputs; set the rate of the first input "
+                "in [workload]"
+            )
 
     def _of_outputs(self) -> Iterator[str]:
         if not self.compared:
-            yield "outputs: all are internal; allowed: at least one that is not"
+            yield "outputs: all outputs are marked internal; allowed: at least one that is not"
         for name, each in self.outputs.items():
             if wrong := each.problem():
                 yield f"outputs.{name}.{wrong}"
             if len(each.headers) > 1:
                 yield f"outputs.{name}: headers {', '.join(sorted(each.headers))}; allowed: one header for each topic"
             if not each.traits.log and "order" in each.model_fields_set and each.order != "none":
-                yield f"outputs.{name}.order: not with {each.store_key}, since rows have no order and no partition"
+                yield (
+                    f"outputs.{name}.order: cannot be combined with {each.store_key}, since rows have no order and no "
+                    "partition"
+                )
             for unknown in sorted(set(each.from_inputs) - set(self.loads)):
                 yield f"outputs.{name}.from_inputs: {unknown}; allowed: {', '.join(self.loads)}"
             if "{group}" in each.topic and len(self.app.stages) > 1:
-                yield f"outputs.{name}.topic: {{group}}: not with several stages; allowed: the name of the group"
+                yield (
+                    f"outputs.{name}.topic: {{group}} is ambiguous with several stages; allowed: the name of the group"
+                )
             allowed = [other for other, its in self.compared.items() if other != name and not its.instead_of]
             if each.instead_of and each.instead_of not in allowed:
                 yield f"outputs.{name}.instead_of: {each.instead_of:.80}; allowed: {', '.join(allowed) or 'no output'}"
             if each.instead_of and self.origins(name) != self.origins(each.instead_of):
-                yield f"outputs.{name}.from_inputs: allowed: the same as for {each.instead_of}"
+                yield (
+                    f"outputs.{name}.from_inputs: it differs from that of {each.instead_of}; allowed: the same inputs "
+                    "for both"
+                )
         if len({each.partition for each in self.compared.values()}) > 1:
-            yield "outputs: partition: allowed: the same for all topics"
+            yield "outputs: the output topics differ in `partition`; allowed: the same value for all"
 
     def _of_ids(self) -> Iterator[str]:
         without = [name for name, each in self.compared.items() if not each.input]
         if without and len(without) < len(self.compared):
-            yield f"outputs.{without[0]}.input: missing; allowed: in every table of outputs, or in none"
+            yield f"outputs.{without[0]}.input: missing; allowed: `input` in every [outputs.NAME] table, or in none"
         for name in (name for name, each in self.loads.items() if each.id and without):
-            yield f"{self.key_of(name)}.id: not without `input` in [outputs], which says what is compared with it"
+            yield (
+                f"{self.key_of(name)}.id: no output says where it has this id; allowed: only with `input` in "
+                "[outputs.NAME]"
+            )
         for name in self.compared:
             if len({bool(self.loads[origin].id) for origin in self.origins(name)}) > 1:
-                yield f"outputs.{name}.from_inputs: allowed: inputs of which all have an `id`, or none"
+                yield (
+                    f"outputs.{name}.from_inputs: only some of these inputs have an `id`; allowed: an `id` in all of "
+                    "them, or in none"
+                )
             loads, told = [self.loads[origin] for origin in self.origins(name)], self.outputs[name].input
             numbered = all(each.value == "json" for each in loads) or told.partition(":")[2].strip() == NUMBER
             if len(loads) > 1 and not loads[0].id and not numbered:  # each counts its own inputs from 0
-                yield f"outputs.{name}.input: allowed with several inputs that have no `id`: header: {NUMBER}"
+                yield (
+                    f"outputs.{name}.input: the output comes from several inputs that have no `id`; allowed: header: "
+                    f"{NUMBER}"
+                )
 
     def _of_model(self) -> Iterator[str]:
         if self.model is None:
@@ -147,13 +175,19 @@ class Description:
             yield f"outputs.{name}.input: missing; a model that is compared with each output needs it, {by_key}"
         rows = (each.store_key for each in self.outputs.values() if not each.traits.log)
         for key in rows if self.model.compare == "steps" else ():
-            yield f"model.compare: steps; allowed with {key}: each, final-per-key, since rows have no order"
+            yield (
+                f"model.compare: steps needs ordered outputs, and rows have no order; allowed with {key}: each, "
+                "final-per-key"
+            )
         for guarantee in (each.guarantee for each in self.app.programs):
             allowed = {"at-least-once": "each, final-per-key", "at-most-once": "each"}.get(guarantee, "")
             if allowed and self.model.compare not in allowed:
                 yield f"model.compare: {self.model.compare}; allowed with {guarantee}: {allowed}"
         if self.model.window and first.input and self.model.compare != "each":
-            yield f"model.window: not with outputs.{name}.input, since the output of a window has many inputs"
+            yield (
+                f"model.window: cannot be combined with outputs.{name}.input, since the output of a window has many "
+                "inputs"
+            )
         tracked = all(self.tracked(origin) for each in self.compared for origin in self.origins(each))
         placed = tracked and all(each.position != "none" for each in self.app.programs)
         if not (first.input or placed or self.model.window or self._models_state):
@@ -170,23 +204,29 @@ class Description:
         read = Counter(name for stage in self.app.stages.values() for name in stage.reads)
         for name, stage in self.app.stages.items():
             for wrong in (each for each in stage.reads if each not in readable or stage.reads.count(each) > 1):
-                yield f"app.stages.{name}.reads: {wrong}; allowed, each once: {', '.join(readable)}"
+                yield f"app.stages.{name}.reads: {wrong}; allowed: any of {', '.join(readable)}, each at most once"
         for name in (name for name in self.loads if self.app.stages and self.tracked(name) and name not in read):
-            yield f"app.stages: no stage reads {name}; allowed: its name in `reads` of one of them"
+            yield f"app.stages: no stage reads {name}; allowed: that name in `reads` of a stage"
         yield from service_parts.problems(self.app, self.outputs, {name: self.origins(name) for name in self.outputs})
 
     def _of_progress(self) -> Iterator[str]:
         if self.app.assignment == "fixed" and self.app.ready == "group":
-            yield "app.ready: group; allowed with app.assignment fixed: reading, log: REGEX, tcp: PORT"
+            yield (
+                'app.ready: "group" cannot be combined with app.assignment = "fixed"; allowed: reading, log: REGEX, '
+                "tcp: PORT"
+            )
         unknown = not self._records_progress
         if unknown and self.done.by == "group" and "by" in self.done.model_fields_set:
-            yield "done.by: group; allowed with app.position none: sentinel, quiet: 10s, or no table [done]"
+            yield (
+                'done.by: "group" cannot be combined with app.position = "none"; allowed: sentinel, quiet: 10s, or '
+                "no [done] table"
+            )
         unseen = next((name for name, each in self.outputs.items() if each.traits.read_after_stop), "")
         late = f"{unseen} is read only when the instances have stopped"
         if unseen and self.done.by != "group":
             yield f"done.by: {self.done.by}; allowed: group, since {late}"
         if unseen and unknown:
-            yield f"app.position: none; allowed: another, since {late}"
+            yield f"app.position: none; allowed: any other position, since {late}"
         if self.done.by == "sentinel" and not self._shows_its_end:
             says = "with a query as the model, or if each table of outputs has `input` and each input an output"
             yield f"done.by: sentinel; allowed: {says}"

@@ -37,7 +37,10 @@ def _known_database(url: Any) -> Any:
 def _topic(text: str) -> str:
     name = templates.fill(text, {"prefix": "p", "group": "g"})
     if text and (not re.fullmatch(TOPIC, name) or name in (".", "..") or name.startswith("__")):
-        raise ValueError("allowed: up to 249 of a-z, A-Z, 0-9, ., _ and -, with {prefix} and {group}, and no __ first")
+        raise ValueError(
+            "allowed: up to 249 letters, digits, dots, underscores and dashes, not starting with __; {prefix} and "
+            "{group} are filled in"
+        )
     return text
 
 
@@ -73,11 +76,11 @@ class FormatSpec(Strict):
     @model_validator(mode="after")
     def _fits(self) -> "FormatSpec":
         if self.file and self.name not in ("avro", "protobuf") and not (self.name == "json" and self.registry):
-            raise ValueError("schema: allowed with avro and protobuf, and with json and registry")
+            raise ValueError("schema: allowed only with the formats avro and protobuf, or with json if registry is set")
         if self.message and self.name != "protobuf":
-            raise ValueError("message: allowed with protobuf")
+            raise ValueError("message: allowed only with the format protobuf")
         if self.registry and self.name not in ("avro", "protobuf", "json"):
-            raise ValueError("registry: allowed with avro, protobuf and json")
+            raise ValueError("registry: allowed only with the formats avro, protobuf and json")
         return self
 
     def codec(self) -> Codec:
@@ -111,7 +114,9 @@ class EndpointSpec(Extended):
     @classmethod
     def _keeps_records(cls, config: dict[str, Any]) -> dict[str, Any]:
         if name := next((name for name in _REMOVING if name in config), ""):
-            raise ValueError(f"{name}: would remove records before they are judged; allowed: other topic settings")
+            raise ValueError(
+                f"{name}: this setting would remove records before they are judged; allowed: other topic settings"
+            )
         return config
 
     @property
@@ -154,7 +159,7 @@ class EndpointSpec(Extended):
         """Return why its store cannot be used in a run, or else by `reconcile`, as `key: problem`; empty if it can."""
         key, *others = self.stores or [""]
         if others:
-            return f"{others[0]}: not with {key}; allowed: one store"
+            return f"{others[0]}: cannot be combined with {key}; allowed: one store"
         try:
             store = registry.store(self.kind)
 

@@ -88,7 +88,7 @@ class LoadSpec(EndpointSpec):
     @model_validator(mode="after")
     def _may_have_bait(self) -> "LoadSpec":
         if self.aborted and "aborted" in self.never:
-            raise ValueError(f'aborted: {self.aborted}; allowed with "aborted" in never: 0')
+            raise ValueError(f'aborted: {self.aborted} contradicts "aborted" in `never`; allowed: 0')
         return self
 
     @property
@@ -104,22 +104,30 @@ class LoadSpec(EndpointSpec):
     def problem(self) -> str:
         """Return the first key that does not fit the others, as `key: problem`; empty if all do."""
         if self.aborted and self.from_file:
-            return f"aborted: {self.aborted}; allowed with {self.value}: 0, since bait is made of further inputs"
+            return (
+                f"aborted: {self.aborted}; allowed with {self.value}: 0, since onceproof would have to generate "
+                "further inputs to abort"
+            )
         if self.aborted and (self.preload or not self.traits.log):
-            return f"aborted: {self.aborted}; allowed: for a topic that is not preloaded"
+            return f"aborted: {self.aborted}; allowed only for a topic that is not preloaded"
         if self.records and not self.preload:
-            return f"records: {self.records}; allowed with preload; `workload.records` counts the other inputs"
+            return (
+                f"records: {self.records}; allowed only with preload, since `workload.records` sets the number of the "
+                "other inputs"
+            )
         if self.preload and not (self.records or self.from_file):
-            return "records: missing; allowed with preload: the number of inputs, unless they come from a file"
+            return "records: missing; allowed: the number of inputs to preload, unless they come from a file"
         if self.preload and self.records_per_s:
-            return "records_per_s: not with preload, which writes everything at once"
+            return "records_per_s: cannot be combined with preload, which writes everything at once"
         if not self.from_file and (self.layout != "auto" or self.key_field or self.timestamp_field):
-            return f"value: {self.value}; allowed with layout, key_field and timestamp_field: a file"
+            return (
+                f"value: {self.value}; allowed: a file, since layout, key_field and timestamp_field apply only to files"
+            )
         for key, each in (("key_format", self.key_format), ("value_format", self.value_format)):
             if each.name in ("avro", "protobuf") and not each.file:
                 return f"{key}.schema: missing; allowed: the file of the schema with which inputs are encoded"
         if not self.traits.log and (key := self.key_of_topics()):
-            return f"{key}: allowed for a topic, not for a {self.traits.noun}"
+            return f"{key}: allowed only for a topic, not for a {self.traits.noun}"
         if not self.traits.log and (
             self.value_format.name not in ("raw", "text", "json") or self.value_format.registry
         ):

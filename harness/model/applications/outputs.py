@@ -165,21 +165,24 @@ class OutputSpec(EndpointSpec):
             return problem
         traits = self.traits
         if self.table and not (run and self.in_database_of_run):
-            return f'table: allowed with jdbc = "{OF_THE_RUN}", since that database is empty when a run begins'
+            return f'table: allowed only with jdbc = "{OF_THE_RUN}", since that database is empty when a run begins'
         if not traits.log and self.partition == "input":
-            return f"partition: not with {self.store_key}, since rows have no order and no partition"
+            return f"partition: cannot be combined with {self.store_key}, since rows have no order and no partition"
         decoded = self.value_format.name != "raw" and (not traits.formatted or self.value_format.registry)
         if not traits.log and (key := self.key_of_topics() or ("value_format" if decoded else "")):
-            return f"{key}: allowed for a topic, not for a {traits.noun}"
+            return f"{key}: allowed only for a topic, not for a {traits.noun}"
         for key, text in self.selectors.items():
             if problem := self._wrong_selector(text):
                 return f"{key}: {problem}"
         formats = {self.key_format.name, self.value_format.name} - {"raw"}
         if self.internal and (not traits.log or self.input or self.columns or self.instead_of or formats):
-            return "internal: allowed for a topic without input, columns, instead_of and formats"
+            return "internal: allowed only for a topic that sets none of input, columns, instead_of and the formats"
         if (self.instead_of or self.from_inputs) and not self.input:
             given = "from_inputs" if self.from_inputs else "instead_of"
-            return f"input: missing; instead_of and from_inputs need it; remove {given} if outputs name no input"
+            return (
+                f"input: missing, but instead_of and from_inputs need it; remove {given} if the outputs do not name "
+                "their inputs"
+            )
         return ""
 
     def _wrong_selector(self, text: str) -> str:
@@ -248,13 +251,13 @@ class ModelSpec(Extended):
         if (self.sql is None) == (self.reference is None):
             raise ValueError("give exactly one of sql and reference")
         if self.ignore and not self.reference:
-            raise ValueError("ignore: allowed with reference; a query compares only the columns that it returns")
+            raise ValueError("ignore: allowed only with reference; a query compares only the columns that it returns")
         if self.window and self.sql is None:
-            raise ValueError("window: allowed with sql")
+            raise ValueError("window: allowed only with sql")
         if self.deleted and (self.sql is None or self.compare != "final-per-key"):
-            raise ValueError("deleted: allowed with sql, and compare = final-per-key")
+            raise ValueError('deleted: allowed only with sql and compare = "final-per-key"')
         if self.once and self.compare != "final-per-key":
-            raise ValueError("once: allowed with compare = final-per-key")
+            raise ValueError('once: allowed only with compare = "final-per-key"')
         return self
 
 

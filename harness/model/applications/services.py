@@ -50,7 +50,10 @@ def part(text: str) -> Part | None:
         except re.error as error:
             raise ValueError(f"{text!r:.80}: not a regular expression: {error}") from None
         if groups > 1:
-            raise ValueError(f"{text!r:.80}: {groups} groups; allowed: at most one, and others as (?:…)")
+            raise ValueError(
+                f"{text!r:.80}: the expression has {groups} capturing groups; allowed: at most one, so write the "
+                "others as (?:…)"
+            )
         return Part(kind="path", text=rest or ".*")
     if kind == "query":
         if not rest:
@@ -139,7 +142,10 @@ class ServiceSpec(StoreSpec, Extended):
     def problem(self, *, run: bool) -> str:
         """Return the first key that is wrong or does not fit the others, as `key: problem`; empty if there is none."""
         if not run:
-            return "only a run records its calls; allowed here: a store that keeps its rows, such as a topic or a table"
+            return (
+                "the calls of an HTTP endpoint are recorded only during a run; allowed here: an output that keeps "
+                "its rows, such as a topic or a table"
+            )
         try:
             key = self.key
         except ValueError as error:
@@ -152,9 +158,9 @@ class ServiceSpec(StoreSpec, Extended):
         canned = [name for name in ("status", "body", "content_type") if getattr(self, name) != getattr(_PLAIN, name)]
         if not self.upstream:
             empty = self.status in WITHOUT_BODY and self.body and "body" in canned
-            return f"body: not with the status {self.status}, which has none" if empty else ""
+            return f"body: a response with the status {self.status} has no body" if empty else ""
         if canned:
-            return f"{canned[0]}: not with upstream, which gives the answers"
+            return f"{canned[0]}: cannot be combined with upstream, since the upstream server gives the responses"
         url = "http://1" + self.upstream if _VARIABLE.match(self.upstream) else self.upstream
         return f"upstream: {wrong}" if (wrong := wrong_url(_VARIABLE.sub("1", url))) else ""
 
@@ -163,9 +169,9 @@ class ServiceSpec(StoreSpec, Extended):
         if self.records not in ("", *_RECORDS) and not (kind == "json" and _FIELDS.fullmatch(rest)):
             return f"records: {self.records:.80}; allowed: {', '.join(_RECORDS)}, json: $.FIELD"
         if key and self.records == "elasticsearch":
-            return "idempotency_key: not with elasticsearch, where the _id of a document is its key"
+            return "idempotency_key: cannot be combined with elasticsearch, where the _id of a document is its key"
         if self.reused_key == "refuse" and (key is None or (self.splits and key.kind == "json")):
-            return "reused_key: refuse; allowed with an idempotency_key of the whole call"
+            return "reused_key: refuse; allowed only with an idempotency_key that covers the whole call"
         return ""
 
 

@@ -56,9 +56,12 @@ def _of_command(app: AppSpec, table: str) -> Iterator[Slip]:
     # A path may have spaces, also behind {build}.
     several = others and (first == "{python}" or shutil.which(first) or re.search(r"\s[{-]", app.command[0]))
     if several and not app.in_container and not _is_program(app):
-        yield Slip(f"{table}.command: its first item has arguments too; {_ITEMS}", fatal=True)
+        yield Slip(f"{table}.command: its first item contains arguments; {_ITEMS}", fatal=True)
     if operator := next((each for each in app.command if each in _OF_A_SHELL), ""):
-        yield Slip(f'{table}.command: no shell reads it, so {operator} is an argument; write ["sh", "-c", "…"]')
+        yield Slip(
+            f'{table}.command: it does not run in a shell, so {operator} would be passed as an argument; write ["sh", '
+            '"-c", "…"]'
+        )
 
 
 def _is_program(app: AppSpec) -> bool:
@@ -87,7 +90,11 @@ def _of_placeholders(app: AppSpec, table: str, pipeline: Pipeline, *, needs: boo
                 continue
             misspelt |= meant == "bootstrap"
             kept = each["dollar"] and next(templates.placeholders(each[0]), "") == meant
-            does = "keeps its $ when it is filled" if kept else "is no placeholder, and stays as it is"
+            does = (
+                "keeps its $ when the placeholder is filled in"
+                if kept
+                else "is not a placeholder, so it stays as it is"
+            )
             yield Slip(f"{key}: {each[0]} {does}; write {{{meant}}}", fatal=lost and meant == "bootstrap")
     if not lost or misspelt:
         return
@@ -95,7 +102,7 @@ def _of_placeholders(app: AppSpec, table: str, pipeline: Pipeline, *, needs: boo
     if addresses:
         key, address = max(addresses, key=lambda each: "909" in each[1])  # others may be of a database
         fixed = f", or port = {address.rpartition(':')[2]} in [app]" * bool(re.match(_LOOPBACK, address))
-        says = f"{key}: the run's brokers are not at {address}, and nothing has their address"
+        says = f"{key}: the run's brokers are not at {address}, and nothing gives the program their address"
         yield Slip(f"{says}; write {{bootstrap}} for it{fixed}", fatal=True)
         return
     remedy = "write {bootstrap} in command, env or a file, or the program's built-in port as port in [app]"
@@ -120,4 +127,7 @@ def _untold(app: AppSpec, pipeline: Pipeline) -> Iterator[Slip]:
         places = (*each.placeholders, "prefix", *["topic:input"] * (each is pipeline.sources[0]))
         if each.location == f"{PREFIX}-{each.name}" and not any(map(app.names, places)):
             remedy = f'write {{topic:{each.name}}} in command, env or a file, or names = "fixed" in [app]'
-            yield Slip(f"app: the topic {each.name} has a new name in each run, and nothing tells it; {remedy}")
+            yield Slip(
+                f"app: the topic {each.name} has a new name in each run, and nothing gives that name to the program; "
+                f"{remedy}"
+            )

@@ -88,13 +88,19 @@ def problems(app: AppSpec, outputs: Mapping[str, OutputSpec], origins: Mapping[s
         for wrong in (each for each in stage.writes if each not in outputs):
             yield f"app.stages.{name}.writes: {wrong}; allowed: {', '.join(outputs)}"
         if several and not writes(app, name, outputs):
-            yield f"app.stages.{name}.writes: missing; allowed: its outputs, of {', '.join(outputs)}"
+            yield (
+                f"app.stages.{name}.writes: missing; allowed: the outputs that this stage writes, from among "
+                f"{', '.join(outputs)}"
+            )
     found = services(app, outputs)
     for name in app.stages if several else ():
         if not any(name in each.stages for each in found):
-            yield f"app.stages.{name}: its outputs lead in a circle; allowed: a last stage whose outputs none reads"
+            yield (
+                f"app.stages.{name}: its outputs lead back to it; allowed: a chain whose last stage has outputs that "
+                "no stage reads"
+            )
     for name in (name for name in outputs if found and not any(name in each.sinks for each in found)):
-        yield f"outputs.{name}: no stage writes it; allowed: its name in `writes` of one of them"
+        yield f"outputs.{name}: no stage writes it; allowed: that name in `writes` of a stage"
     for service in found:
         where, read = f"app.stages.{service.name}", [it for name in service.stages for it in app.stages[name].reads]
         for twice in (name for name, count in Counter(read).items() if count > 1):
@@ -103,7 +109,7 @@ def problems(app: AppSpec, outputs: Mapping[str, OutputSpec], origins: Mapping[s
         if len({app.of_stage(name).guarantee for name in service.stages} - {"exactly-once"}) > 1:
             yield f"{where}.guarantee: at-least-once and at-most-once in one chain; allowed: one of them"
         if all(outputs[name].internal for name in service.sinks):
-            yield f"{where}.writes: all are internal; allowed: at least one output that is not"
+            yield f"{where}.writes: all of these outputs are internal; allowed: at least one output that is not"
         for name in service.sinks:
             if outputs[name].instead_of not in ("", *service.sinks):
                 yield f"outputs.{name}.instead_of: allowed: an output of the same service, {', '.join(service.sinks)}"

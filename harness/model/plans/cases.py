@@ -101,8 +101,11 @@ class Case:
 
     def refusal(self, scenario: Scenario) -> str:
         """Return why a scenario cannot have its faults; empty if it can."""
-        refusals = (agreement.wrong_fault(scenario, each) for each in self.specs)
-        return next(filter(None, refusals), "").removeprefix("name: ")
+        refusals = (
+            agreement.wrong_fault(scenario, each).removeprefix("name: ").removeprefix(f"{each.name}: ")
+            for each in self.specs
+        )
+        return next(filter(None, refusals), "")
 
 
 def supplied(scenario: Scenario, observed: Observed, command: Command, own: Sequence[Case] = ()) -> list[Case]:
@@ -117,7 +120,7 @@ def supplied(scenario: Scenario, observed: Observed, command: Command, own: Sequ
     for case in sorted((each for each in found if command in each.tried_by), key=lambda each: each.order):
         name = f"{case.id}:{case.subject}" if case.subject and case.id in named else case.id
         if name in named:
-            raise BadInput(f"case {name!r}: it is supplied twice; allowed: another id, or another subject")
+            raise BadInput(f"case {name!r}: it is defined twice; allowed: another id, or another subject")
         alone = case.alone or (command == "battery" and bool(case.faults and case.tables))  # a shared run lacks them
         named[name] = replace(case, id=name, alone=alone, one_instance=case.one_instance and command == "explore")
     return list(named.values())

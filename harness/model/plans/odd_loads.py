@@ -44,7 +44,7 @@ def unjudged(pipeline: Pipeline, source: Source, kind: str) -> str:
         reads = len(re.findall(rf"(?i)\b(?:from|join)\s+(?:inputs|{re.escape(source.view)})\b", expected.model))
         looked_up = pipeline.level > 0 and not any(source.name in each.sources for each in pipeline.sinks)
         unfit["a model that combines several records"] = reads > 1 or bool(_ACROSS_ROWS.search(expected.model))
-        unfit["an input that has no outputs of its own, since those of others may depend on it"] = looked_up
+        unfit["an input that has no outputs of its own, since the outputs of other inputs may depend on it"] = looked_up
     if kind == "null-key":
         unfit["ids that are taken from keys"] = ids_in_keys(pipeline, source)
         unfit["a compacted input, which refuses such records"] = "compact" in source.config.get("cleanup.policy", "")
@@ -62,4 +62,4 @@ def excluded(fault: FaultSpec, pipeline: Pipeline, load: LoadSpec, inputs: Mappi
     spec = (inputs or {"input": load}).get(name)
     if spec is None or what not in spec.never:
         return ""
-    return f'name: {fault.name}: not with "{what}" in {f"inputs.{name}" if inputs else "load"}.never'
+    return f'name: {fault.name}: cannot be combined with "{what}" in {f"inputs.{name}" if inputs else "load"}.never'

@@ -150,7 +150,10 @@ def read(path: Path) -> Plan:
     Raises BadInput with the file and the key when it is missing, damaged or of another schema version.
     """
     raw = documents.read(
-        path, schema_version=SCHEMA_VERSION, missing="a run folder has a plan.json", older=[1, 2, 3, 4, 5, 6]
+        path,
+        schema_version=SCHEMA_VERSION,
+        missing="every run's folder should have a plan.json",
+        older=[1, 2, 3, 4, 5, 6],
     )
     stored = documents.parse(path, raw, _DOCUMENT)
     for key, names in stored.order.items():

@@ -129,7 +129,9 @@ def faults(scenario: Scenario, dice: random.Random) -> Iterator[FaultSpec]:
         elif drawn := next(filter(None, (list(draw()) for _ in range(_DRAWS_MAX))), None):
             yield from drawn
         else:
-            raise BadInput(f"{scenario.name}: random.idle: false; allowed: true, since it can have no drawn fault")
+            raise BadInput(
+                f"{scenario.name}: random.idle: false; allowed: true, since no random fault fits this scenario"
+            )
 
 
 def _of_period(scenario: Scenario, dice: random.Random, begins_s: float) -> Iterator[FaultSpec]:

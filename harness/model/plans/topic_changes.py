@@ -84,4 +84,6 @@ def problem(
             f"another fault that moves offsets ({', '.join(others)})": bool(others),
         }
     unfit["a reference run"] = expected.reference
-    return next((f"name: {fault.name}: not with {what}" for what, applies in unfit.items() if applies), "")
+    return next(
+        (f"name: {fault.name}: cannot be combined with {what}" for what, applies in unfit.items() if applies), ""
+    )

@@ -87,16 +87,18 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
         raise BadInput(f"{where}: cluster.aged: epochs; {says}")
     retained = next((each for each in scenario.cluster.aged if each in ageing.RETENTION), "")
     if retained and (scenario.app or not ageing.expiring(scenario.cluster.aged, workload)):
-        says = "allowed without [app], with a workload that has an output topic which it does not read or compact"
+        says = "allowed only without [app], for a workload with an output topic that it neither reads nor compacts"
         raise BadInput(f"{where}: cluster.aged: {retained}; {says}")
     policies = (each.config.get("cleanup.policy", "") for each in workload.on_cluster.values())
     if "tiered" in scenario.cluster.aged and all("compact" in each for each in policies):
-        raise BadInput(f"{where}: cluster.aged: tiered; allowed with a topic that is not compacted")
+        raise BadInput(f"{where}: cluster.aged: tiered; allowed only with a topic that is not compacted")
     if work.static_member and workload.share_stages:
-        raise BadInput(f"{where}: workload.static_member: not with a share group, which has no static members")
+        raise BadInput(
+            f"{where}: workload.static_member: cannot be combined with a share group, which has no static members"
+        )
     in_transactions = workload.wiring.transactional and workload.wiring.position == "in-transaction"
     if work.mix and (scenario.app or workload.outside_kafka or not in_transactions):
-        says = "allowed without [app], for a workload that commits its offsets in Kafka's transactions"
+        says = "allowed only without [app], for a workload that commits its offsets in Kafka's transactions"
         raise BadInput(f"{where}: workload.mix: {says}")
     if work.message_timeout_ms > work.transaction_timeout_ms:
         says = f"{work.message_timeout_ms}; allowed: at most transaction_timeout_ms, {work.transaction_timeout_ms}"
@@ -105,7 +107,7 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     for name in scenario.client_config:
         if name in _OURS:
             says = f"allowed: settings of the Kafka clients, except {', '.join(_OURS)}"
-            raise BadInput(f"{where}: client.config.{name}: {says}, which the harness sets")
+            raise BadInput(f"{where}: client.config.{name}: {says}, which onceproof sets itself")
     if open_transactions > open_max:
         says = f"{open_transactions}; allowed: 0 to {open_max}, the number of producers"
         raise BadInput(f"{where}: expect.open_transactions_at_fault: {says}")
@@ -151,7 +153,7 @@ def _check_described(scenario: _Scenario, where: str) -> None:
             raise BadInput(f"{where}: workload.name: missing; allowed: {allowed}")
         return
     if scenario.description is None:
-        raise BadInput(f"{where}: outputs: allowed only with [app]; a workload says what onceproof's own workers write")
+        raise BadInput(f"{where}: outputs: allowed only with [app], since a built-in workload defines its own outputs")
     if named:
         raise BadInput(f"{where}: workload.name: {named}; allowed: either a workload's name or tables [outputs.TOPIC]")
     if problem := scenario.description.problem():
@@ -169,21 +171,26 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
     app, database = scenario.app, scenario.workload.database
     fixed = [name for name, each in scenario.outputs.items() if each.table]
     if fixed and database not in (SQLITE, POSTGRESQL):
-        return f"outputs.{fixed[0]}.table: allowed with workload.database: {POSTGRESQL}, {SQLITE}, which begin empty"
+        return (
+            f"outputs.{fixed[0]}.table: allowed only with workload.database {POSTGRESQL} or {SQLITE}, since those "
+            "databases begin empty"
+        )
     if app is not None and app.compose is not None:
         if scenario.cluster.bootstrap:
-            return "app.compose: not with cluster.bootstrap; allowed: a cluster that the run starts"
+            return "app.compose: cannot be combined with cluster.bootstrap; allowed: a cluster that the run starts"
         unused = database == SQLITE and not uses_database(app, scenario.loads, scenario.outputs)
         return "" if unused or database == POSTGRESQL else f"workload.database: allowed with app.compose: {POSTGRESQL}"
     if app is not None and app.names("{database_port}"):
-        says = f'app: {{database_port}}: allowed with workload.database = "{POSTGRESQL}"'
+        says = f'app: {{database_port}}: allowed only with workload.database = "{POSTGRESQL}"'
         return "" if database == POSTGRESQL else says
     if database == SQLITE:
         in_container = app is not None and any(each.image and each.names(OF_THE_RUN) for each in app.programs)
         return f"app: {OF_THE_RUN}: {SQLITE}; allowed with image: {POSTGRESQL}, or an address" if in_container else ""
     if workload.outside_kafka if app is None else app.names(OF_THE_RUN):
         return ""
-    says = f"allowed with workloads that keep outputs in a database, and applications that name {OF_THE_RUN}"
+    says = (
+        f"allowed only with a workload that keeps its outputs in a database, or an application that uses {OF_THE_RUN}"
+    )
     return f"workload.database: {database}; {says}; with others {SQLITE}"
 
 
@@ -203,7 +210,10 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
             return f"{key}: {problem}"
         if name := templates.unknown(text, known):
             allowed = ", ".join(f"{{{each}}}" for each in named)
-            return f"{key}: {{{name}}}: allowed: {allowed}; another needs a table in [inputs], [outputs] or [app.files]"
+            return (
+                f"{key}: {{{name}}}: unknown placeholder; allowed: {allowed}; to add one, declare it in [inputs], "
+                "[outputs] or [app.files]"
+            )
     places = Counter((each.kind, each.url, each.location) for each in pipeline.endpoints.values())
     groups = Counter((part.service_name, "", each.group) for part in pipeline.parts for each in part.stages)
     for what, counted in (("topic, table or file", places), ("group", groups)):
@@ -215,17 +225,23 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
                 f'outputs.{sink.name}.partitions: {sink.partitions}; allowed with partition = "input": {least} or more'
             )
     if len(set(named)) < len(named):
-        return "app.files: an input or output that is a file has the same name; allowed: different names"
+        return "app.files: an input or output file has the same name; allowed: different names"
     for sink in pipeline.sinks:
         if sink.traits.provided and not any(map(app.names, (*sink.placeholders, *_of_server(app, sink)))):
             allowed = f"{{{sink.placeholders[0]}}} in [app] or a template"
             return f"outputs.{sink.name}: the application is not told where it is; allowed: {allowed}"
     if app.users_s3 and app.names("s3_bucket") and not app.names("s3_prefix"):
-        return "app: {s3_bucket}: allowed with app.s3.endpoint: together with {s3_prefix}, below which a run writes"
+        return (
+            "app: {s3_bucket}: with app.s3.endpoint it is allowed only together with {s3_prefix}, the prefix below "
+            "which a run writes"
+        )
     if app.stages and work.workers != len(app.schedule):
-        return f"workload.workers: {work.workers}; allowed: {len(app.schedule)}, the instances of all stages"
+        return f"workload.workers: {work.workers}; allowed: {len(app.schedule)}, the sum of the instances of all stages"
     if app.port and work.workers > 1 and any(each.in_container for each in app.programs):
-        return f"workload.workers: {work.workers}; allowed with app.port in a container: 1; or give it {{bootstrap}}"
+        return (
+            f"workload.workers: {work.workers}; allowed with app.port in a container: 1; for more instances, pass "
+            "{bootstrap} to the program instead"
+        )
     if pipeline.traced or pipeline.expectation.aggregate:
         return f"workload.name: {work.name}; allowed with [app]: a workload without totals and without a second service"
     if work.name and not (pipeline.wiring.assignment == "group" and pipeline.claim.transactional):
@@ -252,8 +268,11 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         node = getattr(spec, "peer", "") or getattr(spec, "target", "")
         why = capabilities.lacking_command(absent) or next(reasons, "").format(node=node)
         if scenario.cluster.bootstrap and why:
-            allowed = "allowed: faults of workers, links and requests, and of brokers by [cluster.commands]"
-            return f"name: {spec.name}: not with cluster.bootstrap: {why}; {allowed}"
+            allowed = (
+                "allowed: faults of workers, links and requests, and faults of brokers if [cluster.commands] has the "
+                "commands"
+            )
+            return f"name: {spec.name}: cannot be combined with cluster.bootstrap: {why}; {allowed}"
         return f"name: {spec.name} {capabilities.refusal(system, absent)}"
     if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
@@ -264,7 +283,7 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
     if problem := topic_changes.problem(pipeline, spec, scenario.faults, app=app, aged=aged, bait=bait):
         return problem
     if spec.from_start and app:
-        return "from_start: not with [app]; allowed with a workload"
+        return "from_start: cannot be combined with [app]; allowed only with a built-in workload"
     if traits.of(spec).before_load and (spec.at_s != 0 or spec.after is not None or spec.from_start):
         return f"name: {spec.name}: it is injected before the first input; allowed: at_s = 0, without when and after"
     for when in spec.stops.values() if app else ():
@@ -279,7 +298,10 @@ def _past_the_links(app: AppSpec | None, spec: FaultSpec, pipeline: Pipeline) ->
         return ""
     key = getattr(spec, "cuts_database", lambda _: "")(pipeline)
     if key and (project := app.project) and project.go_between:
-        says = f"{project.tested} reaches the database through {project.go_between}, whose connections no fault cuts"
+        says = (
+            f"{project.tested} reaches the database through {project.go_between}, and no fault can cut that service's "
+            "connections"
+        )
         return f"{key}: {says}; allowed if it connects to the database itself"
     return ""
 
@@ -287,10 +309,10 @@ def _past_the_links(app: AppSpec | None, spec: FaultSpec, pipeline: Pipeline) ->
 def _wrong_phase(workload: Pipeline, spec: FaultSpec) -> str:
     """Return why an application cannot be stopped where a fault begins or ends; empty if it can."""
     if spec.stops and not workload.claim.transactional:
-        return "when: not with an application without transactions; allowed: at_s"
+        return "when: the application has no transactions, so a fault cannot wait for one; allowed: at_s"
     if not workload.topics and any(when.phase == "produced" for when in spec.stops.values()):
-        return "when.phase: produced: not without an output topic; allowed: the other phases"
+        return "when.phase: produced needs an output topic; allowed: the other phases"
     if any(when.phase == "polled" for when in spec.stops.values()):
-        says = "polled: not with [app], since no request tells what it has polled"
+        says = "polled: cannot be combined with [app], since no request shows what an application has polled"
         return f"when.phase: {says}; allowed: {', '.join(SEEN_PHASES)}"
     return ""

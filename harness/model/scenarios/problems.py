@@ -1,5 +1,6 @@
 """What is wrong with a scenario's keys, in one line each, without any value that may be a secret."""
 
+import re
 from collections.abc import Mapping
 
 from pydantic import BaseModel, ValidationError
@@ -7,9 +8,20 @@ from pydantic import BaseModel, ValidationError
 from onceproof.harness.base.errors import suggestion
 from onceproof.harness.base.redaction import HIDDEN, data_without_passwords
 from onceproof.harness.base.secret_parts import is_secret
-from onceproof.harness.model.scenarios import remedies, secret_keys
+from onceproof.harness.model.scenarios import patterns, remedies, secret_keys
 
 _OF_UNIONS = ("str", "constrained-str")  # what pydantic adds to the place of a value that may have several types
+# pydantic calls a value "Input", which is a record here, and names Python's types.
+_IN_OUR_WORDS = {
+    "^Value error, ": "",
+    "^Field required": "missing",
+    "^Input should be a valid (tuple|list)": "must be a list",
+    "^Input should be a valid dictionary.*": "must be a table",
+    "^Input should be a valid integer": "must be an integer",
+    "^Input should be a valid": "must be a",
+    "^(Input|String|Tuple|List|Dictionary|Value) should": "must",
+    " after validation": "",
+}
 
 
 def first(error: ValidationError, model: type[BaseModel]) -> str:
@@ -19,7 +31,6 @@ def first(error: ValidationError, model: type[BaseModel]) -> str:
     if len(path) > 2 and path[-1] in _OF_UNIONS and isinstance(found["input"], Mapping):
         path = path[:-1]
     key = ".".join(str(part) for part in path) or "scenario"
-    problem = found["msg"].removeprefix("Value error, ")
     if found["type"] == "extra_forbidden":
         allowed = _keys_at(model, found["loc"][:-1])
         meant = remedies.of_unknown_key(model, path) or suggestion(str(path[-1]), allowed)
@@ -27,7 +38,16 @@ def first(error: ValidationError, model: type[BaseModel]) -> str:
     got = _shown(found["input"], found["loc"])
     remedy = remedies.of_value(found["type"], path, found["input"])
     remedy = remedies.of_first_key(path) if "about" in model.model_fields and not remedy else remedy
-    return f"{key}: {problem} (got {got}){remedy}" if got else f"{key}: {problem}{remedy}"
+    got = f" (got {got})" if got else ""
+    if found["type"] == "string_pattern_mismatch":
+        return f"{key}: not a valid value{got}; allowed: {patterns.in_words(found['ctx']['pattern'])}{remedy}"
+    return f"{key}: {_reworded(found['msg'])}{got}{remedy}"
+
+
+def _reworded(message: str) -> str:
+    for theirs, ours in _IN_OUR_WORDS.items():
+        message = re.sub(theirs, ours, message)
+    return message
 
 
 def _shown(value: object, path: tuple[int | str, ...]) -> str:

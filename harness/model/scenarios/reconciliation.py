@@ -133,7 +133,8 @@ class Reconciliation:
         for each in (each for each in self.sources if each.name in self.patterns):
             if not (own := set(filter(compiled(each.location).fullmatch, names))):
                 raise BadInput(
-                    f"pattern {each.location:.200}: no topic matches; allowed: a regular expression of names"
+                    f"pattern {each.location:.200}: no topic matches; allowed: a regular expression that matches the "
+                    "name of a topic"
                 )
             found |= own
         return sorted(found - taken)
@@ -146,7 +147,7 @@ class Reconciliation:
         sources = [each for each in self.sources if each.name not in self.patterns]
         sources += [replace(each, name=named[topic], location=topic) for topic, each in of.items()]
         if len(sources) > INPUTS_MAX:
-            raise BadInput(f"reconcile: the inputs are {len(sources):,} topics; allowed: at most {INPUTS_MAX:,}")
+            raise BadInput(f"reconcile: there are {len(sources):,} input topics; allowed: at most {INPUTS_MAX:,}")
 
         def of_sink(sink: Sink) -> Sink:
             own = [each.location for each in patterns if each.name in sink.sources]
@@ -163,7 +164,7 @@ class Reconciliation:
             return self
         if len(self.sources) > 1 or len(self.sinks) > 1 or not self.sinks[0].input:
             allowed = "one input, and one output whose `input` says where it has the key"
-            raise BadInput(f"model.compare: {self.expectation.compare}; allowed with a state: {allowed}")
+            raise BadInput(f"model.compare: {self.expectation.compare}; allowed with --state: {allowed}")
         shapes: dict[str, Shape] = {self.sinks[0].name: "last-per-key"}
         sinks = (replace(self.sinks[0], least=1, most=1),)
         return replace(
@@ -253,18 +254,18 @@ def _problem(file: _File) -> str:
     if model and (model.reference or model.compare == "steps"):
         return "model: allowed here: sql, with compare each or final-per-key"
     if model and model.window and model.compare == "each":
-        return "model.window: allowed here with compare final-per-key"
+        return 'model.window: allowed here only with compare = "final-per-key"'
     if not outputs:
-        return "outputs: all are internal; allowed: at least one that is not"
+        return "outputs: all outputs are marked internal; allowed: at least one that is not"
     optional = {each.instead_of or name for name, each in outputs.items() if not each.least}
     required = {each.instead_of or name for name, each in outputs.items()} - optional
     if not (required or model) and file.app.guarantee == "at-least-once":
         says = "with at-least-once, a range from 0 allows any number of outputs"
         return f"outputs.{min(optional)}.each: {says}; allowed: a model, or exactly-once"
     for name in (name for name, each in file.inputs.items() if not each.traits.log):
-        return f"inputs.{name}: allowed here: a topic"
+        return f"inputs.{name}: this input is not a topic; allowed here: a topic"
     for name in (name for name, each in file.inputs.items() if each.pattern and (each.topic or model)):
-        return f"inputs.{name}.pattern: allowed without topic, and without a model"
+        return f"inputs.{name}.pattern: allowed only without `topic` and without a model"
     for name, each in outputs.items():
         if problem := each.problem(run=False):
             return f"outputs.{name}.{problem}"
@@ -285,15 +286,21 @@ def _shape_problem(file: _File, output: _Output) -> str:
     first = file.outputs[output.instead_of] if output.instead_of else output
     ids = [compiler.selector_of(each) for each in (output.input, *(it.id for it in file.inputs.values())) if each]
     if file.model and (output.shape != "each" or output.content or any(map(selects_many, ids))):
-        return "shape: allowed with a model: each, without content and without an array of ids"
+        return (
+            "shape: a model says what the outputs must be; allowed with a model: each, without `content` and without "
+            "an array of ids"
+        )
     if output.shape != "each" and output.each != "1" and (output.shape, output.each) != ("one-per-id", "0..1"):
         return f"each: {output.each}; allowed with the shape {output.shape}: 1"
     if output.time and output.traits.log:
-        return "time: allowed for a table, since a record has its timestamp"
+        return "time: allowed only for a table, since a record in a topic has its own timestamp"
     if output.offsets and output.traits.log:
-        return "offsets: allowed for a table, whose store keeps them; those of a topic's writer are its group's"
+        return (
+            "offsets: allowed only for a table that stores them; for a topic, onceproof reads the offsets of the "
+            "consumer group"
+        )
     if output.instead_of and output.shape not in ("each", first.shape):
-        return f"shape: {output.shape}; allowed: that of {output.instead_of}"
+        return f"shape: {output.shape}; allowed: the same shape as {output.instead_of}"
     return ""
 
 
@@ -309,7 +316,10 @@ def _contents(file: _File, sources: tuple[Source, ...], sinks: tuple[Sink, ...])
     ids = {f"inputs.{each.name}": each.id for each in sources} | {f"outputs.{each.name}": each.input for each in sinks}
     for name, each in found.items():
         if each.kind == "header" and (other := ids[name]) and other.kind == "header" and other != each:
-            raise BadInput(f"{name}.content: header: {each.text}; allowed: no header, since the id is in one")
+            raise BadInput(
+                f"{name}.content: header: {each.text}; allowed: anything but a header, since the id is already read "
+                "from a header"
+            )
     return found
 
 
@@ -336,13 +346,20 @@ def _compiled(file: _File) -> Reconciliation:
             outputs="", model=sql, compare=compare, tolerance=file.model.tolerance, deleted=file.model.deleted
         )
     if expectation.compare != "each" and not (group or file.app.checkpoint):
-        raise BadInput(f"model.compare: {expectation.compare}; allowed with a group, which says what is processed")
+        raise BadInput(
+            f"model.compare: {expectation.compare}; allowed only with a consumer group, whose offsets show which "
+            "inputs were processed"
+        )
     if file.app.retry_topics and not group:
-        raise BadInput("app.retry_topics: allowed with the groups that read them, which say what still waits there")
+        raise BadInput(
+            "app.retry_topics: allowed only with the consumer groups that read these topics, whose offsets show what "
+            "still waits there"
+        )
     registry = databases.address(file.app.schema_registry)
     if not registry and any(each.key.registry or each.value.registry for each in (*sources, *sinks)):
         raise BadInput(
-            "app.schema_registry: missing; allowed with a format of the registry: its URL, or --schema-registry"
+            "app.schema_registry: missing, but a format needs the Schema Registry; allowed: its URL, here or in "
+            "--schema-registry"
         )
     return Reconciliation(
         sources=tuple(sources),

@@ -103,7 +103,7 @@ class Expect(Strict):
     @model_validator(mode="after")
     def _agree(self) -> "Expect":
         if self.verdict in ("valid", "stalled") and self.findings:
-            raise ValueError(f"a {self.verdict} run has no findings: give verdict or findings")
+            raise ValueError(f"a {self.verdict} run has no findings; give either verdict or findings")
         return self
 
     @property
@@ -252,7 +252,9 @@ def tables(path: Path) -> dict[str, Any]:
         if path.exists() and not path.is_file():  # a pipe or a device might never end
             raise BadInput(f"{path}: not a file")
         if path.stat().st_size > _BYTES_MAX:
-            raise BadInput(f"{path}: {path.stat().st_size} bytes; allowed: a scenario of at most {_BYTES_MAX} bytes")
+            raise BadInput(
+                f"{path}: the file has {path.stat().st_size} bytes; allowed: a scenario of at most {_BYTES_MAX} bytes"
+            )
         text = decoded(path.read_bytes())
     except (OSError, ValueError) as error:  # a ValueError: not UTF-8, or a null character in the name
         raise BadInput(f"{path}: cannot be read: {error.strerror if isinstance(error, OSError) else error}") from None
@@ -301,7 +303,7 @@ def _validated(raw: Mapping[str, Any], where: str, model: Callable[[str], type[F
     if not isinstance(faults, list):
         raise BadInput(f"{where}: faults: expected tables [[faults]]")
     if len(faults) > FAULTS_MAX:
-        raise BadInput(f"{where}: faults: {len(faults)} of them; allowed: at most {FAULTS_MAX}")
+        raise BadInput(f"{where}: faults: there are {len(faults)}; allowed: at most {FAULTS_MAX}")
     specs = tuple(_fault(spec, index, where, model) for index, spec in enumerate(faults))
     try:
         return Scenario.model_validate({**raw, "faults": specs})

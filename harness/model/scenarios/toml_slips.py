@@ -11,9 +11,9 @@ _VALUE = r"[=\[,]\s*"
 _END = r"\s*(?:$|[,\]}])"
 # What a line looks like without its strings and its comment. The first pattern that matches decides.
 _SLIPS = (
-    ("[\u201c\u201d\u201e\u2018\u2019\u00ab\u00bb]", 'write straight quotes (") in the place of typographic ones'),
+    ("[\u201c\u201d\u201e\u2018\u2019\u00ab\u00bb]", 'write straight quotes (") instead of typographic ones'),
     ("[\u00a0\u2000-\u200b\u202f\u3000\ufeff]", "write ordinary spaces: this line has a non-breaking or invisible one"),
-    (r"^\s*(```|~~~)", "write the file without the lines of Markdown around it"),
+    (r"^\s*(```|~~~)", "remove the Markdown fence lines around the file's text"),
     (r"^\s*(//|;|--)", "write # before a comment"),
     (r"^\s*[\w.-]+\s*:(\s|$)", "write = between a key and its value"),
     (rf"(?i){_VALUE}(?!(?-i:true|false){_END})(true|false|yes|no|on|off){_END}", "write true or false, in lower case"),

@@ -18,7 +18,9 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 SQLITE, POSTGRESQL = "sqlite", "postgresql"  # the databases that a run has by itself
 OF_THE_RUN = "{database}"  # the database of a run, in the description of an application
 SQLITE_URL = "jdbc:sqlite:"
-OTHER_DATABASE = 'an output in another database is store = { name = "jdbc", url = "…", driver = "GROUP:NAME:VERSION" }'
+OTHER_DATABASE = (
+    'for an output in another database, write store = { name = "jdbc", url = "…", driver = "GROUP:NAME:VERSION" }'
+)
 _TIMEOUT_S = 30
 # As `context.databases.url` gives it.
 _OF_A_CLUSTER = re.compile(r"jdbc:postgresql://127\.0\.0\.1:\d{4}5/postgres\?user=postgres(&password=[0-9a-f]{32})?")

@@ -35,9 +35,9 @@ class FolderSpec(StoreSpec):
     def problem(self, *, run: bool) -> str:
         """Return why `path` is missing, or must not be given."""
         if run:
-            return "path: allowed for reconcile; a run provides an empty folder" if self.path else ""
+            return "path: allowed only for reconcile, since a run provides its own empty folder" if self.path else ""
         if "://" in self.path:
-            return "path: a URL; allowed: a folder of this machine"
+            return "path: this is a URL; allowed: a folder on this machine"
         return "" if self.path else 'no folder is named; allowed here: store = { name = "…", path = "FOLDER" }'
 
 

@@ -75,7 +75,7 @@ class S3Keys(StoreSpec):
         """Return which of these keys is missing, or is given for an output of a run."""
         given = [key for key, each in S3Keys.model_fields.items() if getattr(self, key) != each.default]
         if run and given:
-            return f"{given[0]}: allowed for reconcile; a run has an S3 server of its own, or that of app.s3"
+            return f"{given[0]}: allowed only for reconcile, since a run uses its own S3 server or the one in app.s3"
         if bool(self.access_key) != bool(self.secret_key) or (self.session_token and not self.access_key):
             return f"{'secret_key' if self.access_key else 'access_key'}: missing; allowed: access_key with secret_key"
         return ""
@@ -109,7 +109,7 @@ class S3ServerSpec(S3Keys):
             raise ValueError(problem)
         if self.endpoint and not databases.is_variable(self.secret_key):
             raise ValueError(
-                "secret_key: allowed with endpoint: {env:NAME}, since a description is stored with its run"
+                "secret_key: a description is stored with its run, so it must not contain the key; allowed: {env:NAME}"
             )
         if self.session_token and not self.endpoint:
             raise ValueError("session_token: allowed with endpoint")

@@ -101,7 +101,7 @@ class FaultOutcome(FaultEvent):
         if self.reason or self.missing is not None:
             return "hung" if self.reason else f"not reached: {self.missing}"
         recovered = "fired" if self.recovery_s is None else f"recovered in {self.recovery_s:.1f} s"
-        return f"crashed and {recovered}" if self.crashes else recovered
+        return f"exited and {recovered}" if self.crashes else recovered
 
 
 class KillAimed(FaultEvent):

@@ -16,17 +16,20 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record.results import Results
 
 _MISSING = {
-    0: 'for level 1, say in [outputs.TOPIC] which input an output comes from: input = "json: $.PATH", "key", …',
+    0: 'to reach level 1, say in [outputs.TOPIC] where an output has the id of its input: input = "json: $.PATH", '
+    '"key", …',
     1: 'for level 2, add a table [model] with what is right: sql = "SELECT number, … FROM inputs"',
 }
 
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    app = subcommands.add_parser("app", help="`app check`: one run without faults, and how much it proves")
+    app = subcommands.add_parser(
+        "app", help="`app check`: run an application once without faults, and say how much its verdicts can prove"
+    )
     what = app.add_subparsers(required=True, metavar="COMMAND")
-    check = what.add_parser("check", help="run an application without faults, and say how far it can be judged")
-    check.add_argument("scenario", type=Path, help="a TOML file with a table [app]")
+    check = what.add_parser("check", help="run an application without faults, and say how much its verdicts can prove")
+    check.add_argument("scenario", type=Path, help="a TOML file with an [app] table")
     smoke_run.add_options(check, quiet="print the result only")
     clusters.add_allow_writes(check)
     values.add_runtime(check)

@@ -17,7 +17,8 @@ from onceproof.harness.base.errors import BadInput
 
 _HELP = CommandHelp(
     does="Run an application under each fault that an expert would try, and say which faults made it lose or repeat "
-    "records. Each fault with its timing is a plan. The exit status is 0 only if every plan that was tried passed.",
+    "records. A plan is a named set of faults with their timing. The exit status is 0 only if every plan that "
+    "was tried passed.",
     examples={
         "Try the quick plans, and stop after a run with a finding": "onceproof battery app.toml --quick",
         "Try all plans on another release of Kafka, and write a report for CI": (
@@ -38,25 +39,31 @@ def add(subcommands: Any) -> None:
         "battery", help="try an application under each fault that an expert would try", command_help=_HELP
     )
     battery.add_argument(
-        "scenario", type=Path, help="a TOML file without faults, or a name that `onceproof list` shows"
+        "scenario", type=Path, help="a description (a TOML file without faults), or a name that `onceproof list` shows"
     )
     battery.add_argument(
-        "--quick", action="store_true", help="spare the brokers and long waits, and begin no run after a finding"
+        "--quick", action="store_true", help="skip broker faults and long waits, and stop after the first finding"
     )
     battery.add_argument(
-        "--only", action="append", default=[], metavar="PLAN", help="give this plan a run of its own; may be repeated"
+        "--only",
+        action="append",
+        default=[],
+        metavar="PLAN",
+        help="run only this plan, in a run of its own; may be repeated",
     )
-    battery.add_argument("--first", action="store_true", help="begin no further run once a plan is not valid")
+    battery.add_argument("--first", action="store_true", help="start no further run after a plan has failed")
     battery.add_argument("--print", action="store_true", help="print the scenario of each plan, and run nothing")
     battery.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
     battery.add_argument("--seed", type=values.seed, metavar="N", help="seed of the first run (default: 1)")
     battery.add_argument(
-        "--runs", type=Path, default=Path("runs/battery"), help="parent of the runs' folders (default: runs/battery)"
+        "--runs", type=Path, default=Path("runs/battery"), help="where to put the runs' folders (default: runs/battery)"
     )
-    battery.add_argument("--resume", action="store_true", help="go on with the battery in the folder")
+    battery.add_argument("--resume", action="store_true", help="continue the interrupted battery in that folder")
     campaigns.add_options(battery, "the outcomes")
     battery.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
-    battery.add_argument("--quiet", action="store_true", help="print one line for each plan, and the page")
+    battery.add_argument(
+        "--quiet", action="store_true", help="print only one line for each plan and the path of the summary page"
+    )
     battery.set_defaults(command=command)
 
 
@@ -68,7 +75,9 @@ def command(options: argparse.Namespace) -> int:
 
     if options.quick and (options.only or options.print):
         other = "--only" if options.only else "--print"
-        raise BadInput(f"--quick: not with {other}, which gives each plan a run of its own; allowed: one of the two")
+        raise BadInput(
+            f"--quick: cannot be combined with {other}, which gives each plan a run of its own; allowed: one of the two"
+        )
     file = scenarios.find_one(options.scenario)
     if options.print:
         description = Description(file)

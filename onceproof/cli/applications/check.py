@@ -49,7 +49,8 @@ def add(subcommands: Any) -> None:
     check.add_argument(
         "--run",
         action="store_true",
-        help="run one scenario without faults; say how far it can be judged, and what is unsafe in its requests",
+        help="run one scenario without faults; say how much its verdicts can prove, and which of its requests are "
+        "unsafe",
     )
     smoke_run.add_options(check, quiet="with --run: print the result only")
     check.set_defaults(command=run)
@@ -96,7 +97,7 @@ def _run_once(options: argparse.Namespace) -> int:
     """Return 0 if a run without faults is valid and has no lint that is not waived."""
     options.scenario, *others = options.scenarios
     if others:
-        raise BadInput(f"--run: {len(options.scenarios)} scenarios; allowed: one")
+        raise BadInput(f"--run: {len(options.scenarios)} scenarios were given; allowed: one")
     results, folder = smoke_run.run(options, smoke_run.load(options))
     if results.classes:
         app.print_level(results)

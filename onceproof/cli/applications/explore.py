@@ -20,27 +20,38 @@ _MINUTES_MIN, _MINUTES_MAX = 1, 10_000
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    explore = subcommands.add_parser("explore", help="try an application with each answer that a broker may give")
-    explore.add_argument("scenario", type=Path, help="the TOML file of an application, without faults")
+    explore = subcommands.add_parser("explore", help="test an application against each error that a broker may return")
+    explore.add_argument("scenario", type=Path, help="the description of an application (a TOML file without faults)")
     patterns: dict[str, Any] = {"action": "append", "default": [], "metavar": "PATTERN"}
-    explore.add_argument("--only", **patterns, help="try these cells, such as EndTxn or '*:SIGKILL'; may be repeated")
-    explore.add_argument("--skip", **patterns, help="leave these cells out, such as '*:late'; may be repeated")
+    explore.add_argument(
+        "--only", **patterns, help="try only these cases, such as EndTxn or '*:SIGKILL'; may be repeated"
+    )
+    explore.add_argument("--skip", **patterns, help="skip these cases, such as '*:late'; may be repeated")
     explore.add_argument(
         "--minutes",
         type=_minutes,
         metavar="N",
-        help="begin no run after this time; with time left, try pairs of faults",
+        help="start no run after this time; any time left over is spent on pairs of faults",
     )
     explore.add_argument(
-        "--first", action="store_true", help="end at the first finding that is no hole of the protocol"
+        "--first", action="store_true", help="stop at the first finding that is not a known gap in Kafka's protocol"
     )
-    explore.add_argument("--resume", action="store_true", help="go on with the exploration in the folder")
+    explore.add_argument("--resume", action="store_true", help="continue the interrupted exploration in that folder")
     explore.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
-    explore.add_argument("--seed", type=values.seed, metavar="N", help="seed of the order and the loads (default: 1)")
-    explore.add_argument("--runs", type=Path, help="folder of the runs and the map (default: runs/explore/NAME)")
+    explore.add_argument(
+        "--seed",
+        type=values.seed,
+        metavar="N",
+        help="seed for the order of the cases and for the input records (default: 1)",
+    )
+    explore.add_argument(
+        "--runs", type=Path, help="where to put the runs and the summary page (default: runs/explore/NAME)"
+    )
     campaigns.add_options(explore, "the cells")
     explore.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
-    explore.add_argument("--quiet", action="store_true", help="print lines for runs and findings, and none for cells")
+    explore.add_argument(
+        "--quiet", action="store_true", help="print a line for each run and finding, but not for each case"
+    )
     explore.set_defaults(command=command)
 
 

@@ -51,9 +51,9 @@ _EXAMPLES: Mapping[str, tuple[str, ...]] = {
     "spring": ("app.toml", "Copier.java", "application.properties"),
 }
 _HELP = CommandHelp(
-    does="Start your program once without faults, watch what it reads and writes, and write the description with "
-    "which the other commands test it. The exit status is 1 if the description leaves a choice to you. Without a "
-    "program, write an example and its description.",
+    does="Start your program once without faults, watch what it reads and writes, and write a description (app.toml) "
+    "that the other commands use to test it. The exit status is 1 if the description leaves a choice for you to "
+    "make. Without a program, write an example application and its description.",
     examples={
         "Describe your own service, from its command and ten of its input records": (
             "onceproof init chaos --sample orders.jsonl -- java -jar billing.jar"
@@ -76,13 +76,19 @@ _HELP = CommandHelp(
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     init = subcommands.add_parser("init", help="describe your own program, or write an example", command_help=_HELP)
-    init.add_argument("folder", type=Path, nargs="?", default=Path(), help="where to write them (default: here)")
+    init.add_argument(
+        "folder",
+        type=Path,
+        nargs="?",
+        default=Path(),
+        help="the folder for the new files (default: the current folder)",
+    )
     init.add_argument(
         "--for",
         dest="framework",
         choices=list(_EXAMPLES),
         metavar="NAME",
-        help=f"the example: {', '.join(_EXAMPLES)} (default: {_DEFAULT})",
+        help=f"which example to write: {', '.join(_EXAMPLES)} (default: {_DEFAULT})",
     )
     init_options.add(init)
     init.set_defaults(command=command)
@@ -93,16 +99,20 @@ def command(options: argparse.Namespace) -> int:
     framework = getattr(options, "framework", None)
     is_own = getattr(options, "program", None) or getattr(options, "compose", None) or getattr(options, "service", None)
     if is_own and framework:
-        raise BadInput("--for: not with a command or --compose; allowed: either an example or your own program")
+        raise BadInput(
+            "--for: cannot be combined with a command or --compose; allowed: either an example or your own program"
+        )
     if is_own:
         return _draft(options)
     for name in (each for each in init_options.OF_A_PROGRAM if getattr(options, each, None)):
-        raise BadInput(f"--{name.replace('_', '-')}: allowed with the command that starts your program, after --")
+        raise BadInput(
+            f"--{name.replace('_', '-')}: allowed only with the command that starts your program, which follows --"
+        )
     originals = _originals(framework or _DEFAULT)
     for name in originals:
         if (options.folder / name).exists():
             raise BadInput(
-                f"{options.folder / name}: it is there already; allowed: a folder without {', '.join(originals)}"
+                f"{options.folder / name}: it already exists; allowed: a folder without {', '.join(originals)}"
             )
     try:
         options.folder.mkdir(parents=True, exist_ok=True)

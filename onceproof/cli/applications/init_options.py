@@ -39,55 +39,74 @@ def add(init: argparse.ArgumentParser) -> None:
     init.add_argument("program", nargs="*", metavar="COMMAND", help="after --, the command that starts your program")
     add_one = init.add_argument
     add_one(
-        "--env", action="append", default=[], metavar="NAME=VALUE", help="a variable that it needs; may be repeated"
+        "--env",
+        action="append",
+        default=[],
+        metavar="NAME=VALUE",
+        help="an environment variable for your program; may be repeated",
     )
-    add_one("--env-file", type=Path, metavar="FILE", help="a file of such lines, as a .env")
+    add_one("--env-file", type=Path, metavar="FILE", help="a file of NAME=VALUE lines, such as a .env file")
     guarantees = ("exactly-once", "at-least-once", "at-most-once")
-    add_one("--guarantee", choices=guarantees, help="what it promises (default: exactly-once)")
-    add_one("--instances", type=int, choices=range(1, 5), help="how many run at once (default: 2 if that is safe)")
-    add_one("--port", type=_port, help="the port on localhost at which it expects a broker (default: the usual ones)")
+    add_one("--guarantee", choices=guarantees, help="the guarantee that your program promises (default: exactly-once)")
+    add_one(
+        "--instances", type=int, choices=range(1, 5), help="how many instances run at once (default: 2 if that is safe)"
+    )
+    add_one(
+        "--port",
+        type=_port,
+        help="the port on localhost at which your program expects a broker (default: the usual ones)",
+    )
     add_one(
         "--compose",
         action="append",
         type=Path,
         metavar="FILE",
-        help="the Compose file that starts your program, in the place of a command; may be repeated",
+        help="the Compose file that starts your program, instead of a command; may be repeated",
     )
     add_one("--service", metavar="NAME", help="the service to test")
     add_one(
         "--beside",
         action="append",
         metavar="NAME",
-        help="start only this other service, and those on which the two depend; may be repeated",
+        help="of the other services, start only this one and the dependencies; may be repeated",
     )
     add_one(
         "--sample",
         action="append",
         default=[],
         metavar="[TOPIC=]FILE",
-        help="some of its input records, as JSON lines, CSV, Parquet or lines of text; once for each input",
+        help="a file of sample input records (JSON lines, CSV, Parquet or text); give one for each input",
     )
-    add_one("--key-field", default="", metavar="FIELD", help="in a file of plain values, the field that is their key")
+    add_one(
+        "--key-field",
+        default="",
+        metavar="FIELD",
+        help="the field to use as the record key, if the file has only values",
+    )
     add_one(
         "--schema",
         action="append",
         default=[],
         metavar="[TOPIC=]FILE",
-        help="the .avsc, .proto or JSON Schema with which the values of a file are sent",
+        help="the .avsc, .proto or JSON Schema file with which to encode the sample values",
     )
-    add_one("--message", default="", metavar="NAME", help="the message, if a .proto file has several")
-    add_one("--no-registry", action="store_true", help="send them without the header of a Schema Registry")
+    add_one("--message", default="", metavar="NAME", help="the message type, if the .proto file has several")
+    add_one(
+        "--no-registry",
+        action="store_true",
+        help="send the values without the Schema Registry's magic byte and schema id",
+    )
     add_one(
         "--sample-topic",
         action="append",
         default=[],
         metavar="TOPIC",
-        help="take the samples and their schemas from this topic of your cluster, which is only read",
+        help="read the samples and their schemas from this topic of your cluster; nothing is written there",
     )
     clusters.add_access(init, "that cluster")
-    add_one("--schema-registry", default="", metavar="URL", help="its Schema Registry")
+    add_one("--schema-registry", default="", metavar="URL", help="the URL of that cluster's Schema Registry")
     add_one("--keep", action="store_true", help="leave the run's cluster up for the next run")
-    add_one("--quiet", action="store_true", help="print only the files and the open choices")
+    add_one("--quiet", action="store_true", help="print only the files written and the choices left to you")
     values.add_runtime(init)
 
 
@@ -131,7 +150,10 @@ def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
             raise BadInput(f"--{'service' if options.service else 'beside'}: allowed with --compose FILE")
         return None
     if options.program or options.port:
-        raise BadInput("--compose: not with a command or --port; allowed: what the service itself has")
+        raise BadInput(
+            "--compose: cannot be combined with a command or --port; allowed: the command and the port that the "
+            "Compose service has"
+        )
     services = list(file.read(options.compose).get("services", {}))
     for option, name in (("service", options.service), *(("beside", each) for each in options.beside or ())):
         if name not in services:
@@ -169,7 +191,10 @@ def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
     for topic, path in map(_named, options.schema):
         fitting = [nth for nth, each in enumerate(found) if topic in (each.topic, each.stem) or len(found) == 1]
         if len(fitting) != 1:
-            raise BadInput(f"--schema {path}: its samples are not known; allowed: TOPIC=FILE, as in one --sample")
+            raise BadInput(
+                f"--schema {path}: it is not clear which samples it belongs to; allowed: TOPIC=FILE, with the TOPIC "
+                "of a --sample"
+            )
         found[fitting[0]] = sampled.with_schema(
             found[fitting[0]], path, message=options.message, registry=not options.no_registry
         )

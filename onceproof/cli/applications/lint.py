@@ -18,7 +18,7 @@ _FAILED = ("stalled", "unplanned-failure", "interrupted", "workload-error", "har
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    lint = subcommands.add_parser("lint", help="one run without faults, and what is unsafe in its requests")
+    lint = subcommands.add_parser("lint", help="run once without faults, and say which requests are unsafe")
     lint.add_argument("scenario", type=Path, help="a TOML file, or a name that `onceproof list` shows")
     smoke_run.add_options(lint, quiet="print the lints only")
     lint.set_defaults(command=command)
@@ -51,6 +51,6 @@ def _print(results: Results, *, failed: bool) -> None:
             if each.waived:
                 commands.say(f"{each.name} is waived: {each.waived}")
     elif failed:
-        commands.say("no lint in the requests that were sent before the run failed")
+        commands.say("no lint: the requests that were sent before the run failed break no rule")
     else:
         commands.say("no lint: no request of the workers breaks a rule")

@@ -29,7 +29,7 @@ _HELP = CommandHelp(
     "exit status is 0 only if each verdict is the one that its scenario expects.",
     examples={
         "Run a scenario of the catalogue": "onceproof run copy-broker-killed",
-        "Run your application five times, under faults that are drawn from a seed": (
+        "Run your application five times, under random faults": (
             "onceproof run app.toml --faults random --count 5 --seed 1"
         ),
     },
@@ -61,10 +61,13 @@ def add(subcommands: Any) -> None:
         help=f"{values.KAFKA} (default: the scenario's, or {DEFAULT_KAFKA})",
     )
     run.add_argument(
-        "--adjacent", action="store_true", help="let upgrades go between --kafka and the release before it"
+        "--adjacent", action="store_true", help="let upgrade faults go between --kafka and the release before it"
     )
     run.add_argument(
-        "--client", type=values.client, metavar="CLIENT", help="librdkafka, java, or one version of these: java==3.9.2"
+        "--client",
+        type=values.client,
+        metavar="CLIENT",
+        help="the client library: librdkafka or java, optionally with a version, as in java==3.9.2",
     )
     run.add_argument(
         "--feature",
@@ -72,30 +75,34 @@ def add(subcommands: Any) -> None:
         action=values.Features,
         default={},
         metavar="NAME=LEVEL",
-        help="level of a broker feature: transaction.version=1",
+        help="the level of a broker feature, such as transaction.version=1",
     )
     run.add_argument("--group-protocol", choices=["classic", "consumer"], help="protocol of the consumer group")
     run.add_argument(
-        "--twin", action="store_true", help="leave out the faults on single requests; the run must then be valid"
+        "--twin", action="store_true", help="leave out the faults that hit single requests; the run must then be valid"
     )
-    run.add_argument("--faults", choices=["random"], help="add faults that are drawn from the seed")
-    run.add_argument("--no-faults", action="store_true", help="leave out all faults; the run is then vacuous")
+    run.add_argument("--faults", choices=["random"], help="add random faults, which the seed determines")
+    run.add_argument(
+        "--no-faults", action="store_true", help="leave out all faults; the verdict is then at best `unknown: vacuous`"
+    )
     run.add_argument("--count", type=values.positive, default=1, metavar="N", help="run each scenario N times")
     run.add_argument(
         "--mode",
         choices=["full", "ledger"],
         default="full",
-        help="full: read the input topic; ledger: trust the acknowledgements (default: full)",
+        help="full reads the input topic back; ledger trusts the producer's acknowledgements (default: full)",
     )
     run.add_argument(
         "--secrets",
         type=Path,
         metavar="FILE",
-        help="a scenario with the values that are *** in this one",
+        help="a scenario file that supplies the secrets which are masked as *** in this one",
     )
-    run.add_argument("--dry-run", action="store_true", help="check the scenario, print the plan, and run nothing")
+    run.add_argument(
+        "--dry-run", action="store_true", help="check the scenario, print its schedule of faults, and run nothing"
+    )
     run.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
-    run.add_argument("--runs", type=Path, default=Path("runs"), help="parent of the run's folder (default: runs)")
+    run.add_argument("--runs", type=Path, default=Path("runs"), help="where to put the run's folder (default: runs)")
     run.add_argument("--quiet", action="store_true", help="print the verdict only")
     machine.add_options(run, "the runs with their results")
     values.add_spark_master(run)

@@ -28,16 +28,18 @@ _IDS_SHOWN = 50
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    audit = subcommands.add_parser("audit", help="judge transactions of a running cluster, or in copies of its logs")
+    audit = subcommands.add_parser("audit", help="check the transactions in a running cluster or in copies of its logs")
     audit.add_argument(
         "paths", type=Path, nargs="*", metavar="PATH", help="a broker's log directory, or a folder of them"
     )
-    clusters.add_access(audit, "a cluster, which is only read")
-    audit.add_argument("--run", type=Path, metavar="RUN", help="a run's folder, of which only the logs are used")
+    clusters.add_access(audit, "the cluster to audit, which is only read")
     audit.add_argument(
-        "--stopped", action="store_true", help="no broker of the cluster ran while any of the directories was copied"
+        "--run", type=Path, metavar="RUN", help="audit the brokers' logs that this run's folder contains"
     )
-    topics = "the topics to judge, with commas; * and ? are wildcards (default: all)"
+    audit.add_argument(
+        "--stopped", action="store_true", help="state that all brokers were stopped while the directories were copied"
+    )
+    topics = "the topics to audit, separated by commas; * and ? are wildcards (default: all)"
     audit.add_argument("--topics", type=values.listed(str), default=[], metavar="NAMES", help=topics)
     since = f"with --bootstrap, where to begin: {clusters.TIME} (default: the log start)"
     audit.add_argument("--since", type=clusters.time_ms, default=0, metavar="TIME", help=since)
@@ -46,12 +48,14 @@ def add(subcommands: Any) -> None:
         type=clusters.rate,
         default=0,
         metavar="BYTES",
-        help="with --bootstrap: read at most so much a second, such as 20M (default: no limit)",
+        help="with --bootstrap: read at most this many bytes a second, such as 20M (default: no limit)",
     )
-    leaders = "with --bootstrap: read no follower, and so compare no replicas"
+    leaders = "with --bootstrap: read only the leaders, so replicas are not compared"
     audit.add_argument("--leaders-only", action="store_true", help=leaders)
     audit.add_argument("--kafka", metavar="VERSION", help=argparse.SUPPRESS)  # it has no effect
-    audit.add_argument("--runs", type=Path, help="parent of the folder with tables and report (default: runs)")
+    audit.add_argument(
+        "--runs", type=Path, help="where to put the folder with the tables and the report (default: runs)"
+    )
     machine.add_json(audit, "findings, reasons and transactional ids")
     values.add_spark_master(audit, "whose executors read the logs, at the same paths")
     audit.add_argument("--quiet", action="store_true", help="print the verdict only")
@@ -99,12 +103,12 @@ def command(options: argparse.Namespace) -> int:
 
 def _check(options: argparse.Namespace) -> None:
     if sum(map(bool, (options.paths, options.run, options.bootstrap))) != 1:
-        raise BadInput("audit: expected either log directories or --run RUN, or --bootstrap HOST:PORT")
+        raise BadInput("audit: expected one of these: log directories, --run RUN or --bootstrap HOST:PORT")
     for name in ("command_config", "since", "rate", "leaders_only"):
         if getattr(options, name) and not options.bootstrap:
-            raise BadInput(f"audit: --{name.replace('_', '-')}: allowed with --bootstrap")
+            raise BadInput(f"audit: --{name.replace('_', '-')}: allowed only with --bootstrap")
     if options.topics and options.run:
-        raise BadInput("audit: --topics: allowed with log directories and with --bootstrap")
+        raise BadInput("audit: --topics: allowed only with log directories or --bootstrap")
 
 
 def print_audit(done: Audit, last_line: str, *, quiet: bool = False) -> None:
@@ -118,7 +122,7 @@ def print_audit(done: Audit, last_line: str, *, quiet: bool = False) -> None:
     if done.ids:
         terminal.console(soft_wrap=True).print(_table(done.ids[:_IDS_SHOWN]).text())
     if len(done.ids) > _IDS_SHOWN:
-        commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more, which the report has")
+        commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more, which are listed in the report")
     commands.say(last_line)
 
 

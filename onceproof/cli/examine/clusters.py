@@ -29,7 +29,7 @@ def add_access(parser: argparse.ArgumentParser, what: str, prefix: str = "") -> 
         f"--{prefix}command-config",
         type=Path,
         metavar="FILE",
-        help="its client.properties, as Kafka's own tools take it",
+        help="a client.properties file for that cluster, as for Kafka's own tools",
     )
 
 
@@ -53,7 +53,7 @@ def time_ms(text: str) -> int:
 
 def age_s(text: str) -> int:
     """An age or an interval, as seconds."""
-    age = values.matched(r"([1-9][0-9]{0,5})([smhd]?)", text, "a number of seconds, or one such as 5m, 12h, 2d")
+    age = values.matched(r"([1-9][0-9]{0,5})([smhd]?)", text, "a number of seconds, or a duration such as 5m, 12h, 2d")
     return int(age[1]) * _SECONDS[age[2] or "s"]
 
 

@@ -24,6 +24,7 @@ from onceproof.cli.examine import reconciled
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.text import counted
 from onceproof.harness.record.balance import ITEMS
+from onceproof.harness.record.results import place_of
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -37,16 +38,20 @@ _PLACE = ["topic", "partition", "offset"]
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
-    parser = subcommands.add_parser("ledger", help="list the open items of a state of reconcile or watch")
-    parser.add_argument("state", type=Path, help="the state's folder")
+    parser = subcommands.add_parser(
+        "ledger", help="list the unresolved items (such as lost inputs) that reconcile or watch has recorded"
+    )
+    parser.add_argument("state", type=Path, help="the folder that you gave to --state")
     parser.add_argument(
-        "--export", type=Path, metavar="FILE", help="write the open lost inputs to this file of Parquet"
+        "--export", type=Path, metavar="FILE", help="write the unresolved lost inputs to this Parquet file"
     )
     machine.add_json(parser, "all open items")
     parser.set_defaults(command=ledger)
-    parser = subcommands.add_parser("acknowledge", help="close open items of a state, with a comment")
-    parser.add_argument("state", type=Path, help="the state's folder")
-    parser.add_argument("--comment", required=True, metavar="TEXT", help="why they need nothing more")
+    parser = subcommands.add_parser(
+        "acknowledge", help="mark unresolved items of reconcile or watch as handled, with a comment"
+    )
+    parser.add_argument("state", type=Path, help="the folder that you gave to --state")
+    parser.add_argument("--comment", required=True, metavar="TEXT", help="why these items need no further action")
     parser.add_argument(
         "--class",
         dest="classes",
@@ -54,12 +59,12 @@ def add(subcommands: Any) -> None:
         action="extend",
         default=[],
         metavar="CLASS,…",
-        help=f"only these: {', '.join(ITEMS)} (default: all)",
+        help=f"only items of these classes: {', '.join(ITEMS)} (default: all)",
     )
-    parser.add_argument("--topic", default="", help="only those of this topic or table")
-    parser.add_argument("--partition", type=values.between(0, 2**15), metavar="N", help="only those of this partition")
-    parser.add_argument("--offsets", type=_offsets, metavar="FIRST-LAST", help="only those at these offsets")
-    parser.add_argument("--id", action="append", default=[], help="only those with this id; may be repeated")
+    parser.add_argument("--topic", default="", help="only items of this topic or table")
+    parser.add_argument("--partition", type=values.between(0, 2**15), metavar="N", help="only items of this partition")
+    parser.add_argument("--offsets", type=_offsets, metavar="FIRST-LAST", help="only items at these offsets")
+    parser.add_argument("--id", action="append", default=[], help="only items with this id; may be repeated")
     parser.set_defaults(command=acknowledge)
 
 
@@ -94,10 +99,10 @@ def ledger(options: argparse.Namespace) -> int:
     machine.write_json(options, document)
     exported = _export(lost, items, options.export) if options.export else ""
     if not machine.alone(options):
-        commands.say(commands.line(f"{stored.subject}, as of {iso(stored.now_ms) or 'its last increment'}"))
+        commands.say(commands.line(f"{stored.subject}, as of {iso(stored.now_ms) or 'its last pass'}"))
         reconciled.print_table(("ledger", "open"), [(f"{cls}:", f"{counts.get(cls, 0):,}") for cls in ITEMS])
         for it in listed[:_SHOWN]:
-            place = f"{it['topic']}/{it['partition']} offset {it['offset']}"
+            place = place_of(it)
             commands.say(commands.line(f"{it['row']}: {place}: id {it['id'] or 'none':.200}, since {it['opened']}"))
         if len(items) > _SHOWN:
             commands.say(f"--json has {counted(len(items) - _SHOWN, 'further record')}")
@@ -135,11 +140,14 @@ def acknowledge(options: argparse.Namespace) -> int:
     asked = replace(asked, until_ms=stored.now_ms).with_others(before.ledger)
     closed = Counter(before.ledger.open) - Counter(acknowledgements.without(before, {"": asked}).ledger.open)
     if not closed:
-        raise BadInput(f"acknowledge: {options.state}: no open item fits; allowed: those that `onceproof ledger` lists")
+        raise BadInput(
+            f"acknowledge: {options.state}: no open item matches these options; allowed: the items that `onceproof "
+            "ledger` lists"
+        )
     acknowledgements.write(options.state, asked)
     commands.say(
-        f"acknowledged: {', '.join(f'{n:,} {cls}' for cls, n in closed.items())}; the next increment closes them"
-        + ", and still reports a stalled input that is then lost" * ("stalled" in closed)
+        f"acknowledged: {', '.join((f'{n:,} {cls}' for cls, n in closed.items()))}; the next pass closes them"
+        + ", but still reports a stalled input if it is lost later" * ("stalled" in closed)
     )
     return commands.AS_EXPECTED
 
@@ -150,7 +158,9 @@ def _read(folder: Path, *, export: bool = False) -> tuple[Stored, Applied, pa.Ta
 
     for _ in range(_ATTEMPTS):
         if (stored := state_file.read(folder)) is None:
-            raise BadInput(f"{folder}: it has no {state_file.FILE}; allowed: the folder of --state, after an increment")
+            raise BadInput(
+                f"{folder}: it has no {state_file.FILE}; allowed: the folder of --state, after at least one pass"
+            )
         with suppress(OSError):  # an increment has just replaced its parts
             now = acknowledgements.without(
                 acknowledgements.of(folder, stored), acknowledgements.read(folder, stored.applied)

@@ -51,7 +51,7 @@ _HELP = CommandHelp(
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     parser = subcommands.add_parser(
-        "reconcile", help="find lost and duplicate records between topics that exist", command_help=_HELP
+        "reconcile", help="find lost and duplicate records between existing topics", command_help=_HELP
     )
     add_options(parser)
     values.add_spark_master(parser, "whose executors read the topics")
@@ -64,7 +64,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         "file",
         type=Path,
         nargs="?",
-        help="[inputs], [outputs] and [model], in place of --input, --output, --id and the like",
+        help="a description with [inputs], [outputs] and [model], instead of --input, --output, --id and so on",
     )
     clusters.add_access(parser, "the cluster with the inputs")
     clusters.add_access(parser, "the cluster with the outputs, if it is another one", "output-")
@@ -75,109 +75,142 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         help="an input topic, or a pattern such as 'orders-.*'; may be repeated",
     )
     parser.add_argument(
-        "--output", action="append", metavar="NAME", help="a topic with outputs of each input; may be repeated"
+        "--output",
+        action="append",
+        metavar="NAME",
+        help="a topic that should have an output for each input; may be repeated",
     )
-    parser.add_argument("--output-jdbc", metavar="URL", help="the PostgreSQL database of which --output names a table")
-    parser.add_argument("--output-store", metavar="STORE", help="the store of the outputs, such as delta or file")
     parser.add_argument(
-        "--output-key", action="append", metavar="KEY=TEXT", help="a key of that store, such as path=/lake/orders"
+        "--output-jdbc", metavar="URL", help="the URL of a PostgreSQL database; --output then names a table"
+    )
+    parser.add_argument(
+        "--output-store", metavar="STORE", help="the kind of store that holds the outputs, such as delta or file"
+    )
+    parser.add_argument(
+        "--output-key", action="append", metavar="KEY=TEXT", help="a setting of that store, such as path=/lake/orders"
     )
     parser.add_argument(
         "--id",
         metavar="SELECTOR",
-        help="where a record has its id: key, 'json: $.id', 'header: NAME', …; without it, matches are printed",
+        help="where a record has its id: key, 'json: $.id', 'header: NAME', …; omit it to get suggestions",
     )
-    parser.add_argument("--output-id", metavar="SELECTOR", help="where an output has it, if elsewhere")
-    registry = "avro and protobuf are those of the Schema Registry"
+    parser.add_argument("--output-id", metavar="SELECTOR", help="where an output has its id, if that differs from --id")
+    registry = "avro and protobuf use the Schema Registry's wire format"
     parser.add_argument(
-        "--format", choices=_FORMATS, help=f"of the values; {registry} (default: raw, which reads JSON)"
+        "--format", choices=_FORMATS, help=f"the format of the values; {registry} (default: raw, which reads JSON)"
     )
-    parser.add_argument("--output-format", choices=_FORMATS, help="of the outputs' values, if another one")
+    parser.add_argument(
+        "--output-format", choices=_FORMATS, help="the format of the outputs' values, if it differs from --format"
+    )
     parser.add_argument(
         "--each", metavar="N", help="how many outputs an input has, or a range such as 0..1 (default: 1)"
     )
-    shapes = "outputs for each input (default); one for each id; or the last value of each id, with tombstones"
-    parser.add_argument("--shape", choices=_SHAPES, help=f"what is right: {shapes}")
+    shapes = "an output for each input (default), one output for each id, or the last value of each id, with tombstones"
+    parser.add_argument("--shape", choices=_SHAPES, help=f"what the outputs should contain: {shapes}")
     parser.add_argument(
-        "--content", metavar="SELECTOR", help="what tells the records with one id apart, such as a version"
+        "--content", metavar="SELECTOR", help="the field that distinguishes records with the same id, such as a version"
     )
-    parser.add_argument("--output-content", metavar="SELECTOR", help="where an output has that, if elsewhere")
-    parser.add_argument("--output-time", metavar="SELECTOR", help="where a row of a table has the time of its writing")
+    parser.add_argument(
+        "--output-content", metavar="SELECTOR", help="where an output has that field, if it differs from --content"
+    )
+    parser.add_argument(
+        "--output-time", metavar="SELECTOR", help="the field of a table row that says when the row was written"
+    )
     _add_positions(parser)
-    parser.add_argument("--schema-registry", metavar="URL", help="the Schema Registry; {env:NAME} is a variable")
+    parser.add_argument(
+        "--schema-registry",
+        metavar="URL",
+        help="the URL of the Schema Registry; {env:NAME} reads an environment variable",
+    )
     parser.add_argument(
         "--guarantee", choices=get_args(Guarantee), help="what the pipeline promises (default: exactly-once)"
     )
-    since = f"the first input: {clusters.TIME} (default: the oldest)"
+    since = f"the start of the range to examine: {clusters.TIME} (default: the oldest)"
     parser.add_argument("--since", type=clusters.time_ms, default=0, metavar="TIME", help=since)
-    until = "the end of the window (default: the newest input)"
+    until = "the end of the range to examine (default: the newest input)"
     parser.add_argument("--until", type=clusters.time_ms, default=0, metavar="TIME", help=until)
-    wait = "seconds that an output may be in flight after its input counts as processed (default: 30)"
+    wait = "how many seconds an output may arrive after its input counts as processed (default: 30)"
     parser.add_argument("--wait", type=clusters.wait_s, default=30, metavar="S", help=wait)
     _add_accounting(parser)
     _add_service(parser)
     parser.add_argument(
-        "--runs", type=Path, default=Path("runs"), help="parent of the folder that is written (default: runs)"
+        "--runs", type=Path, default=Path("runs"), help="where to put the folder with the results (default: runs)"
     )
     machine.add_json(parser, "the results, the balance and the incidents")
     parser.add_argument("--quiet", action="store_true", help="print the verdict only")
 
 
 def _add_positions(parser: argparse.ArgumentParser) -> None:
-    group = "a consumer group, whose committed offsets say what is processed; may be repeated"
+    group = "the consumer group whose committed offsets show which inputs are processed; may be repeated"
     parser.add_argument("--group", action="append", help=group)
-    parser.add_argument("--checkpoint", metavar="FOLDER", help="the checkpoint of a query of Spark, which says so too")
-    offsets = "where the output's store keeps offsets that say so: a table, a property or an application's id"
+    parser.add_argument(
+        "--checkpoint",
+        metavar="FOLDER",
+        help="the checkpoint folder of a Spark query, which shows which inputs are processed",
+    )
+    offsets = "where the output's store keeps the processed offsets: a table, a property or an application id"
     parser.add_argument("--output-offsets", metavar="NAME", help=offsets)
-    retry = "a retry topic of the groups, or a pattern, in which inputs may wait; may be repeated"
+    retry = "a retry topic (or a pattern) that the groups read, in which inputs may wait; may be repeated"
     parser.add_argument("--retry", action="append", metavar="TOPIC", help=retry)
-    unrelated = "a topic of the groups, or a pattern, in which no input of this pipeline waits; may be repeated"
+    unrelated = "a topic (or a pattern) that the groups read, but that belongs to another pipeline; may be repeated"
     parser.add_argument("--unrelated", action="append", metavar="TOPIC", help=unrelated)
 
 
 def _add_accounting(parser: argparse.ArgumentParser) -> None:
-    lag = "the age from which an input without an output is stalled, and no longer in flight (default: 15m)"
+    lag = "how long an input may wait for its output before it counts as stalled (default: 15m)"
     parser.add_argument("--max-lag", type=clusters.age_s, default=900, metavar="AGE", help=lag)
-    began = "when the pipeline first ran: earlier inputs need no output, and later ones do"
+    began = "when the pipeline first ran; only inputs from then on need an output"
     parser.add_argument("--began", type=clusters.time_ms, default=0, metavar="TIME", help=began)
-    only = "nothing but retention.ms has removed outputs, so a younger one that is missing is lost"
+    only = "state that only retention.ms removes outputs, so a younger output that is missing is lost"
     parser.add_argument("--retention-only", action="store_true", help=only)
-    erased = "a file with the ids whose outputs were erased on purpose, one in each line; each pass reads it"
+    erased = "a file of ids, one a line, whose outputs were erased on purpose; it is read on each pass"
     parser.add_argument("--erased", type=Path, metavar="FILE", help=erased)
-    after = "the age of an input from which its output may be erased, as by a table's time to live"
+    after = "the age of an input after which its output may be erased, as by a table's time to live"
     parser.add_argument("--erased-after", type=clusters.age_s, metavar="AGE", help=after)
     accept = (
-        f"rows of the balance that do not make the verdict unknown, and so can hide a loss: {', '.join(ACCEPTABLE)}"
+        "kinds of undecided records that should not make the verdict unknown, which can hide a loss: "
+        f"{', '.join(ACCEPTABLE)}"
     )
-    accept += f"; of a table in a lake also {' and '.join(OF_HISTORIES)}"
+    accept += f"; for an Iceberg or Delta table also {' and '.join(OF_HISTORIES)}"
     rows = values.listed(values.one_of((*ACCEPTABLE, *OF_HISTORIES)))
     parser.add_argument("--accept", type=rows, action="extend", default=[], metavar="ROW,…", help=accept)
     parser.add_argument(
-        "--no-payloads", action="store_true", help="write no key, value or header into any file, but ids"
+        "--no-payloads",
+        action="store_true",
+        help="write only ids into the result files, and no keys, values or headers",
     )
 
 
 def _add_service(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--state", type=Path, metavar="FOLDER", help="go on where the last pass with this folder ended")
     parser.add_argument(
-        "--every", type=clusters.age_s, metavar="AGE", help="go on at this interval, such as 5m, until stopped"
+        "--state",
+        type=Path,
+        metavar="FOLDER",
+        help="keep a ledger in this folder, and continue where the last pass ended",
     )
-    horizon = "how long a state keeps an id, and so finds a late duplicate (default: 7d; of one-per-id: for good)"
+    parser.add_argument(
+        "--every", type=clusters.age_s, metavar="AGE", help="repeat at this interval, such as 5m, until you stop it"
+    )
+    horizon = "how long the ledger remembers an id, to find a late duplicate (default: 7d; with one-per-id: forever)"
     parser.add_argument("--horizon", type=clusters.age_s, metavar="AGE", help=horizon)
     parser.add_argument(
-        "--prometheus", type=Path, metavar="FILE", help="write the balance and the lag as a text file of Prometheus"
+        "--prometheus", type=Path, metavar="FILE", help="write the record counts and the lag to a Prometheus text file"
     )
-    name = "the label `name` of the metrics (default: one that is made of the options)"
+    name = "the metrics' `name` label (default: derived from the options)"
     parser.add_argument("--name", type=pipeline_name, help=name)
-    parser.add_argument("--fail-on-open", action="store_true", help="exit with 1 while the state has open items")
-    keep = "remove this pipeline's folders below --runs that are older than this, such as 7d (default: keep all)"
+    parser.add_argument(
+        "--fail-on-open", action="store_true", help="exit with status 1 while the ledger has unresolved items"
+    )
+    keep = "remove this pipeline's result folders that are older than this, such as 7d (default: keep all)"
     parser.add_argument("--keep", type=clusters.age_s, metavar="AGE", help=keep)
 
 
 def pipeline_name(text: str) -> str:
     """The name of a pipeline, which may also be that of a folder."""
     return values.matched(
-        r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}", text, "up to 100 of a-z, A-Z, 0-9, and after the first ., _ and -"
+        r"[A-Za-z0-9][A-Za-z0-9._-]{0,99}",
+        text,
+        "up to 100 letters, digits, dots, underscores and dashes, starting with a letter or a digit",
     )[0]
 
 

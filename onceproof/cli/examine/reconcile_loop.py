@@ -60,7 +60,7 @@ class WatchedPipeline:
             raise
         except Exception as error:
             said = str(error) if isinstance(error, BadInput | HarnessError) else in_a_line(error, without_passwords)
-            sys.stderr.write(f"onceproof: {self._label}{commands.line(said)}; the next increment tries again\n")
+            sys.stderr.write(f"onceproof: {self._label}{commands.line(said)}; the next pass tries again\n")
             return commands.BAD_INPUT if isinstance(error, BadInput) else commands.FAILED
 
     def _reconcile(self) -> int:

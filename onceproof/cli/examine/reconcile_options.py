@@ -26,7 +26,9 @@ def tables(options: argparse.Namespace) -> dict[str, Any]:
 
     given = [f"--{name.replace('_', '-')}" for name in _OF_OPTIONS if getattr(options, name)]
     if options.file is not None and given:
-        raise BadInput(f"reconcile: {given[0]}: not with {options.file}, which describes the pipeline itself")
+        raise BadInput(
+            f"reconcile: {given[0]}: cannot be combined with {options.file}, which describes the pipeline itself"
+        )
     if options.file is None and not (options.input and options.output):
         raise BadInput("reconcile: expected a file, or --input, --output and --id")
     found = _of_options(options) if options.file is None else scenario.tables(options.file)
@@ -47,10 +49,10 @@ def notes(options: argparse.Namespace) -> list[str]:
     """Return a note on each option that has no effect."""
     of_store, formats = options.output_jdbc or options.output_store, {options.format, options.output_format}
     unused = {
-        "--horizon has no effect without a state": options.horizon and not (options.state or options.every),
-        "--fail-on-open has no effect without a state": options.fail_on_open and not (options.state or options.every),
+        "--horizon has no effect without --state": options.horizon and not (options.state or options.every),
+        "--fail-on-open has no effect without --state": options.fail_on_open and not (options.state or options.every),
         "--output-format has no effect on a table, whose rows are read as JSON": options.output_format and of_store,
-        "--schema-registry has no effect without the --format avro, protobuf or json": options.schema_registry
+        "--schema-registry has no effect unless --format is avro, protobuf or json": options.schema_registry
         and options.file is None
         and formats.isdisjoint(("avro", "protobuf", "json")),
     }
@@ -61,7 +63,7 @@ def _store(options: argparse.Namespace) -> dict[str, Any]:
     """Return the keys of an output that name its store; none for a topic."""
     keys = [each.partition("=") for each in options.output_key or ()]
     if keys and not options.output_store:
-        raise BadInput("reconcile: --output-key: allowed with --output-store")
+        raise BadInput("reconcile: --output-key: allowed only with --output-store")
     if any(not equals or key == "name" for key, equals, _ in keys):
         raise BadInput("reconcile: --output-key: allowed: KEY=TEXT, with a key of the store")
     store = options.output_store and {"name": options.output_store, **{key: text for key, _, text in keys}}

@@ -84,9 +84,12 @@ def report(options: argparse.Namespace, folder: Path, results: Results, label: s
 def print_ids(matches: Sequence[Match]) -> NoReturn:
     """Print the selectors that match, and raise BadInput, since there is no verdict without one."""
     if not matches:
-        allowed = "where a record has its id; in samples, no key, header or field has the same values on both sides"
+        allowed = (
+            "where a record has its id; in a sample of the records, no key, header or field had the same values in "
+            "inputs and outputs"
+        )
         raise BadInput(f"reconcile: --id: missing; allowed: {allowed} (binary values need their --format)")
-    commands.say("these selectors match in samples of both sides:")
+    commands.say("in a sample of the records, inputs and outputs match with these options:")
     width = max(len(each.options) for each in matches)
     for each in matches:
         commands.say(f"  {commands.line(each.options):<{width}}  {each.says}")

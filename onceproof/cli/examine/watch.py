@@ -46,17 +46,22 @@ _HELP = CommandHelp(
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     parser = subcommands.add_parser(
-        "watch", help="reconcile many pipelines again and again, and serve /metrics", command_help=_HELP
+        "watch", help="reconcile several pipelines continuously, and serve /metrics", command_help=_HELP
     )
     parser.add_argument(
-        "file", type=Path, nargs="?", help="[defaults], and the options of each of the [pipelines.NAME]"
+        "file",
+        type=Path,
+        nargs="?",
+        help="a TOML file with a [pipelines.NAME] table for each pipeline, and optional [defaults]",
     )
-    listen = "where /metrics is served (default: 127.0.0.1:9464)"
+    listen = "the address on which to serve /metrics (default: 127.0.0.1:9464)"
     parser.add_argument("--listen", type=_address, default=("127.0.0.1", 9464), metavar="HOST:PORT", help=listen)
-    runs = "the folder for each pipeline's state and reports (default: runs/watch)"
+    runs = "where to keep each pipeline's ledger and reports (default: runs/watch)"
     parser.add_argument("--runs", type=Path, default=Path("runs/watch"), help=runs)
-    parser.add_argument("--once", action="store_true", help="make one increment of each, serve nothing, and exit")
-    parser.add_argument("--alert-rules", action="store_true", help="only print rules for Prometheus' alerts")
+    parser.add_argument(
+        "--once", action="store_true", help="examine each pipeline once and exit, without serving metrics"
+    )
+    parser.add_argument("--alert-rules", action="store_true", help="only print alerting rules for Prometheus")
     values.add_spark_master(parser, "whose executors read the topics")
     parser.set_defaults(command=command)
 
@@ -146,7 +151,9 @@ def _pipelines(options: argparse.Namespace) -> Iterator[argparse.Namespace]:
         own.spark_master, own.line = options.spark_master, options.line
         for key, path in ((key, getattr(own, key).resolve()) for key in _OWN_FILES if getattr(own, key)):
             if taken.setdefault(path, name) != name:
-                raise BadInput(f"{parser.prog}.{key}: that of {taken[path]}; allowed: one for each pipeline")
+                raise BadInput(
+                    f"{parser.prog}.{key}: {taken[path]} already uses it; allowed: a different one for each pipeline"
+                )
         yield own
 
 
@@ -154,12 +161,16 @@ def _arguments(parser: argparse.ArgumentParser, keys: Mapping[str, Any]) -> Iter
     actions = {each.dest: each for each in parser._actions if each.dest not in _OF_THE_PROCESS}
     for key, value in sorted(keys.items(), key=lambda each: each[0] == "file"):
         if (action := actions.get(key)) is None:
-            says = f"unknown key{suggestion(key, actions)}; allowed: the options of reconcile, with _ for -"
+            says = (
+                f"unknown key{suggestion(key, actions)}; allowed: the options of reconcile, written with _ instead of -"
+            )
             raise BadInput(f"{parser.prog}.{key:.80}: {says}")
         is_flag, is_list = action.nargs == 0, isinstance(action, argparse._AppendAction)
         given = value if is_list and isinstance(value, list) else [value]
         if not all(isinstance(it, bool) == is_flag and not isinstance(it, list | dict) for it in given):
-            allowed = "true or false" if is_flag else "a text or a list of texts" if is_list else "a text or a number"
+            allowed = (
+                "true or false" if is_flag else "a string or a list of strings" if is_list else ("a string or a number")
+            )
             raise BadInput(f"{parser.prog}.{key}: allowed: {allowed}")
         if is_flag:
             yield from action.option_strings[:value]

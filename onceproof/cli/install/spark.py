@@ -14,10 +14,18 @@ def add(subcommands: Any) -> None:
         "action", choices=["up", "down"], help="start a cluster and print the URL of its master, or remove all of them"
     )
     spark.add_argument(
-        "--workers", type=values.positive, default=2, metavar="N", help="workers of one core each (default: 2)"
+        "--workers",
+        type=values.positive,
+        default=2,
+        metavar="N",
+        help="the number of Spark workers, each with one core (default: 2)",
     )
     spark.add_argument(
-        "--memory", type=values.memory, default="1g", metavar="SIZE", help="memory that a worker offers (default: 1g)"
+        "--memory",
+        type=values.memory,
+        default="1g",
+        metavar="SIZE",
+        help="the memory of each Spark worker (default: 1g)",
     )
     spark.add_argument(
         "--share", type=Path, default=Path("runs"), help="folder that the executors can read and write (default: runs)"

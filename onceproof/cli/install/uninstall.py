@@ -86,7 +86,10 @@ def steps(installed: Installed, own_images: str = _OWN_IMAGES) -> Iterator[Step]
     others = yield from _images(installed.images, own_images)
     engines = [pid for pid in installed.engines if _is_engine(pid)]
     if others and (engines or installed.packages):
-        yield Step(what=f"packages and engine, because the engine has containers of others: {others[0]}", remove=None)
+        yield Step(
+            what=f"packages and engine, because the engine has containers that onceproof did not start: {others[0]}",
+            remove=None,
+        )
     else:
         for pid in engines:
             yield Step(what=f"the Docker engine that setup started (process {pid})", remove=partial(_end, pid))
@@ -108,7 +111,7 @@ def _home() -> Iterator[Step]:
         names = ", ".join(entry.name for entry in own)
         yield Step(what=f"{names} in {home}", remove=partial(_remove_files, home, own))
     if foreign := [entry.name for entry in entries if entry.name not in _OWN_FILES]:
-        yield Step(what=f"{home}, because {foreign[0]} is not of onceproof", remove=None)
+        yield Step(what=f"{home}, because {foreign[0]} does not belong to onceproof", remove=None)
 
 
 def _remove_files(home: Path, own: list[Path]) -> None:

@@ -16,7 +16,10 @@ def add(subcommands: Any) -> None:
     analysis.add_argument("folder", type=Path, help="the folder of the runs")
     analysis.add_argument("--title", default="", help="the title (default: what was found, and where)")
     analysis.add_argument(
-        "--output", type=Path, metavar="FOLDER", help="write analysis.md and analysis.html there (default: the folder)"
+        "--output",
+        type=Path,
+        metavar="FOLDER",
+        help="where to write analysis.md and analysis.html (default: the folder of the runs)",
     )
     analysis.set_defaults(command=command)
 

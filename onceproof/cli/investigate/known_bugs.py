@@ -29,7 +29,9 @@ def samples_max(options: argparse.Namespace, folder: Path) -> int:
     if not asked(options):
         return SAMPLES_MAX
     if not (folder / "plan.json").exists() or plan.read(folder / "plan.json").scenario.app is not None:
-        raise BadInput(f"--known-bugs: not with {folder}; allowed with the run of a workload, without [app]")
+        raise BadInput(
+            f"--known-bugs: cannot be used with {folder}; allowed: the run of a built-in workload, without [app]"
+        )
     return EXAMINED_MAX
 
 
@@ -52,7 +54,7 @@ def recognise(folder: Path, results: Results) -> list[Recognition]:
 def show(recognised: Sequence[Recognition] | None) -> None:
     """Print a line for each result, and what was seen of those that are not explained; nothing for None."""
     if recognised is not None and not recognised:
-        commands.say("no known bug, and nothing new")
+        commands.say("the run shows neither a known bug nor a new one")
     for each in recognised or ():
         counts = "; ".join(f"{name} × {count:,}" for name, count in each.symptoms.items())
         if each.kind in ("new", "undecided"):

@@ -23,13 +23,13 @@ def add(subcommands: Any) -> None:
         type=values.between(0, 65_535),
         metavar="N",
         default=_PORT,
-        help=f"port; 0 takes a free one (default: {_PORT})",
+        help=f"the port to listen on; 0 picks a free one (default: {_PORT})",
     )
     serve.add_argument("--host", default="127.0.0.1", help="address to listen on (default: 127.0.0.1)")
     serve.add_argument(
         "--to-others",
         action="store_true",
-        help="allow an address that other machines reach; whoever reaches it can read all runs",
+        help="allow an address that other machines can reach; anyone who reaches it can read all runs",
     )
     serve.set_defaults(command=serve_command)
     diff = subcommands.add_parser("diff", help="compare two runs")
@@ -48,7 +48,7 @@ def serve_command(options: argparse.Namespace) -> int:
         raise BadInput(f"{options.folder}: no such folder; `onceproof run` makes it")
     address = _address(options.host)
     if not address.is_loopback and not options.to_others:
-        raise BadInput(f"--host {options.host}: other machines reach this address; allowed with --to-others")
+        raise BadInput(f"--host {options.host}: other machines can reach this address; allowed only with --to-others")
     hosts = None if options.to_others else {"127.0.0.1", "localhost", "[::1]", str(address)}
     try:
         server = Server(options.folder, host=str(address), port=options.port, hosts=hosts)

@@ -17,41 +17,48 @@ if TYPE_CHECKING:
 
 def add(subcommands: Any) -> None:
     """Add both commands to the parser of the command line."""
-    replay = subcommands.add_parser("replay", help="repeat the plan of a run, and say how often it fails again")
-    shrink = subcommands.add_parser("shrink", help="find the smallest plan that fails as a run did")
+    replay = subcommands.add_parser(
+        "replay", help="repeat a failed run with the same faults, and say how often it fails again"
+    )
+    shrink = subcommands.add_parser("shrink", help="find the fewest faults that reproduce a failed run")
     for each in (replay, shrink):
-        each.add_argument("run", type=Path, help="a run's folder, with a finding")
+        each.add_argument("run", type=Path, help="the folder of a run that has a finding")
         each.add_argument(
             "--class",
             dest="cls",
             metavar="CLASS",
-            help="the class of anomaly to repeat (default: the first that the run found, unprotected last)",
+            help="the class of finding to reproduce (default: the run's first, preferring any other to unprotected)",
         )
         each.add_argument(
-            "--scenario", type=Path, metavar="FILE", help="the run's scenario, for secrets that its folder lacks"
+            "--scenario",
+            type=Path,
+            metavar="FILE",
+            help="the run's scenario file, to supply the secrets that its folder does not store",
         )
-        each.add_argument("--runs", type=Path, default=Path("runs"), help="parent of the runs' folder (default: runs)")
+        each.add_argument(
+            "--runs", type=Path, default=Path("runs"), help="where to put the runs' folder (default: runs)"
+        )
         each.add_argument("--quiet", action="store_true", help="print one line for each run, and the result")
         values.add_spark_master(each)
     replay.add_argument(
-        "--failures", type=values.positive, default=3, metavar="N", help="stop after so many failures (default: 3)"
+        "--failures", type=values.positive, default=3, metavar="N", help="stop after this many failures (default: 3)"
     )
     replay.add_argument(
-        "--count", type=values.positive, default=12, metavar="N", help="stop after so many runs (default: 12)"
+        "--count", type=values.positive, default=12, metavar="N", help="stop after this many runs (default: 12)"
     )
     replay.add_argument("--json", action="store_true", help="print the result as JSON")
     replay.set_defaults(command=replay_command)
     shrink.add_argument(
-        "--count", type=values.positive, default=100, metavar="N", help="stop after so many runs (default: 100)"
+        "--count", type=values.positive, default=100, metavar="N", help="stop after this many runs (default: 100)"
     )
     shrink.add_argument(
-        "--minutes", type=values.positive, default=60, metavar="M", help="stop after so many minutes (default: 60)"
+        "--minutes", type=values.positive, default=60, metavar="M", help="stop after this many minutes (default: 60)"
     )
     shrink.add_argument(
         "--output",
         type=Path,
         metavar="FILE",
-        help="write the smallest plan to this file (default: shrunk.toml in the runs' folder)",
+        help="write the smallest failing scenario to this file (default: shrunk.toml in the runs' folder)",
     )
     shrink.set_defaults(command=shrink_command)
 

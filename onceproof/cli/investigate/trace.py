@@ -17,14 +17,18 @@ _PLACE = r"([A-Za-z0-9._-]{1,249})/([0-9]{1,6}):([0-9]{1,18})"
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    trace = subcommands.add_parser("trace", help="tell the story of one record from a run's folder")
+    trace = subcommands.add_parser("trace", help="show what happened to one record or transaction in a run")
     trace.add_argument("run", type=Path, help="a run's folder")
     what = trace.add_mutually_exclusive_group(required=True)
-    what.add_argument("--input", type=values.number, metavar="N", help="the number of an input")
-    what.add_argument("--output", type=_place, metavar="TOPIC/P:OFFSET", help="a place in an output topic")
-    what.add_argument("--key", metavar="KEY", help="a key, as text: the first inputs with it")
-    what.add_argument("--transactional-id", metavar="ID", help="a transactional id, as the cluster knows it")
-    trace.add_argument("--json", action="store_true", help="print JSON: a list of stories with their steps")
+    what.add_argument("--input", type=values.number, metavar="N", help="trace the input with this number")
+    what.add_argument(
+        "--output", type=_place, metavar="TOPIC/P:OFFSET", help="trace the output at this topic, partition and offset"
+    )
+    what.add_argument("--key", metavar="KEY", help="trace the first inputs that have this key")
+    what.add_argument(
+        "--transactional-id", metavar="ID", help="trace this transactional id, written as the cluster knows it"
+    )
+    trace.add_argument("--json", action="store_true", help="print the traces and their steps as JSON")
     trace.set_defaults(command=command)
 
 

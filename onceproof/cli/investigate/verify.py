@@ -22,16 +22,16 @@ _WRITTEN = ("results.json", "report.html", "manifest.json", "examination.json")
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    verify = subcommands.add_parser("verify", help="judge a folder of run, audit or reconcile again, without a cluster")
-    verify.add_argument(
-        "run", type=values.place, help="the folder, or the URI of one, such as s3a://bucket/runs/copy-1"
+    verify = subcommands.add_parser(
+        "verify", help="judge the folder of a run, audit or reconciliation again, without a cluster"
     )
+    verify.add_argument("run", type=values.place, help="the folder or its URI, such as s3a://bucket/runs/copy-1")
     values.add_spark_master(verify, "that judges")
     verify.add_argument(
         "--storage",
         type=values.uri,
         metavar="URI",
-        help="copy the folder below this URI, where executors read it; without it, they read it at the same path",
+        help="copy the folder to this URI for Spark's executors; without it, they must see the folder at the same path",
     )
     machine.add_json(verify, "the run with its results")
     verify.add_argument(
@@ -39,16 +39,16 @@ def add(subcommands: Any) -> None:
         action="append",
         default=[],
         metavar="FILE.py:NAME",
-        help="load this check and run it, too; no file that the run's folder names is loaded",
+        help="also run this check of your own; files that the run's folder names are never loaded",
     )
     verify.add_argument(
-        "--workload", metavar="FILE.py:NAME", help="load the workload of a run that release 1034e51 recorded"
+        "--workload", metavar="FILE.py:NAME", help="the workload to load for a run that release 1034e51 recorded"
     )
     verify.add_argument("--report-only", action="store_true", help="keep the verdict, and only write the report again")
     verify.add_argument(
         "--known-bugs",
         action="store_true",
-        help="say what known bugs and limits of Kafka explain in a run of a workload, and what is new",
+        help="say which problems of a built-in workload's run are known bugs or limits of Kafka, and which are new",
     )
     verify.set_defaults(command=command)
 
@@ -58,7 +58,7 @@ def command(options: argparse.Namespace) -> int:
     if getattr(options, "report_only", False):
         others = options.storage or options.check or options.workload or options.json or known_bugs.asked(options)
         if not isinstance(options.run, Path) or others:
-            raise BadInput("--report-only: allowed with a folder on this machine and no other option")
+            raise BadInput("--report-only: allowed only with a folder on this machine, and with no other option")
         return commands.report(options)
     if isinstance(options.run, Path):
         commands.run_folder(options.run, or_examination=True)
@@ -68,7 +68,10 @@ def command(options: argparse.Namespace) -> int:
                 f"{options.run}: `audit` or `reconcile` wrote this folder without tables; allowed: {allowed}"
             )
     elif options.storage:
-        raise BadInput(f"--storage: not with {options.run}, which executors read where it is; allowed with a folder")
+        raise BadInput(
+            f"--storage: cannot be combined with {options.run}, which Spark's executors read in place; allowed only "
+            "with a local folder"
+        )
     from onceproof.suite.execution import preflight
 
     machine.check(options)

@@ -16,60 +16,60 @@ _CODECS = ["none", "gzip", "lz4", "snappy", "zstd"]
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    bench = subcommands.add_parser(
-        "bench", help="measure verdicts, reconciliations, the request proxy, copies, or transactions"
-    )
+    bench = subcommands.add_parser("bench", help="measure the speed of onceproof, or the cost of Kafka's transactions")
     bench.add_argument("what", choices=list(_BENCHMARKS))
     bench.add_argument(
         "--records",
         type=values.records,
         metavar="N",
-        help="number of inputs, or records of the claim isolation "
-        "(default: 1_000_000; copy: 200_000; isolation: 300_000)",
+        help="number of inputs, or of records in the isolation benchmark (default: 1_000_000; copy: 200_000; "
+        "isolation: 300_000)",
     )
     bench.add_argument(
         "--sizes",
         type=values.sizes,
         metavar="B,B",
-        help="record sizes in bytes (default: 100,1000, and of transactions 10000 too)",
+        help="record sizes in bytes (default: 100,1000; for transactions also 10000)",
     )
     bench.add_argument(
         "--rounds",
         type=values.positive,
         metavar="N",
-        help="measurements of each reader of verify, reconcile and delta, of loss and of increments, or pairs of copy "
-        "and of each cell of transactions, at least 6 (default: 3; copy and transactions: 9)",
+        help="how often to repeat each measurement; copy and transactions need at least 6 (default: 3; copy and "
+        "transactions: 9)",
     )
     bench.add_argument(
-        "--runs", type=Path, default=Path("runs/bench"), help="parent of the runs' folders (default: runs/bench)"
+        "--runs", type=Path, default=Path("runs/bench"), help="where to put the runs' folders (default: runs/bench)"
     )
     bench.add_argument(
         "--claims",
         type=values.listed(values.one_of(_CLAIMS)),
         default=_CLAIMS,
         metavar="C,C",
-        help=f"what transactions measures: {', '.join(_CLAIMS)} (default: all)",
+        help=f"what `bench transactions` measures: {', '.join(_CLAIMS)} (default: all)",
     )
     bench.add_argument(
         "--readers",
         type=values.listed(values.one_of(_READERS)),
         default=_READERS,
         metavar="R,R",
-        help=f"what verify measures: {', '.join(_READERS)} (default: all)",
+        help=f"what `bench verify` measures: {', '.join(_READERS)} (default: all)",
     )
     bench.add_argument(
         "--compression",
         choices=_CODECS,
         default="none",
-        help="compression.type of the producers that fill the topics of verify (default: none)",
+        help="the compression.type with which `bench verify` fills its topics (default: none)",
     )
     bench.add_argument(
         "--keep",
         action="store_true",
-        help="keep the cluster of verify, reconcile, delta or loss with its filled topics, for the next benchmark",
+        help="keep the cluster and its filled topics for the next `bench verify`, reconcile, delta or loss",
     )
     bench.add_argument(
-        "--no-tenth", action="store_true", help="do not let verify measure a tenth of the records, for the growth"
+        "--no-tenth",
+        action="store_true",
+        help="skip the second measurement of `bench verify`, on a tenth of the records, which shows how the time grows",
     )
     bench.add_argument("--quiet", action="store_true", help="print the table only")
     values.add_spark_master(bench)

@@ -14,13 +14,16 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     """Add `--against` and `--baseline`."""
     either = parser.add_mutually_exclusive_group()
     either.add_argument(
-        "--against", type=Path, metavar="FILE", help="compare with an earlier --json; exit status 1 if a cell differs"
+        "--against",
+        type=Path,
+        metavar="FILE",
+        help="compare with the --json file of an earlier matrix; exit with status 1 if a case differs",
     )
     either.add_argument(
         "--baseline",
         type=Path,
         metavar="FILE",
-        help="compare with this file if it exists, and update it; a cell that is not run keeps its result there",
+        help="compare with this file if it exists, and update it; a case that was not run keeps its old result",
     )
 
 

@@ -17,12 +17,14 @@ OPTIONS = ("cluster", "kafka", "previous", "minutes", "triage_minutes", "tiered"
 
 def add_options(soak: argparse.ArgumentParser) -> None:
     """Add `--hunt` and its options."""
-    soak.add_argument("--hunt", action="store_true", help="draw the scenarios too, and search a release for bugs")
+    soak.add_argument(
+        "--hunt", action="store_true", help="generate random scenarios to search a Kafka release for bugs"
+    )
     soak.add_argument(
         "--cluster",
         type=Path,
         metavar="FILE",
-        help="with --hunt: search the existing cluster of this file's table [cluster], in place of a release",
+        help="with --hunt: test the existing cluster that this file's [cluster] table names, instead of a release",
     )
     soak.add_argument("--kafka", metavar="VERSION", help=f"with --hunt: {values.KAFKA} (default: {DEFAULT_KAFKA})")
     soak.add_argument(
@@ -30,7 +32,9 @@ def add_options(soak: argparse.ArgumentParser) -> None:
         metavar="VERSION",
         help="with --hunt: the release to upgrade from and to compare with (default: the one before)",
     )
-    soak.add_argument("--tiered", action="store_true", default=None, help="with --hunt: tiered storage in every run")
+    soak.add_argument(
+        "--tiered", action="store_true", default=None, help="with --hunt: use tiered storage in every run"
+    )
     soak.add_argument(
         "--minutes",
         type=values.positive,
@@ -41,7 +45,8 @@ def add_options(soak: argparse.ArgumentParser) -> None:
         "--triage-minutes",
         type=values.between(0, 10_000),
         metavar="N",
-        help="with --hunt: then repeat and shrink new results for at most so long (default: as --minutes)",
+        help="with --hunt: the time to spend afterwards on repeating and shrinking new failures (default: as "
+        "--minutes)",
     )
 
 
@@ -51,7 +56,10 @@ def command(options: argparse.Namespace) -> int:
 
     for name, given in (("a scenario", options.scenarios), ("--count", options.count), ("--hours", options.hours)):
         if given:
-            raise BadInput(f"{name}: not with --hunt, which draws its scenarios; allowed: --kafka, --minutes")
+            raise BadInput(
+                f"{name}: cannot be combined with --hunt, which generates its own scenarios; allowed: --kafka, "
+                "--minutes"
+            )
     if (getattr(options, "jobs", None) or 1) > 1:
         raise BadInput(f"--jobs: {options.jobs}; allowed with --hunt: 1")
     file = getattr(options, "cluster", None)
@@ -87,7 +95,9 @@ def _on_existing(options: argparse.Namespace, cluster: ClusterSpec) -> state.Hun
 
     for name in ("kafka", "previous", "tiered"):
         if getattr(options, name, None):
-            raise BadInput(f"--{name}: not with --cluster; allowed for a cluster that the hunt starts")
+            raise BadInput(
+                f"--{name}: cannot be combined with --cluster; allowed only for a cluster that the hunt starts"
+            )
     if not options.resume:
         return existing_cluster.new_hunt(cluster, seed=options.seed)
     hunt = state.read(options.resume)
@@ -104,10 +114,12 @@ def _hunt(options: argparse.Namespace) -> state.Hunt:
         return search.new_hunt(options.kafka or DEFAULT_KAFKA, options.previous, seed=options.seed, tiered=tiered)
     hunt = state.read(options.resume)
     if tiered and not hunt.tiered:
-        raise BadInput(f"--tiered: not with --resume {options.resume}, which was begun without it")
+        raise BadInput(
+            f"--tiered: cannot be combined with --resume {options.resume}, since that hunt was started without it"
+        )
     for name in ("kafka", "previous"):
         if (given := getattr(options, name)) and jars.release(given) != getattr(hunt, name):
             raise BadInput(f"--{name}: {given}; allowed with --resume {options.resume}: {getattr(hunt, name)}")
     if hunt.existing:
-        raise BadInput(f"--resume: {options.resume} is a hunt on {hunt.subject}; allowed with --cluster FILE")
+        raise BadInput(f"--resume: {options.resume} is a hunt on {hunt.subject}; allowed only with --cluster FILE")
     return hunt

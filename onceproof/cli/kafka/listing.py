@@ -33,7 +33,7 @@ def add(subcommands: Any) -> None:
         nargs="?",
         const=Path("runs"),
         metavar="FOLDER",
-        help="without WORD: list the runs in this folder (runs/) with their verdicts; with --page: include their times",
+        help="without WORD: list the runs in this folder with their verdicts; with --page: include their durations",
     )
     listing.set_defaults(command=list_all)
     runs = subcommands.add_parser("runs", help="list the runs of a folder with their verdicts")
@@ -57,7 +57,7 @@ def list_all(options: argparse.Namespace) -> int:
     word = options.word.lower()
     found = [each for each in _entries() if any(word in text.lower() for text in each.values())]
     if not found:
-        raise BadInput(f"list {options.word!r:.60}: nothing has this word; `onceproof list` shows everything")
+        raise BadInput(f"list {options.word!r:.60}: no entry contains this word; `onceproof list` shows everything")
     _print(found, ("kind", "name", "pipeline", "faults", "expected", "about"), as_json=options.json)
     return 0
 

@@ -26,7 +26,9 @@ _PAGE_BYTES_MAX = 10_000_000
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    matrix = subcommands.add_parser("matrix", help="run scenarios × Kafka versions × clients × features")
+    matrix = subcommands.add_parser(
+        "matrix", help="run scenarios with each combination of Kafka version, client and feature"
+    )
     matrix.add_argument(
         "scenarios", type=Path, nargs="+", help="TOML files, folders of them, or names that `onceproof list` shows"
     )
@@ -46,12 +48,12 @@ def add(subcommands: Any) -> None:
         action=values.Features,
         default={},
         metavar="NAME=L,L",
-        help="levels of a broker feature: transaction.version=1,2",
+        help="the levels of a broker feature, such as transaction.version=1,2",
     )
     matrix.add_argument(
         "--group-protocol", type=values.listed(values.protocol), default=[], metavar="P,P", help="classic, consumer"
     )
-    matrix.add_argument("--count", type=values.positive, default=1, metavar="N", help="run each cell N times")
+    matrix.add_argument("--count", type=values.positive, default=1, metavar="N", help="run each case N times")
     matrix.add_argument(
         "--seed",
         type=values.seed,
@@ -61,22 +63,28 @@ def add(subcommands: Any) -> None:
     campaigns.add_options(matrix, "the cells")
     changes.add_options(matrix)
     matrix.add_argument(
-        "--shard", type=_shard, metavar="K/N", help="run the share of the Kth of N machines; `merge` joins the shares"
+        "--shard",
+        type=_shard,
+        metavar="K/N",
+        help="run only part K of N, to spread the matrix over machines; `merge` joins the parts",
     )
     matrix.add_argument(
         "--durations",
         type=Path,
         metavar="FILE",
-        help="balance the shards by the seconds in a page of `list --page` (default: all runs take equally long)",
+        help="balance the shards by the durations in a page that `list --page` wrote (default: all runs count the "
+        "same)",
     )
     matrix.add_argument(
         "--resume",
         type=Path,
         metavar="FOLDER",
-        help="run only the cells without a result in an earlier matrix's folder",
+        help="continue the matrix in this folder, running only the cases that have no result",
     )
-    matrix.add_argument("--dry-run", action="store_true", help="print the cells and run none")
-    matrix.add_argument("--runs", type=Path, default=Path("runs"), help="parent of the matrix's folder (default: runs)")
+    matrix.add_argument("--dry-run", action="store_true", help="print the cases, and run nothing")
+    matrix.add_argument(
+        "--runs", type=Path, default=Path("runs"), help="where to put the matrix's folder (default: runs)"
+    )
     matrix.add_argument("--quiet", action="store_true", help="print the table only")
     matrix.set_defaults(command=command)
 
@@ -98,7 +106,9 @@ def command(options: argparse.Namespace) -> int:
     from onceproof.suite.execution import preflight
 
     if options.shard and options.baseline:
-        raise BadInput("--baseline: not with --shard, since `merge` updates the baseline; allowed: --against")
+        raise BadInput(
+            "--baseline: cannot be combined with --shard, since `merge` updates the baseline; allowed: --against"
+        )
     loaded = [load(file) for path in options.scenarios for file in scenarios.find(path)]
     axes = matrix.Axes(
         kafka=[jars.release(each) for each in options.kafka],
@@ -169,5 +179,7 @@ def _share(wanted: list[tuple[Cell, Scenario]], options: argparse.Namespace) -> 
             seconds = catalogue.of_page(files.text_of(options.durations, bytes_max=_PAGE_BYTES_MAX)).seconds
         if not seconds:
             allowed = "a page that `onceproof list --page FILE --runs FOLDER` wrote"
-            raise BadInput(f"--durations {options.durations}: no file with seconds of scenarios; allowed: {allowed}")
+            raise BadInput(
+                f"--durations {options.durations}: this file has no durations of scenarios; allowed: {allowed}"
+            )
     return shards.share(wanted, options.shard[0], options.shard[1], seconds) if options.shard else wanted

@@ -12,7 +12,9 @@ from onceproof.cli.kafka import changes
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     merge = subcommands.add_parser("merge", help="join the shards of a matrix, and say what has changed")
-    merge.add_argument("folder", type=Path, help="the folder that has the shards' folders; the page is written there")
+    merge.add_argument(
+        "folder", type=Path, help="the folder that contains the shards' folders; the summary page is written there"
+    )
     changes.add_options(merge)
     machine.add_options(merge, "the cells")
     merge.set_defaults(command=command)

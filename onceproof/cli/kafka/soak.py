@@ -15,7 +15,7 @@ _COUNT = 50
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    soak = subcommands.add_parser("soak", help="run many plans with random faults, or hunt for bugs of Kafka")
+    soak = subcommands.add_parser("soak", help="run scenarios many times with random faults, or hunt for bugs in Kafka")
     soak.add_argument("scenarios", type=Path, nargs="*", help="TOML files or folders (default: scenarios/soak)")
     length = soak.add_mutually_exclusive_group()
     length.add_argument("--count", type=values.positive, metavar="N", help=f"number of runs (default: {_COUNT})")
@@ -37,13 +37,13 @@ def add(subcommands: Any) -> None:
         type=Path,
         metavar="FOLDER",
         default=Path("runs/soak"),
-        help="parent of the runs' folders (default: runs/soak)",
+        help="where to put the runs' folders (default: runs/soak)",
     )
     soak.add_argument(
         "--resume",
         type=Path,
         metavar="FOLDER",
-        help="continue the soak in this folder, after the runs that it has",
+        help="continue the interrupted soak in this folder",
     )
     hunt.add_options(soak)
     soak.add_argument("--quiet", action="store_true", help="print one line for each run, and the summary")

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 NOUN = "the Delta table"
 INSTALL = "a Delta table is read with the package deltalake, which is missing: pip install 'onceproof[delta]'"
-_MANAGED = f"{NOUN} is managed by a catalog, and only that knows its newest commits; allowed: {BY_COMMAND}"
+_MANAGED = f"{NOUN} is managed by a catalog, and only the catalog knows its newest commits; allowed: {BY_COMMAND}"
 _OF_A_CATALOG = re.compile(r"\b(?:catalogManaged|catalogOwned-preview|catalog-managed table)\b")
 # The forerunner of that feature binds only writers, so `deltalake` would read an old version without a word.
 _COORDINATOR = "delta.coordinatedCommits.commitCoordinator-preview"

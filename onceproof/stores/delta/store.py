@@ -155,7 +155,7 @@ class DeltaStore:
     """Rows of a Delta table."""
 
     name: ClassVar = "delta"
-    about: ClassVar = "A table of Delta Lake, in a folder or on S3."
+    about: ClassVar = "A Delta Lake table, in a folder or on S3."
     params: ClassVar = TableSpec
 
     def traits(self, params: TableSpec) -> StoreTraits:

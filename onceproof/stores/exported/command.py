@@ -65,15 +65,21 @@ class CommandSpec(ExportSpec):
         if not self.command:
             return "command: empty; allowed: a program and its arguments"
         if not run and self.after_stop:
-            return "after_stop: allowed in a run; reconcile reads while the pipeline runs"
+            return "after_stop: allowed only in a run, since reconcile reads while the pipeline is running"
         allowed = (*(_IN_A_RUN if run else _ALWAYS), "env:")
         for key, words in {"command": self.command, "prepare": self.prepare if run else ()}.items():
             known = [name for word in words for name in templates.placeholders(word) if _kind(name) in allowed]
             if name := next(filter(None, (templates.unknown(word, known) for word in words)), ""):
                 listed = ", ".join(f"{{{each.replace(':', ':NAME')}}}" for each in dict.fromkeys(allowed))
-                return f"{key}: {{{name}}}: allowed here: {listed}; or {{{{{name}}}}} for this text"
+                return (
+                    f"{key}: {{{name}}}: unknown placeholder; allowed here: {listed}; to get this text itself, write "
+                    f"{{{{{name}}}}}"
+                )
             if any(without_password(each) != each for each in words):
-                return f"{key}: it has a password, which would be stored; allowed: {{env:NAME}} in its place"
+                return (
+                    f"{key}: it contains a password, which would be stored with the results; allowed: {{env:NAME}} "
+                    "instead"
+                )
         return ""
 
     def require(self) -> None:
@@ -116,7 +122,7 @@ class CommandStore:
     """Lines that a command prints."""
 
     name: ClassVar = "command"
-    about: ClassVar = "Any store, by a command of yours that prints its rows as JSON lines."
+    about: ClassVar = "Any store, read by your own command, which prints the rows as JSON lines."
     params: ClassVar = CommandSpec
 
     def traits(self, params: CommandSpec) -> StoreTraits:

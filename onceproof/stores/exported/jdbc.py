@@ -71,9 +71,9 @@ class JdbcSpec(ExportSpec):
         if not (self.url.startswith("jdbc:") or is_variable(self.url)):
             return "url: allowed: a URL that begins with jdbc:, or {env:NAME}"
         if without_password(self.url) != self.url:
-            return "url: it has a password, which would be stored; allowed: {env:NAME} in its place"
+            return "url: it contains a password, which would be stored with the results; allowed: {env:NAME} instead"
         if self.password and not is_variable(self.password):
-            return "password: it would be stored; allowed: {env:NAME}"
+            return "password: it would be stored with the results; allowed: {env:NAME}"
         wrong = [each for each in self.driver if not (_COORDINATES.fullmatch(each) or each.endswith(".jar"))]
         if wrong or not self.driver:
             return f"driver: {''.join(wrong[:1]) or 'empty':.80}; allowed: GROUP:NAME:VERSION, or the path of a jar"
@@ -128,7 +128,7 @@ class JdbcStore:
     """Rows of a table."""
 
     name: ClassVar = "jdbc"
-    about: ClassVar = "A table of any database, by the JDBC driver that you name."
+    about: ClassVar = "A table of any database, read with the JDBC driver that you name."
     params: ClassVar = JdbcSpec
 
     def traits(self, params: JdbcSpec) -> StoreTraits:

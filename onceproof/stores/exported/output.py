@@ -69,7 +69,10 @@ class ExportedOutput:
                     each.run(ignored)
             with suppress(ProgramFailed):  # the application may be the one that makes it
                 if not self._export.fresh and (count := sum(1 for _ in self._rows())):
-                    own = f"a place of each run's own, {{store:{self._place.name}}}, or a key prepare that empties it"
+                    own = (
+                        f"a separate place for each run, such as {{store:{self._place.name}}}, or a `prepare` setting "
+                        "that empties it"
+                    )
                     raise WorkloadError(f"it has rows before the run begins ({count:,}); allowed: {own}")
         except HarnessError as error:
             raise WorkloadError(f"outputs.{self._place.name}: {error}") from None

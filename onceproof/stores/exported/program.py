@@ -108,5 +108,7 @@ class Program:
                 fields = None
             if not isinstance(fields, dict):
                 allowed = f"one for each row, on a line of up to {limits.BYTES_MAX >> 20} MiB, and messages on stderr"
-                raise UnreadableStore(f"line {number:,} of {self.what} is no whole JSON object; allowed: {allowed}")
+                raise UnreadableStore(
+                    f"line {number:,} of {self.what} is not a complete JSON object; allowed: {allowed}"
+                )
             yield text, fields

@@ -62,7 +62,7 @@ def records(file: io.BufferedReader) -> Iterator[Any]:
     try:
         header: Any = fastavro.schemaless_reader(file, HEADER_SCHEMA)
         if header["magic"] != b"Obj\1":
-            raise ValueError("it does not begin as Avro does")
+            raise ValueError("it does not begin with Avro's header")
         codec, schema = header["meta"].get("avro.codec", b"null").decode(), _of_block(header["meta"]["avro.schema"])
         if codec not in _CODECS:
             raise NotImplementedError(f"its codec is {codec:.40}; allowed: {', '.join(_CODECS)}")

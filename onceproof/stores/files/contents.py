@@ -57,7 +57,7 @@ def other_than(form: FileFormat, head: bytes, name: str) -> str:
         return ""
     other = next((says for suffix, says in _OTHER_SUFFIXES.items() if name.endswith(suffix) and head), "")
     if not other and form == "jsonl" and not _is_text(head[:_HEAD_BYTES]):
-        other = "it is no text, and its compression is not known"
+        other = "it is not text, and its compression is not known"
     return other and f"{other}; {_ALLOWED}"
 
 

@@ -62,9 +62,12 @@ class ObjectsSpec(S3Keys):
 
     def problem(self, *, run: bool) -> str:
         if run and self.path:
-            return "path: allowed for reconcile; a run provides an empty bucket, in which `prefix` may name a place"
+            return (
+                "path: allowed only for reconcile, since a run provides an empty bucket; use `prefix` to choose a "
+                "place in it"
+            )
         if not run and self.prefix is not None:
-            return f"prefix: allowed for a run; {_PATH}"
+            return f"prefix: allowed only for a run; {_PATH}"
         if not run and "{env:" not in self.path and not _URL.fullmatch(self.path):
             return f"path: {'no URL of S3' if self.path else 'missing'}; {_PATH}"
         return super().problem(run=run)

@@ -66,7 +66,7 @@ def load(params: IcebergSpec) -> Loaded:
             "client.session-token": s3.session_token,
         }
         if not (s3.access_key and s3.secret_key):
-            raise BadInput("signing_name: allowed with an access_key and a secret_key that are not empty")
+            raise BadInput("signing_name: allowed only with an access_key and a secret_key that are not empty")
     # A catalog may refuse to load a table whose keys it will not vend, so nobody asks who has keys for S3.
     vended = bool(params.signing_name) or not params.access_key
     return _login(tuple((key, each) for key, each in given.items() if each), vended=vended).load(params.table)

@@ -54,7 +54,7 @@ class IcebergSpec(TableSpec):
         if not run and not (is_url(self.catalog) or databases.is_variable(self.catalog)):
             return "catalog: allowed for reconcile: an http or https URL without a user or a query, or {env:NAME}"
         if self.path:
-            return "path: allowed without catalog"
+            return "path: cannot be combined with catalog"
         if len(levels := self.table.split(".")) < 2 or not all(levels) or not self.table.isprintable():
             return "table: allowed: a name with its namespace, such as shop.orders"
         return f"{given[0]}: allowed for reconcile" if run and given != ["table"] else self._wrong_login()
@@ -66,7 +66,7 @@ class IcebergSpec(TableSpec):
 
     def _wrong_login(self) -> str:
         if self.token and self.credential:
-            return "token: allowed without credential"
+            return "token: cannot be combined with credential"
         if not self.credential and (self.oauth_server or self.scope):
             return f"{'oauth_server' if self.oauth_server else 'scope'}: allowed with credential"
         return "signing_name: allowed with access_key" if self.signing_name and not self.access_key else ""

@@ -244,7 +244,7 @@ class _ProxiedTable(_Table):
             except CatalogRefusal as error:
                 if error.status != _CONFLICT:
                     raise
-        raise HarnessError(f"the {kind} of {self._name} has met another commit {_COMMIT_ATTEMPTS} times")
+        raise HarnessError(f"the {kind} of {self._name} has conflicted with another commit {_COMMIT_ATTEMPTS} times")
 
     def _stored(self, *, search: bool) -> Json:  # noqa: ARG002
         with _found(self._name, WorkloadError):
@@ -280,7 +280,7 @@ class IcebergStore:
     """Rows of an Iceberg table."""
 
     name: ClassVar = "iceberg"
-    about: ClassVar = "A table of Iceberg, in a folder, on S3 or in a REST catalog."
+    about: ClassVar = "An Iceberg table, in a folder, on S3 or in a REST catalog."
     params: ClassVar = IcebergSpec
 
     def traits(self, params: IcebergSpec) -> StoreTraits:

@@ -72,12 +72,12 @@ class Vended:
         region = region or next(filter(None, regions), "")
         access = replace(own, endpoint=own.endpoint or told.get("s3.endpoint", ""), region=region or own.region)
         if access.endpoint and not is_url(access.endpoint):
-            raise UnreadableStore(f"the s3.endpoint of the catalog of {NOUN} is no URL; allowed: the key endpoint")
+            raise UnreadableStore(f"the s3.endpoint of the catalog of {NOUN} is not a URL; allowed: the key endpoint")
         vended = next((each for each in (credential, settings) if each.get(_KEYS["access_key"])), None)
         if vended and (params.signing_name or not own.access_key):  # with SigV4, the user's keys are for the catalog
             access = replace(access, **{name: vended.get(key, "") for name, key in _KEYS.items()})
         if not access.access_key and str(told.get("s3.remote-signing-enabled")).lower() == "true":
-            says = f"the catalog of {NOUN} offers remote signing, and no keys"
+            says = f"the catalog of {NOUN} offers only remote signing, and no keys"
             raise UnreadableStore(f"{says}; allowed: vended credentials, or access_key with secret_key")
         if not (access.endpoint or access.access_key or region):
             allowed = "the key endpoint, access_key with secret_key, or region for a public bucket of AWS"

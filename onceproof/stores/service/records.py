@@ -42,7 +42,7 @@ def split(body: bytes, form: str) -> list[bytes]:
             return _limited(each.encode() for each in _values(text))
     except (ValueError, LookupError, RecursionError):
         pass
-    raise ValueError(f'its body is not as records = "{form}" says')
+    raise ValueError(f'its body does not match records = "{form}"')
 
 
 def _limited(records: Iterable[bytes]) -> list[bytes]:

@@ -74,7 +74,7 @@ class ServiceStore:
     """Calls of a service."""
 
     name: ClassVar = "service"
-    about: ClassVar = "An HTTP service that the run provides."
+    about: ClassVar = "An HTTP endpoint that the run provides."
     params: ClassVar = ServiceSpec
 
     def traits(self, params: ServiceSpec) -> StoreTraits:

@@ -57,7 +57,7 @@ def lead(evidence: Evidence, problems: Sequence[Problem]) -> Iterator[str]:
     yield from _other_anomalies(evidence)
     known = [each for each in problems if each.issue and not each.surprises]
     if known and len(known) == len(problems):
-        yield f"None of it is new: {'each' if len(known) > 1 else 'the'} finding is a known bug or limit."
+        yield f"Nothing here is new: {'each' if len(known) > 1 else 'the'} finding is a known bug or limit."
     elif known:
         yield f"Of the {len(problems)} findings, {counted(len(known), 'is|are')} known already, and listed last."
 
@@ -101,7 +101,10 @@ def rest(evidence: Evidence, problems: Sequence[Problem], faults: Sequence[Fault
         why = " A run with an anomaly does not show that its other faults were harmless." * (UNCLEARED in results)
         yield f"Shared runs carried {counted(len(faults), 'different fault')}: {said}.{why}"
     if expected := evidence.having("expected"):
-        yield f"In {counted(len(expected), 'run')}, the scenario asked for the anomaly that it got. That is no finding."
+        yield (
+            f"In {counted(len(expected), 'run')}, the scenario asked for the anomaly that it got. That does not count "
+            "as a finding."
+        )
     yield from _doubts(evidence)
 
 
@@ -115,7 +118,7 @@ def _doubts(evidence: Evidence) -> Iterator[str]:
     if missed := [each for each in evidence.having("held") if each.results.issue and not each.results.as_expected]:
         yield (
             f"{listed(each.results.issue for each in missed)} did not show in {counted(len(missed), 'run')} on "
-            "versions for which its scenario records no fix. Repeat these runs before you take that for one."
+            "versions for which its scenario records no fix. Repeat these runs before you conclude that it is fixed."
         )
     lints = (each for run in evidence.runs if run.plan.scenario.app for each in run.results.lints or ())
     if unsafe := {each.name for each in lints if not each.waived}:
@@ -137,7 +140,10 @@ def _advice(problem: Problem) -> Iterator[str]:
         for each in dict.fromkeys(fixed):
             yield f"The bug is on record as fixed with {each}." if each else "No fix is on record."
     elif problem.issue:
-        yield "No application can close this hole of the protocol. Try a client with transaction version 2 (KIP-890)."
+        yield (
+            "No application can work around this gap in the protocol. Try a client with transaction version 2 "
+            "(KIP-890)."
+        )
     elif not problem.story.advice:
         yield "The verdict names no cause."
         anomalies = (ANOMALIES[each].try_next for each in problem.classes if each in ANOMALIES)
@@ -154,7 +160,7 @@ def _versions_to_use(problem: Problem) -> Iterator[str]:
     yield f"Use {words.setups(safe)}, where it held." if few else "Use a setup on which it held in every run."
     apart = [name for part, name in _PARTS.items() if not _values(safe, part) & _values(problem.runs, part)]
     if len(apart) == 1:
-        yield f"Of release, client and transaction version, only the {apart[0]} sets those runs apart."
+        yield f"Of the release, the client and the transaction version, only the {apart[0]} sets those runs apart."
     exposed = _values(problem.runs, "client") - _values(problem.held, "client")
     if exposed - {""}:
         yield f"No run with {listed(sorted(exposed), last='or')} held."

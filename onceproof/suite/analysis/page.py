@@ -50,7 +50,7 @@ class Section:
             which = "one of the runs" if len(self.problem.runs) > 1 else "the run"
             return f"In {which}, {'; '.join(self.problem.story.extent)}."
         if case.anomalies:
-            return f"The pipeline did not come to rest: {case.anomalies[0].says}."
+            return f"The pipeline never became idle: {case.anomalies[0].says}."
         return f"No check found an anomaly, but a client failed with {case.run.plan.scenario.expect.client_error}."
 
     @property

@@ -19,7 +19,10 @@ from onceproof.suite.execution.runner import told_to_stop
 
 Say = Callable[[str], None]
 _NOTES_MAX = 200
-_INTERRUPTED = "The campaign was interrupted before it had found the case behind this, or had repeated it alone."
+_INTERRUPTED = (
+    "The campaign was interrupted before it had found the case that caused this, or before it had repeated that case "
+    "alone."
+)
 
 
 @dataclass(kw_only=True)
@@ -66,7 +69,10 @@ class Journal:
                 f"the seed {record.seed}": seed not in (None, record.seed),
             }
             if other := next((what for what, differs in others.items() if differs), ""):
-                raise BadInput(f"--resume: {folder / campaign.FILE} is of {other}; allowed: the same, or no --resume")
+                raise BadInput(
+                    f"--resume: {folder / campaign.FILE} belongs to {other}; allowed: the same as before, or no "
+                    "--resume"
+                )
             for each in record.examining:  # a race need not recur
                 record.unexplained.append(each.model_copy(update={"says": [*each.says, _INTERRUPTED]}))
             record.examining = []

@@ -36,21 +36,21 @@ def describe(seen: Observation, tables: Tables, folder: Path, *, keeps_state: bo
         app.set("command", list(start.command))
     _compose(tables.of("app", "compose"), start)
     if (working := os.path.relpath(start.folder.resolve(), folder.resolve())) != ".":
-        app.set("folder", working, "where it is started")
+        app.set("folder", working, "the folder in which it is started")
     if seen.taken.ports:
-        app.set("port", seen.taken.ports[0], "it has the address of a broker on this port built in")
+        app.set("port", seen.taken.ports[0], "its built-in broker address has this port")
     app.set("names", "fixed", "the topics and tables have the names that it asked for")
-    app.set("guarantee", start.guarantee, "what you promise; or at-least-once, at-most-once")
+    app.set("guarantee", start.guarantee, "what you promise; the others are at-least-once and at-most-once")
     _progress(app, seen, has_files=bool(kept) or start.names("state"))
     _leftovers(app, seen, kept)
     _environment(tables.of("app", "env"), start, seen)
     work = tables.of("workload")
     _instances(work, seen, why_alone)
-    work.set("records", seen.records_per_s * _LOAD_S, "at least; the load goes on while there are faults")
+    work.set("records", seen.records_per_s * _LOAD_S, "the minimum; the load continues while there are faults")
     work.set("records_per_s", seen.records_per_s)
     work.set("partitions", PARTITIONS)
     if seen.has_database:
-        work.set("database", "postgresql", "each run has an empty one")
+        work.set("database", "postgresql", "each run gets an empty one")
 
 
 def _compose(table: Table, start: Start) -> None:
@@ -72,7 +72,7 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> None:
     topics = [each.name for each in seen.outputs if not each.is_table]
     transactional = bool(traffic.in_transactions.intersection(topics))
     if not transactional:
-        app.set("transactional", False, "it wrote its outputs in no transaction of Kafka")
+        app.set("transactional", False, "it wrote its outputs without a Kafka transaction")
     elif outside := [each for each in topics if each not in traffic.in_transactions]:
         app.choose(
             f"It wrote to {', '.join(outside)} outside its transactions, which a run reports as a mistake. "
@@ -83,7 +83,12 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> None:
     elif not traffic.commits:
         app.set("position", "none", "it committed no offsets")
     elif traffic.commits == {"outsider"} and has_files:
-        app.set("position", "none", "it keeps files, such as checkpoints; the offsets that it committed only inform")
+        app.set(
+            "position",
+            "none",
+            "it keeps its position in files, such as checkpoints; the offsets that it committed are only for "
+            "information",
+        )
     elif not transactional:
         app.set("position", "group", "it committed offsets to its group")
     elif "transaction" not in traffic.commits:
@@ -139,8 +144,8 @@ def _with_own_ids(start: Start, seen: Observation) -> tuple[Start, str]:
 def _why_alone(seen: Observation, shared_id: str, kept: list[Path], *, keeps_state: bool) -> str:
     reasons = {
         f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens,
-        "no group would divide the partitions between two": not seen.protocols & _ASSIGNING,
-        f"two would share the transactional id {shared_id}; {{instance}} makes a setting differ": shared_id,
+        "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING,
+        f"two would share the transactional id {shared_id}; use {{instance}} to make it differ": shared_id,
         "two would be the same static member of its group": seen.traffic.static_members
         and not seen.start.names("instance"),
         "two would share its files": kept,
@@ -153,7 +158,7 @@ def _instances(work: Table, seen: Observation, why_alone: str) -> None:
     if seen.start.instances:
         work.set("workers", seen.start.instances, "instances")
     elif why_alone:
-        work.set("workers", 1, f"One instance, since {why_alone}. Only two can show what a zombie does.")
+        work.set("workers", 1, f"One instance, since {why_alone}. Testing with a zombie needs two.")
     else:
         work.set("workers", 2, "instances; write 1 if two must never run at once")
 
@@ -162,14 +167,14 @@ def _leftovers(app: Table, seen: Observation, kept: list[Path]) -> None:
     if kept:
         named = ", ".join(map(str, kept[:2])) + f" and {len(kept) - 2:,} more" * (len(kept) > 2)
         app.choose(
-            f"It changed {named}. A run that begins with the state of an earlier one accuses the program. "
+            f"It changed {named}. A run that begins with the state of an earlier run can report false findings. "
             "Unless it only logs there, make that folder a setting, and give it {state}."
         )
     if seen.calls:
         servers = ", ".join(f"{host}:{port}" for host, port in seen.calls[:5])
         app.choose(
-            f"It also called {servers}. What it keeps there outlasts a run, and what it writes there is not compared. "
-            "`init --compose` starts such servers afresh for each run."
+            f"It also called {servers}. What it stores there remains after a run, and what it writes there is not "
+            "compared. `init --compose` starts such servers afresh for each run."
         )
     inputs, written = {each.topic for each in seen.sent}, seen.traffic.written
     unfed = [each for each in seen.traffic.fetched if each not in (*inputs, *written) and not is_of_framework(each)]

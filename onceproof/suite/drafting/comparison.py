@@ -22,7 +22,7 @@ from onceproof.suite.drafting.traffic import is_of_framework
 from onceproof.suite.drafting.written import Output
 
 _MOST = 0.75
-_CONFIRM = "Check that this is what the program should do: it is what it did."
+_CONFIRM = "This is what the program did, so check that it is what the program should do."
 
 
 def describe(part: Sequence[Explained], seen: Observation, tables: Tables) -> None:
@@ -39,8 +39,8 @@ def describe(part: Sequence[Explained], seen: Observation, tables: Tables) -> No
         _by_key(part[0], seen, tables)
     if len(seen.sent) == 1 and not seen.sent[0].varied.keys and seen.has_changelog and seen.sent[0].key_count:
         tables.of("inputs", seen.sent[0].topic).choose(
-            "It keeps state, but no key of the samples repeats, so no input needs the state of an earlier one. "
-            "Give two samples the same key, and draft again."
+            "It keeps state, but no key of the samples repeats, so no input needs the state of an earlier one. Give "
+            "two samples the same key, and run `onceproof init` again."
         )
     _other_topics(part, seen, tables)
 
@@ -104,7 +104,9 @@ def _by_input(named: Sequence[Explained], seen: Observation, tables: Tables) -> 
     elif all(map(_has_query, known.values())):
         _copies(known, tables)
     elif needs_counts:
-        tables.of("model").choose("A range as `each` hides a loss. Write a query with a row for each output, as `sql`.")
+        tables.of("model").choose(
+            "A range in `each` can hide a loss. To avoid that, set `sql` to a query that returns a row for each output."
+        )
 
 
 def _with_room(topic: str, seen: Observation, tables: Tables) -> None:
@@ -152,7 +154,7 @@ def _copies(known: dict[str, PerInput], tables: Tables) -> None:
         items += [_item(sql if output == name else "NULL", column) for column, (output, sql) in columns.items()]
         selects.append(_select(items, f"WHERE {each.where}" if each.where else ""))
     model = tables.of("model")
-    model.note(f"The fields that were copies, and the inputs that had outputs. {_CONFIRM}")
+    model.note(f"This query has the fields that were copied, and the inputs that had outputs. {_CONFIRM}")
     model.set("sql", "\nUNION ALL\n".join(selects))
 
 
@@ -270,7 +272,7 @@ def _totals(explained: Explained, found: PerKey, seen: Observation, tables: Tabl
 
 def _reference(tables: Tables, compare: str, why: str, incidental: Sequence[str]) -> None:
     model = tables.of("model")
-    model.note(f"Two more runs without faults show what is right, since {why}. A query as `sql` is faster.")
+    model.note(f"Two more runs without faults serve as the model, since {why}. A query in `sql` would be faster.")
     model.set("reference", "fault-free")
     if compare != "each":
         model.set("compare", compare)

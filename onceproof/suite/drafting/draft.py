@@ -35,7 +35,7 @@ def refuse_existing(folder: Path) -> None:
     """Raise BadInput if a draft would overwrite a file."""
     for name in (it.name for each in (DESCRIPTION, "app-*.toml", LOAD, SAMPLES) for it in folder.glob(each)):
         raise BadInput(
-            f"{folder / name}: it is there already; allowed: a folder without {DESCRIPTION}, {LOAD}, {SAMPLES}"
+            f"{folder / name}: it already exists; allowed: a folder without {DESCRIPTION}, {LOAD}, {SAMPLES}"
         )
     if folder.exists() and not folder.is_dir():
         raise BadInput(f"{folder}: not a folder; allowed: a folder, which need not exist")
@@ -77,7 +77,10 @@ def write(seen: Observation, folder: Path) -> Draft:
 def _beginning(seen: Observation, others: Sequence[str]) -> Tables:
     tables = Tables()
     top = tables.of()
-    top.note("`onceproof init` wrote this from one start without faults. The comments say what it saw: confirm them.")
+    top.note(
+        "`onceproof init` wrote this file after starting the program once without faults. The comments say what it "
+        "saw; please check them."
+    )
     if others:
         top.note(f"The other outputs of the program need another model, so test {' and '.join(others)} as well.")
     name = re.sub(r"[^a-z0-9]+", "-", seen.start.folder.resolve().name.lower()).strip("-")[:40]

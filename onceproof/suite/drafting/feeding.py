@@ -44,7 +44,7 @@ def inputs(samples: Sequence[Samples], read: Sequence[str]) -> dict[str, Samples
         chosen = sorted(alike or (left if len(samples) == 1 else ()), key=lambda it: bool(_OF_FAILURES.search(it)))
         if not chosen:
             raise BadInput(
-                f"--sample: the topic of {each.stem} is not known; allowed: TOPIC=FILE, with {', '.join(read)}"
+                f"--sample: it is not clear which topic {each.stem} is for; allowed: TOPIC=FILE, with {', '.join(read)}"
             )
         found[each.stem if each.stem in left else chosen[0]] = each
     return found

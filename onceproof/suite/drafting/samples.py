@@ -68,7 +68,7 @@ def of_file(path: Path, *, topic: str = "", key_field: str = "") -> Samples:
     with closing(_lines_of(path) if is_text else reader.records(path, key_field=key_field)) as records:
         found = [sample_load.content(each) for each in islice(records, _READ_MAX)]
     if not (found := [each for each in found if each.value is not None]):
-        raise BadInput(f"{path}: no value; allowed: some records with a value")
+        raise BadInput(f"{path}: no record has a value; allowed: some records with a value")
     return Samples(records=few(found), stem=path.name.partition(".")[0], topic=topic)
 
 

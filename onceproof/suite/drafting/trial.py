@@ -151,7 +151,7 @@ class _Trial:
         feeder = feeding.Feeder(run.cluster.connection(topology.OBSERVER_LANE), self._registry, self._pump)
         sent = feeder.send(inputs)
         ended = time.monotonic()
-        self._say(f"{len(sent[0].items)} inputs are sent; waiting for their outputs and offsets, for a minute or so")
+        self._say(f"{len(sent[0].items)} inputs were sent; waiting for their outputs and offsets, for about a minute")
         self._wait("the program to process its inputs", lambda: self._unprocessed(sent, ended), _WORK_S)
         rate = feeding.rate(sum(len(each.items) for each in sent), began, ended, self._changes)
         outputs = [self._output(each) for each in self._traffic.written if not is_of_framework(each)]
@@ -172,7 +172,7 @@ class _Trial:
     def _pump(self) -> None:
         """Take the requests so far, and look at the program. Raises WorkloadError when it has ended for good."""
         if isinstance(self._instances.failures.fatal, WorkloadError):
-            raise WorkloadError(f"the program ends each time that it is started: {last_error(self.log)}")
+            raise WorkloadError(f"the program exits each time it is started: {last_error(self.log)}")
         self._instances.failures.check()
         while not self._events.empty():
             event = self._events.get()
@@ -189,12 +189,13 @@ class _Trial:
 
     def _refuse_other_brokers(self) -> None:
         """Raise WorkloadError if the program has reached a broker that is not the trial's, or tries only such a one."""
-        remedy = "give it {bootstrap} in an argument or by --env"
+        remedy = "pass {bootstrap} to it in an argument or with --env"
         for host, port in sorted(self._footprint.others_called()):
             is_offered = host == "127.0.0.1" and port in self._offers.ports
             if port in (USUAL_PORTS[0], *self._offers.busy) and not is_offered:
                 raise WorkloadError(
-                    f"the program has called {host}:{port}, which is not the trial's broker; stop that, or {remedy}"
+                    f"the program has connected to {host}:{port}, which is not the broker that onceproof started; "
+                    f"prevent that, or {remedy}"
                 )
         app, lasted = self._run.plan.scenario.app, time.monotonic() - self._began > _UNCONNECTED_S
         if app and self._start.command and lasted and not self._tracker.usage.connected:
@@ -233,17 +234,18 @@ class _Trial:
             return f"{self._hint()}; its log has: {last_error(self.log)}"
         if self._tracker.last_requests.rebalancing or self._assigned() - traffic.fetched.keys():
             return "its group is rebalancing"
-        return "it goes on to name topics" if time.monotonic() - traffic.news_at < _SETTLED_S else ""
+        return "it is still asking for new topics" if time.monotonic() - traffic.news_at < _SETTLED_S else ""
 
     def _hint(self) -> str:
         if self._traffic.asked:
-            return f"it has asked for {', '.join(self._traffic.asked)}, and fetches none of them"
+            return f"it has asked for {', '.join(self._traffic.asked)}, but fetches none of them"
         if self._tracker.usage.connected:
-            return "it has connected, and names no topic; name its input, as in --sample TOPIC=FILE"
+            return "it has connected, but asks for no topic; name its input, as in --sample TOPIC=FILE"
         if project := self._start.project:
             return f"it has not connected to {project.kafka.hosts[0]}, which answers without TLS and SASL"
         return (
-            "it has not connected; give it {bootstrap} in an argument or by --env, or name its built-in port by --port"
+            "it has not connected; pass {bootstrap} to it in an argument or with --env, or give its built-in port "
+            "with --port"
         )
 
     def _unprocessed(self, sent: Sequence[Sent], sent_at: float) -> str:

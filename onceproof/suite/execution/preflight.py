@@ -156,7 +156,7 @@ def _reached(master: str, scenario: Scenario) -> str:
     if missed and standalone.containers_of(master) and not scenario.cluster.bootstrap:
         missed = "the database of a run" if scenario.workload.database == databases.POSTGRESQL else ""
     allowed = "allowed: local masters, and for runs without a database a cluster of `onceproof spark up`"
-    return f"--spark-master: {master[:80]}: its executors do not reach {missed}; {allowed}" if missed else ""
+    return f"--spark-master: {master[:80]}: its executors cannot reach {missed}; {allowed}" if missed else ""
 
 
 def _combination(scenario: Scenario) -> str:
@@ -212,7 +212,7 @@ def _releases(scenario: Scenario) -> str:
                 return f"{key}: {version}: {error}{allowed}"
             if "tiered" in scenario.cluster.aged:
                 if versions.numbers(version) < TIERED_SINCE:
-                    raise Unavailable(f"{key}: {version}; allowed with the age tiered: 3.9.0 or later")
+                    raise Unavailable(f"{key}: {version}; allowed with tiered storage: 3.9.0 or later")
                 jars.tiered_storage(version)
     try:
         clients.prepare(scenario.workload.client)

@@ -62,7 +62,7 @@ def why_alone(scenario: Scenario) -> str:
         "its store exists": any(each.traits.shared for each in pipeline.sinks),
         "it has reference runs": pipeline.expectation.reference,
         "its load is large": 2 * scenario.workload.records > jvm.FEW,
-        "its Schema Registry exists": app and app.schema_registry,
+        "it uses an existing Schema Registry": app and app.schema_registry,
         "its topics have fixed names": app and app.names_are == "fixed",
         "it is a Compose project": app and app.compose,
         "it has a fixed port": app and (app.port or any(progress.ready(e.ready)[0] == "tcp" for e in app.programs)),

@@ -271,8 +271,8 @@ def confirmed(first: FinishedRun, alone: FinishedRun) -> FinishedRun:
     if first.run.plan.scenario.app is None:
         return first
     says = (
-        f"beside other runs it was {first.results.headline}, and alone {alone.results.headline}: that is a race, or "
-        "runs of the application share something, which --jobs 1 prevents"
+        f"it was {first.results.headline} while other runs were active, but {alone.results.headline} alone; either "
+        "the application has a race, or its runs share something, which --jobs 1 prevents"
     )
     reasons = [Reason(kind="indeterminate", code="differs-beside-others", says=says)]
     return replace(first, results=replace(first.results, verdict="unknown", findings=[], reasons=reasons))

@@ -16,7 +16,7 @@ from onceproof.harness.model.system import BY_COMMAND
 from onceproof.suite.hunt.state import ExistingTarget, Hunt
 
 _ALWAYS_LEFT_OUT = (
-    "ages, upgrades, share groups and settings of brokers, which need a cluster that onceproof starts",
+    "ageing, upgrades, share groups and settings of brokers, which need a cluster that onceproof starts",
     "faults of controllers, of the links between nodes, and of the requests on these links",
     "the comparison with a previous release",
 )
@@ -26,7 +26,9 @@ def load(file: Path) -> Scenario:
     """Return a scenario with the table `[cluster]` of a file, and nothing else of that file. Raises BadInput."""
     table = scenario.tables(file).get("cluster")
     if not isinstance(table, dict) or not table.get("bootstrap"):
-        raise BadInput(f"--cluster: {file}: no cluster.bootstrap; allowed: a file with [cluster] of an existing one")
+        raise BadInput(
+            f"--cluster: {file}: no cluster.bootstrap; allowed: a file whose [cluster] table names an existing cluster"
+        )
     raw = {"name": "hunt", "about": "Drawn by a hunt.", "workload": {"name": "copy"}, "cluster": table}
     return scenario.parse(raw, where=str(file))
 

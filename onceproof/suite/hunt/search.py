@@ -32,7 +32,10 @@ def new_hunt(kafka: str, previous: str | None, *, seed: int, tiered: bool = Fals
     if versions.is_local(previous) or versions.order(previous) >= versions.order(kafka):
         raise BadInput(f"--previous: {previous}; allowed: a published release before {kafka}")
     if tiered and versions.numbers(previous) < TIERED_SINCE:
-        raise BadInput(f"--tiered: not with an upgrade from {previous}; allowed: --kafka and --previous from 3.9.0 on")
+        raise BadInput(
+            f"--tiered: cannot be combined with an upgrade from {previous}; allowed: --kafka and --previous from "
+            "3.9.0 on"
+        )
     jars.kafka(previous)
     return Hunt(kafka=kafka, previous=previous, seed=seed, tiered=tiered)
 

@@ -82,7 +82,7 @@ class Trials:
     def says(self) -> str:
         """The rate of failures in words, with its 95% interval."""
         if not self.runs:
-            return f"no run came to a verdict; {self.nothing} proved nothing"
+            return f"no run reached a verdict; {self.nothing} proved nothing"
         nothing = f", and {self.nothing} proved nothing" if self.nothing else ""
         return f"{self.cls} was found in {rates.said(self.failures, self.runs)}{nothing}"
 

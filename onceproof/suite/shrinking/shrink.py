@@ -99,7 +99,7 @@ class _Search:
         if not original.failures:
             return False
         self.done.passes_needed = original.passes_needed
-        self._step(f"a smaller plan is rejected after {self.done.passes_needed} passes")
+        self._step(f"a smaller set of faults is rejected after it has passed {self.done.passes_needed} times")
         return True
 
     def fails(self, scenario: Scenario) -> bool:
@@ -126,7 +126,7 @@ class _Search:
             left_out = len(scenario.faults) - len(cone)
             if not left_out:
                 continue
-            says = f"without {left_out} faults outside of the finding's cone"
+            says = f"without {left_out} faults that cannot have affected the finding"
             if self.accept(smaller.with_faults(scenario, sorted(cone)), says):
                 return
 

@@ -100,7 +100,7 @@ def _reset(run: Run, gap: Gap) -> Episode | None:
         return None
     says = (
         f"The share group gave {first.request.process} {run.partition(gap.partition)} from offset {first.first}, as "
-        f"share.auto.offset.reset=latest does: past {inputs(gap.inputs)} that it already had."
+        f"share.auto.offset.reset=latest does, skipping {inputs(gap.inputs)} that the partition already had."
     )
     return Episode(says, [first.request.process], [first.request.at, first.at])
 
@@ -137,7 +137,7 @@ def _redelivered(run: Run, surplus: Surplus) -> Episode | None:
         why = (
             "held them until their locks expired"
             if again.at >= first.locked_until
-            else "lost their locks with its session or their leader"
+            else "lost their locks when its session ended or their leader moved"
         )
     says = (
         f"{process} got {inputs(surplus.inputs)} of {run.partition(surplus.partition)} at {run.time(first.at)}, "
@@ -149,9 +149,9 @@ def _redelivered(run: Run, surplus: Surplus) -> Episode | None:
 MISTAKES = (
     Mistake(
         name="archived-without-output",
-        about="A share group has archived the inputs, since they were rejected or had used up their deliveries.",
-        advice="Write a record to a dead-letter topic before its reject or its last delivery, and wait before "
-        "releasing records while an output is down.",
+        about="A share group archived the inputs, because they were rejected or reached the delivery limit.",
+        advice="Write a record to a dead-letter topic before you reject it or it reaches the delivery limit. While "
+        "an output is down, wait before you release records.",
         explains=("lost",),
         precedence=50,
         share_groups=True,
@@ -159,7 +159,8 @@ MISTAKES = (
     ),
     Mistake(
         name="accepted-after-failed-write",
-        about="In a share group, a member's write fails between the inputs' delivery and their accept.",
+        about="A write of a share group's member fails after the inputs were delivered, and the member still accepts "
+        "them.",
         advice="Acknowledge explicitly: accept a record when its writes have succeeded, and release it otherwise. In "
         "implicit mode, the next poll or commit accepts the whole batch.",
         explains=("lost",),
@@ -169,8 +170,9 @@ MISTAKES = (
     ),
     Mistake(
         name="accepted-ahead-of-outputs",
-        about="A member of a share group accepts the inputs, and ends while its writes have no answer.",
-        advice="Wait for the writes of a batch before its accept, and in implicit mode before the next poll.",
+        about="A member of a share group accepts the inputs, and ends before its writes are acknowledged.",
+        advice="Wait until the writes of a batch are acknowledged before you accept it. In implicit mode, wait "
+        "before the next poll.",
         explains=("lost",),
         precedence=70,
         share_groups=True,
@@ -178,7 +180,8 @@ MISTAKES = (
     ),
     Mistake(
         name="accepted-without-output",
-        about="A member of a share group accepts the inputs, and no write of it has failed or lacks an answer.",
+        about="A member of a share group accepts the inputs without writing outputs for them, although none of its "
+        "writes has failed or is pending.",
         advice="Acknowledge each record by itself, and accept only those that were processed.",
         explains=("lost",),
         precedence=80,
@@ -187,8 +190,10 @@ MISTAKES = (
     ),
     Mistake(
         name="share-reset-to-latest",
-        about="The inputs precede the first delivery of their partition, in a share group with `latest`.",
-        advice="Set share.auto.offset.reset = earliest on the group; app.group_config does so in a run.",
+        about="A share group with `share.auto.offset.reset=latest` started to read the partition after the lost "
+        "inputs.",
+        advice="Set share.auto.offset.reset = earliest on the group. In a test run, you can set it in "
+        "app.group_config.",
         explains=("lost",),
         precedence=90,
         share_groups=True,
@@ -197,7 +202,8 @@ MISTAKES = (
     Mistake(
         name="share-read-uncommitted",
         about="A share group with `read_uncommitted` has delivered aborted records.",
-        advice="Set share.isolation.level = read_committed on the group; app.group_config does so in a run.",
+        advice="Set share.isolation.level = read_committed on the group. In a test run, you can set it in "
+        "app.group_config.",
         explains=("aborted-read",),
         precedence=100,
         share_groups=True,
@@ -205,7 +211,8 @@ MISTAKES = (
     ),
     Mistake(
         name="redelivered",
-        about="A share group delivers the inputs again, after a delivery without a confirmed accept.",
+        about="A share group delivers the inputs again, because the broker never confirmed that the first delivery "
+        "was accepted.",
         advice="A share group delivers at least once. Make the write idempotent, or declare at-least-once.",
         explains=("duplicate",),
         precedence=110,

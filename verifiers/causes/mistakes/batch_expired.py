@@ -14,17 +14,18 @@ def _repeat(run: Run, repeat: Repeat) -> Episode | None:
         return None
     sender = f" from {first.attempt.process}" if first.attempt else ""
     says = (
-        f"The record of a batch had expired: {repeat.sink} got {words.content(run, repeat)}{sender} "
-        f"{words.effect(run, first)}. That commit expired at {run.time(expiry.at)}, before the sink had looked for it, "
-        f"and the same rows took effect again {words.effect(run, again)}."
+        f"The table had forgotten a batch: {repeat.sink} got {words.content(run, repeat)}{sender} "
+        f"{words.effect(run, first)}. That commit expired at {run.time(expiry.at)}, before the sink had looked for "
+        f"it, and the same rows took effect again {words.effect(run, again)}."
     )
     return words.episode(says, repeat)
 
 
 MISTAKE = Mistake(
     name="batch-record-expired",
-    about="The snapshot that names a batch expires before the sink looks for it.",
-    advice="Let no snapshot expire that is the last of a writer which may still restart.",
+    about="The table snapshot that records a batch expires before the sink checks whether that batch is already "
+    "committed.",
+    advice="Do not expire the last snapshot of a writer that may still restart.",
     explains=("duplicate",),
     precedence=150,
     repeat=_repeat,

@@ -52,10 +52,11 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
 
 MISTAKE = Mistake(
     name="batch-replayed",
-    about="The process of the first copy's commit ends before the second one. Without a history: a successor's first "
-    "Fetch is where the repeated inputs begin.",
-    advice="Commit the batch's id together with its rows, and skip a batch that the store has (txnAppId and txnVersion "
-    "in Delta, the streaming sink of the format), or merge by a key that comes from the input.",
+    about="The process that committed the first copy ends before the second copy is committed. If the store has no "
+    "commit log, the evidence is that a successor starts to fetch where the repeated inputs begin.",
+    advice="Commit the batch's id together with its rows, and skip a batch that the store already has. Delta's "
+    "txnAppId and txnVersion do this, and so do the table formats' own streaming sinks. Or merge rows by a "
+    "key that comes from the input.",
     explains=("duplicate",),
     precedence=400,
     repeat=_repeat,

@@ -27,8 +27,8 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 
 MISTAKE = Mistake(
     name="checkpoint-ahead-of-outputs",
-    about="A process fetches the inputs and ends. Its successor resumes just behind them, and not at the group's "
-    "offset.",
+    about="A process fetches the inputs and ends. Its successor resumes just after those inputs, and not at the "
+    "group's committed offset.",
     advice="Complete a checkpoint or snapshot only when the outputs of its inputs are acknowledged.",
     explains=("lost",),
     precedence=340,

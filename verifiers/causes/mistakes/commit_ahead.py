@@ -104,7 +104,7 @@ def _of_commit(run: Run, gap: Gap) -> Episode | None:
             continue
         says = (
             f"{attempt.process} did not wait for its write to {gap.sink.name}: {words.request(run, attempt)} had no "
-            f"answer yet when it {went_on} at {run.time(at)}, and never took effect, so no row is left of "
+            f"answer yet when it {went_on} at {run.time(at)}, and never took effect, so the store has no row for "
             f"{inputs(gap.inputs)} of {run.partition(gap.partition)}."
         )
         return Episode(says, [attempt.process], [since, at])
@@ -131,10 +131,9 @@ def _of_write(run: Run, gap: Gap) -> Episode | None:
 
 _NOT_AWAITED = Mistake(
     name="write-not-awaited",
-    about="A process commits past the lost inputs and ends, and it had moved its offset twice, or committed a "
-    "transaction, while a write had no answer. Without offsets, it sent its next commit meanwhile, or its successor "
-    "began behind that write.",
-    advice="Wait for the acknowledgement of every write, or flush, before its offset or checkpoint.",
+    about="A process records progress past the lost inputs while their write is still unacknowledged, and then ends. "
+    "For example, it commits its offset twice, or commits a transaction, during that write.",
+    advice="Wait until every write is acknowledged, or flush, before you commit its offset or complete a checkpoint.",
     explains=("lost",),
     precedence=180,
     gap=_went_past_a_write,
@@ -144,7 +143,8 @@ MISTAKES = (
     replace(_NOT_AWAITED, precedence=350, gap=partial(_gap, awaited=False)),  # the end of a process says less
     Mistake(
         name="commit-ahead-of-outputs",
-        about="At least half of the lost inputs are the last that a process took and committed before it ended.",
+        about="At least half of the lost inputs are the last ones that a process fetched and committed before it "
+        "ended.",
         advice="Turn auto-commit off, or store an offset only when its outputs are acknowledged.",
         explains=("lost",),
         precedence=360,

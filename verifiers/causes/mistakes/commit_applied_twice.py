@@ -50,10 +50,10 @@ def _again(run: Run, repeat: Repeat, landed: Landed, attempt: Attempt) -> str:
 
 MISTAKE = Mistake(
     name="commit-applied-twice",
-    about="Two commits of a store have the same batch or file, without a restart between: the first was late, or its "
-    "answer was lost.",
-    advice="This is a mistake of the sink. Before every attempt to commit, also a retry after a conflict or a lost "
-    "answer, it must look in the refreshed table for its batch or its files, and commit only if they are not there.",
+    about="Two commits of a store contain the same batch or file, with no restart between them. The first commit "
+    "arrived late, or its response was lost.",
+    advice="This is a mistake of the sink. Before each attempt to commit, including a retry after a conflict or a "
+    "lost response, it must refresh the table and commit only if its batch or files are not there yet.",
     explains=("duplicate",),
     precedence=160,
     repeat=_repeat,

@@ -22,7 +22,7 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
     others = (each for each in run.aborted if each.transactional_id == done.transactional_id)
     between = any(done.ended_at < each.began_at < again.at for each in others)  # then the abort was for that one
     if not answered:
-        doubt = "no response told it so"
+        doubt = "it never received the response"
     elif done.offsets and not between and (done.aborts or done.initialised_at < again.at):
         doubt = "it then asked for an abort" if done.aborts else "it then initialised its producer anew"
     else:
@@ -37,9 +37,10 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
 
 MISTAKE = Mistake(
     name="commit-redone",
-    about="The log shows a commit. Its process saw no success, or aborted or made a new producer, and wrote the same "
-    "inputs again.",
-    advice="Repeat a commit that timed out. After a new producer, go on from the committed offsets.",
+    about="The log shows that the transaction committed. Its process did not learn that, or aborted or created a new "
+    "producer, and then wrote the same inputs again.",
+    advice="If a commit times out, retry the commit. After you create a new producer, continue from the committed "
+    "offsets.",
     explains=("duplicate",),
     precedence=230,
     surplus=_surplus,

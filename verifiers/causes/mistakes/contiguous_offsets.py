@@ -45,8 +45,8 @@ def _stall(run: Run) -> Episode | None:
 
 MISTAKE = Mistake(
     name="gaps-in-offsets",
-    about="Every input has its outputs. Each lagging partition is committed at its first gap, or at the number of its "
-    "inputs.",
+    about="Every input has its outputs, but the committed offset of each lagging partition is its first gap in the "
+    "offsets, or its number of inputs.",
     advice="Take the offset to commit from the records that were received; do not count them.",
     explains=("stalled",),
     precedence=440,

@@ -59,8 +59,8 @@ def _without_offsets(run: Run, gap: Gap, refused: Sequence[Batch]) -> Episode:
 
 MISTAKE = Mistake(
     name="commit-after-failed-send",
-    about="Batches with enough records are refused and never appended. Their process commits past the lost inputs "
-    "without an abort; without offsets, as with an outbox, it goes on behind them.",
+    about="A broker refuses batches that are large enough to hold the missing outputs. The process does not abort, "
+    "and commits past the lost inputs or, as with an outbox, moves on past them.",
     advice="Wait for the result of every send before you commit or delete its input, and do neither if one failed.",
     explains=("lost",),
     precedence=270,

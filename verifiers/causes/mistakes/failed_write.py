@@ -37,9 +37,8 @@ def _without_offsets(run: Run, gap: Gap) -> Episode | None:
     if (failure := run.failed_between(gap.sink, before.at, after.at)) is None:
         return None
     says = (
-        f"{before.process} gave up writes that had failed: {failure.says} at {run.time(failure.reached)}, and the "
-        f"next output is of {run.time(after.at)}, past {inputs(gap.inputs)} of {run.partition(gap.partition)} "
-        "without one."
+        f"{before.process} gave up writes that had failed: {failure.says} at {run.time(failure.reached)}, and its "
+        f"next output, at {run.time(after.at)}, skips {inputs(gap.inputs)} of {run.partition(gap.partition)}."
     )
     return Episode(says, [before.process], [failure.since, after.at])
 
@@ -50,17 +49,16 @@ def _by_time_of_inputs(run: Run, gap: Gap) -> Episode | None:
         return None
     says = (
         f"Writes that had failed were given up: {failure.says} at {run.time(failure.reached)}. No process ended, and "
-        f"the outputs go on behind the offsets {gap.first} to {gap.last} of {run.partition(gap.partition)}, which "
-        "were sent then."
+        f"the outputs skip the offsets {gap.first} to {gap.last} of {run.partition(gap.partition)}, which were sent "
+        "then."
     )
     return Episode(says, [], [failure.since, failure.until])
 
 
 MISTAKE = Mistake(
     name="commit-after-failed-write",
-    about="The output fails between the commits around the inputs, or without offsets between their neighbours' "
-    "outputs, and the process goes on.",
-    advice="Repeat a failed write until it succeeds, seek back, or end the process.",
+    about="The output is failing while the lost inputs are processed, and the process carries on.",
+    advice="Retry a failed write until it succeeds, seek back, or end the process.",
     explains=("lost",),
     precedence=310,
     gap=_gap,

@@ -28,7 +28,7 @@ def _damage(run: Run, finding: Finding) -> Episode | None:
     if change.deleted:
         says += "deleted that file."
     else:
-        sizes = f"{sample['found_bytes']:,} bytes in place of {sample['committed_bytes']:,}"
+        sizes = f"{sample['found_bytes']:,} bytes instead of {sample['committed_bytes']:,}"
         says += f"wrote a file of the same name, with {sizes}."
     if finding.count > 1:
         whole = "files" if finding.count == len(finding.samples) else "samples"
@@ -50,8 +50,8 @@ def _origin(run: Run, landed: Landed, change: ObjectChanged) -> str:
 MISTAKE = Mistake(
     name="committed-file-changed",
     about="An instance overwrites or deletes a committed data file on the run's S3 server.",
-    advice="This is a mistake of the sink. Give each attempt's data files names of their own, and delete none before "
-    "it is certain that no commit names it.",
+    advice="This is a mistake of the sink. Give the data files of each attempt their own names, and delete a file "
+    "only when it is certain that no commit refers to it.",
     explains=("corrupted",),
     precedence=140,
     finding=_damage,

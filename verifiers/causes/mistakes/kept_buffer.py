@@ -40,7 +40,7 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
 
 MISTAKE = Mistake(
     name="buffer-kept-after-abort",
-    about="One process writes all copies, beginning with the first input of its first commit after an abort.",
+    about="One process writes all the copies, and the repeated inputs begin with its first commit after an abort.",
     advice="After an abort, drop the buffered records: the consumer reads them again.",
     explains=("duplicate",),
     precedence=290,

@@ -81,9 +81,10 @@ def _otherwise(run: Run, _: Finding) -> Episode | None:
 
 MISTAKE = Mistake(
     name="dropped-as-late",
-    about="Kafka Streams or Quix Streams logs that it drops records, or records are behind their partition's time by "
-    "more than the model's `window`.",
-    advice="Make the grace longer than the longest outage of an instance, or do not repartition before the window.",
+    about="Kafka Streams or Quix Streams logs that it drops late records, or records lag behind their partition's "
+    "time by more than the model's `window`.",
+    advice="Make the grace period longer than the longest outage of an instance, or do not repartition before the "
+    "window.",
     explains=("lost", "wrong-aggregate"),
     precedence=40,
     otherwise=_otherwise,

@@ -9,7 +9,7 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
     for late in events.of(RowsCommittedLate, source=source.name):
         if set(range(gap.first, gap.last + 1)) <= set(late.offsets):
             says = (
-                f"The application reads {source.name} behind the highest id that it has seen: "
+                f"The application reads only the rows of {source.name} above the highest id that it has seen: "
                 f"{counted(len(late.offsets), 'row')}, such as row {gap.first}, committed after rows with higher ids "
                 f"until {run.time(late.at)}, and it never went back for them."
             )
@@ -20,7 +20,7 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 MISTAKE = Mistake(
     name="cursor-skips-late-rows",
     about="The lost inputs are rows that committed after rows with higher ids.",
-    advice="Delete or mark each row that was sent, or read the database's log of changes.",
+    advice="Delete or mark each row that you have sent, or read the database's change log.",
     explains=("lost",),
     precedence=370,
     gap=_gap,

@@ -63,9 +63,9 @@ def _of_group(run: Run, versions: _Versions) -> Episode | None:
         unknown = (it.get("committedOffset", _NO_OFFSET) == _NO_OFFSET for _, it in _of_inputs(run, each))
         if each.group not in old and any(unknown):
             says = (
-                f"The deploy at {run.time(versions.at)} left the position behind: the version before it kept that in "
-                f"the group {min(old)}, and {each.process} began at {run.time(each.at)} in the group {each.group}, "
-                "which had none."
+                f"The deploy at {run.time(versions.at)} left the position behind: the old version committed its "
+                f"offsets in the group {min(old)}, and {each.process} began at {run.time(each.at)} in the group "
+                f"{each.group}, which had no offsets."
             )
             return Episode(says, [each.process], [versions.at, each.at])
     return None
@@ -83,7 +83,7 @@ def _of_own(run: Run, versions: _Versions, finding: Finding) -> Episode | None:
         again = finding.cls != "lost" and offset == 0 < before < math.inf
         if again or (finding.cls == "lost" and sampled and all(before <= each < offset for each in sampled)):
             says = (
-                f"The deploy at {run.time(versions.at)} left the position behind: the version before it had fetched "
+                f"The deploy at {run.time(versions.at)} left the position behind: the old version had fetched "
                 f"{run.partition(partition)} from offset {before}, and {fetch.process} began at offset {offset}."
             )
             return Episode(says, [fetch.process], [versions.at, fetch.at])
@@ -104,9 +104,8 @@ def _state(run: Run, _: Finding) -> Episode | None:
     if not left or first is None:
         return None
     says = (
-        f"The deploy at {run.time(versions.at)} left the state behind: the version before it kept that in "
-        f"{', '.join(left)}, which the next one never read. {first.process} began {first.topic} at "
-        f"{run.time(first.at)}."
+        f"The deploy at {run.time(versions.at)} left the state behind: the old version kept it in {', '.join(left)}, "
+        f"which the new version never read. {first.process} began {first.topic} at {run.time(first.at)}."
     )
     return Episode(says, [first.process], [versions.at, first.at])
 
@@ -114,19 +113,19 @@ def _state(run: Run, _: Finding) -> Episode | None:
 MISTAKES = (
     Mistake(
         name="position-left-behind",
-        about="After a deploy, the input is read in a new group without offsets. Without a group: from the log's "
-        "start, or past the lost inputs.",
-        advice="Keep the group id and the checkpoint location, or give the new group the old one's offsets while "
-        "neither has members.",
+        about="After a deploy, the new version reads the input in a new group that has no offsets. If it uses no "
+        "group, it starts at the beginning of the log, or after the lost inputs.",
+        advice="Keep the group id and the checkpoint location, or copy the old group's offsets to the new group "
+        "while neither has members.",
         explains=("lost", "duplicate", "wrong-aggregate"),
         precedence=20,
         finding=_position,
     ),
     Mistake(
         name="state-left-behind",
-        about="After a deploy, a new topic of the application's own is written, and an old one is never read.",
-        advice="Name every store and repartition (Materialized.as, Grouped.as), so that a changed topology keeps its "
-        "topics. Keep the generated names when you first do so.",
+        about="After a deploy, the application writes a new internal topic and never reads the old one.",
+        advice="Name every state store and repartition topic (Materialized.as, Grouped.as), so that a changed "
+        "topology keeps its topics. When you first name them, use the names that were generated.",
         explains=("lost", "duplicate", "wrong-aggregate"),
         precedence=30,
         otherwise=_state,

@@ -16,8 +16,8 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
             writer, other = first.attempt.process, again.attempt.process
             says = (
                 f"An object was overwritten: {writer} wrote {words.name(path)} at {run.time(first.at)}, and "
-                f"{words.successor(writer, other)} gave other content the same name at "
-                f"{run.time(again.at)}. So no row is left of {inputs(gap.inputs)} of {run.partition(gap.partition)}."
+                f"{words.successor(writer, other)} gave other content the same name at {run.time(again.at)}. So the "
+                f"store has no row for {inputs(gap.inputs)} of {run.partition(gap.partition)}."
             )
             return words.episode(says, Repeat(gap.sink.name, first, again))
     return None
@@ -25,7 +25,7 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 
 MISTAKE = Mistake(
     name="object-name-reused",
-    about="An object written when the lost inputs were due is replaced by other content.",
+    about="An object that was written while the lost inputs were processed is later overwritten with other content.",
     advice="Name an object by its partition and first offset, or write it with If-None-Match.",
     explains=("lost",),
     precedence=130,

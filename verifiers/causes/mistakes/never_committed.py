@@ -64,7 +64,7 @@ def _unread(run: Run, ended: float) -> Iterator[str]:
 
 MISTAKE = Mistake(
     name="files-never-committed",
-    about="Each lost input has a row in a Parquet file that no commit names.",
+    about="Each lost input has a row in a Parquet file that no commit refers to.",
     advice="Record progress only with or after the commit to the store, or let the successor find and commit the "
     "pending files. Iceberg's Connect sink finds them with iceberg.kafka.auto.offset.reset=earliest.",
     explains=("lost",),

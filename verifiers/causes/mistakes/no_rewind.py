@@ -41,8 +41,8 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 
 MISTAKE = Mistake(
     name="no-rewind-after-abort",
-    about="The lost inputs begin at the committed offset and cover an aborted transaction. The same process commits "
-    "past them.",
+    about="The lost inputs begin at the committed offset, and include those of an aborted transaction. The same "
+    "process then commits past them.",
     advice="After an abort, seek every assigned partition to its committed offset.",
     explains=("lost",),
     precedence=280,

@@ -54,8 +54,8 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
 
 MISTAKE = Mistake(
     name="outputs-without-transaction",
-    about="A process writes the first copies without a transaction, and ends before an offset covers them. A later "
-    "process writes them again.",
+    about="A process writes the first copies without a transaction, and ends before it commits their offsets. A "
+    "later process writes them again.",
     advice="Write in transactions, make the sink idempotent with a key that comes from the input, or declare "
     "at-least-once.",
     explains=("duplicate",),

@@ -110,9 +110,9 @@ def _with_gap(run: Run, gap: Gap) -> OddInput | None:
 MISTAKES = (
     Mistake(
         name="stuck-at-record",
-        about="No fault is at work. A tombstone, null key or poison record waits, and no other of its kind was passed. "
-        "Or later inputs have outputs, and each partition stays committed at its first such record. Without one, a "
-        "crash loop names the first input of each partition that has no output.",
+        about="While no fault is active, the application stops at a tombstone, a record without a key or a poison "
+        "record. Either it never processes that record, or it never commits past it, or it crashes there again "
+        "and again.",
         advice="Skip that record or write it to a dead-letter topic, and commit its offset like any other.",
         explains=("workload-error", "stalled"),
         precedence=430,
@@ -121,9 +121,10 @@ MISTAKES = (
     ),
     Mistake(
         name="batch-dropped-at-record",
-        about="At least half of the lost inputs are tombstones, null keys or poison records, follow one, or were "
-        "committed with one.",
-        advice="Handle such a record inside the loop over its batch. One without a key is an input.",
+        about="At least half of the lost inputs are tombstones, records without a key or poison records, or they "
+        "directly follow such a record or were committed with one.",
+        advice="Handle such a record inside the loop over its batch, so that the rest of the batch is still "
+        "processed. A record without a key needs an output like any other.",
         explains=("lost",),
         precedence=320,
         gap=_gap,

@@ -48,9 +48,10 @@ def _misplaced(run: Run, sample: Misplaced) -> Episode | None:
 
 MISTAKE = Mistake(
     name="offset-too-high",
-    about="Transactions commit their last input's offset plus two, and none less. One such offset is beyond the log "
-    "end, or passes an input that a later transaction processed.",
-    advice="Add one to the offset of the last processed record once only; a consumer's position has it.",
+    about="Transactions commit the offset of their last input plus two, and never less. One of these offsets lies "
+    "beyond the end of the log, or skips an input.",
+    advice="Add one to the offset of the last processed record only once. A consumer's position already includes "
+    "that one.",
     explains=("lost", "offset-divergence"),
     precedence=210,
     gap=_gap,

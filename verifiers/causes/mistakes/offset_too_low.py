@@ -52,7 +52,7 @@ def _stall(run: Run) -> Episode | None:
 
 MISTAKE = Mistake(
     name="offset-too-low",
-    about="At least two transactions commit their last input's own offset, and none less.",
+    about="At least two transactions commit the offset of their last input itself, and none commits less.",
     advice="Commit the offset of the last processed record plus one.",
     explains=("duplicate", "offset-divergence", "stalled"),
     precedence=200,

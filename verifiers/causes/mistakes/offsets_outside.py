@@ -73,9 +73,9 @@ def _misplaced(run: Run, sample: Misplaced) -> Episode | None:
 
 MISTAKE = Mistake(
     name="offsets-outside-transaction",
-    about="Offsets go by OffsetCommit or in a transaction without outputs, and only one of the two commits took effect "
-    "in time.",
-    advice="Send the offsets to the transaction of their outputs, and set enable.auto.commit = false.",
+    about="The offsets are committed by OffsetCommit or in a separate transaction, and a failure came between that "
+    "commit and the commit of the outputs.",
+    advice="Send the offsets in the same transaction as their outputs, and set enable.auto.commit = false.",
     explains=("unprotected", "duplicate", "lost", "offset-divergence"),
     precedence=300,
     surplus=_surplus,

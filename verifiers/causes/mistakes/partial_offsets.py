@@ -53,7 +53,8 @@ def _stall(run: Run) -> Episode | None:
 
 MISTAKE = Mistake(
     name="offsets-of-some-partitions",
-    about="At least two transactions have outputs of a partition, and offsets of others only.",
+    about="At least two transactions contain outputs from an input partition, but commit the offsets of other "
+    "partitions only.",
     advice="Send the next offset of every partition that the transaction has read.",
     explains=("duplicate", "offset-divergence", "stalled"),
     precedence=250,

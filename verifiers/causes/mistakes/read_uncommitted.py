@@ -17,7 +17,7 @@ def _aborted_read(run: Run, finding: Finding) -> Episode | None:
 
 MISTAKE = Mistake(
     name="read-uncommitted",
-    about="Aborted inputs were fetched with isolation level 0.",
+    about="The consumer fetched aborted inputs with `isolation.level=read_uncommitted`.",
     advice="Set isolation.level = read_committed.",
     explains=("aborted-read",),
     precedence=410,

@@ -19,9 +19,9 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
     sink = run.pipeline.sink(run.pipeline.name_of(first.topic))
     missing = "an idempotent producer" if sink.traits.log else "an idempotency key"
     says = (
-        f"A write of {first.process} to {sink.name} at {run.time(first.at)} took effect, but no answer told it so; it "
-        f"wrote the outputs of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} again at "
-        f"{run.time(again.at)}, and {missing} did not make the two one."
+        f"A write of {first.process} to {sink.name} at {run.time(first.at)} took effect, but it never received the "
+        f"response; it wrote the outputs of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} again at "
+        f"{run.time(again.at)}, and {missing} did not remove the duplicate."
     )
     return Episode(says, [first.process], [first.at, again.at])
 
@@ -38,7 +38,7 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
     says = (
         f"Rows were stored although their write seemed to fail: {failure.says} at {run.time(failure.reached)}. The "
         f"rows of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} were inserted again before "
-        f"{commit.process} committed them at {run.time(commit.at)}, and no unique key made the two one."
+        f"{commit.process} committed them at {run.time(commit.at)}, and no unique key removed the duplicate."
     )
     return Episode(says, [commit.process], [failure.since, commit.at])
 
@@ -50,7 +50,7 @@ def _by_time_of_inputs(run: Run, surplus: Surplus, sink: Sink) -> Episode | None
     says = (
         f"Rows were stored although their write seemed to fail: {failure.says} at {run.time(failure.reached)}. No "
         f"process ended, the rows of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} from that time "
-        "are there twice, and no unique key made the two one."
+        "are there twice, and no unique key removed the duplicate."
     )
     return Episode(says, [], [failure.since, failure.until])
 
@@ -80,8 +80,8 @@ def _repeat(run: Run, repeat: Repeat) -> Episode | None:
 
 MISTAKE = Mistake(
     name="retry-after-lost-answer",
-    about="A write takes effect without an answer, and the same process writes it again. For a table: it fails between "
-    "the commits around the inputs.",
+    about="A write takes effect but its response is lost, and the same process writes it again. For a database "
+    "table, the evidence is that the table failed while those inputs were processed.",
     advice="Make the write idempotent: enable.idempotence, a unique key, or an idempotency key.",
     explains=("duplicate",),
     precedence=380,

@@ -53,14 +53,17 @@ def _forgotten(run: Run, finding: Finding) -> Episode | None:
     ):
         return None
     start = stretches.restarts(run.facts)[0]
-    text = "State was lost at a restart: the model gives such outputs if it forgets the inputs before each one."
+    text = (
+        "State was lost at a restart: the model gives the same outputs if it forgets all earlier inputs at each "
+        "restart."
+    )
     return Episode(f"{text} {_began(run, start)}", [start.process], [start.at])
 
 
 MISTAKES = (
     Mistake(
         name="state-lost",
-        about="The model gives these outputs if it forgets the inputs before a restart.",
+        about="The model reproduces the wrong outputs if it forgets the inputs that came before a restart.",
         advice="Save the state together with the position, and restore both before the first input is read.",
         explains=("wrong-aggregate", "lost", "duplicate", "phantom", "corrupted"),
         precedence=450,
@@ -69,7 +72,8 @@ MISTAKES = (
     ),
     Mistake(
         name="older-value-wins",
-        about="Keys have the row of an older input, and the newer inputs form no range.",
+        about="Keys have the row of an older input, and the newer inputs that are missing are scattered instead of "
+        "consecutive.",
         advice="Keep the newest change of each key in a batch, and update a row only if its version is older.",
         explains=("wrong-aggregate",),
         precedence=460,
@@ -77,17 +81,17 @@ MISTAKES = (
     ),
     Mistake(
         name="inputs-dropped",
-        about="The model gives the wrong rows without a range of inputs, or without their outputs.",
-        advice="Record progress only when the rows have taken the inputs, and retry a failed write.",
+        about="The model reproduces the wrong rows if a range of inputs, or their outputs, is left out.",
+        advice="Record progress only after the rows are written, and retry a failed write.",
         explains=("wrong-aggregate",),
         precedence=470,
         otherwise=partial(_episode, happened=["dropped", "unwritten"]),
     ),
     Mistake(
         name="inputs-reapplied",
-        about="The model gives the wrong rows if it gets a range of inputs twice.",
-        advice="Save the position in the same transaction as the rows, or let each row remember its last input and "
-        "ignore those that it has seen.",
+        about="The model reproduces the wrong rows if it gets a range of inputs twice.",
+        advice="Save the position in the same transaction as the rows. Or store the last input's offset in each row, "
+        "and ignore inputs that the row has already seen.",
         explains=("wrong-aggregate",),
         precedence=480,
         otherwise=partial(_episode, happened=["repeated"]),

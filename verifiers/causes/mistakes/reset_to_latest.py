@@ -14,15 +14,16 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
         return None
     says = (
         f"{gap.commit.process} found no committed offset of {run.partition(gap.partition)} at {run.time(asked)} and "
-        f"began at its end, as auto.offset.reset=latest does: past {inputs(gap.inputs)} that it already had."
+        f"began at its end, as auto.offset.reset=latest does, skipping {inputs(gap.inputs)} that the partition "
+        "already had."
     )
     return Episode(says, [gap.commit.process], [asked, gap.commit.at])
 
 
 MISTAKE = Mistake(
     name="reset-to-latest",
-    about="The lost inputs are the first ones of their partition, which has lost no others. Their process was told "
-    "under load that no offset is committed.",
+    about="Only the first inputs of a partition are lost. Their process found no committed offset when the partition "
+    "already had records.",
     advice="Set auto.offset.reset = earliest.",
     explains=("lost",),
     precedence=260,

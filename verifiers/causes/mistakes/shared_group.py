@@ -19,7 +19,7 @@ def _finding(run: Run, _: Finding) -> Episode | None:
 
 MISTAKE = Mistake(
     name="services-in-one-group",
-    about="Two services read a topic in one group.",
+    about="Two services read the same topic in the same consumer group.",
     advice="Give each service a group.id of its own.",
     explains=("lost", "wrong-aggregate"),
     precedence=10,

@@ -88,8 +88,8 @@ def _committing_after(run: Run, fencing: _Fencing) -> set[Process]:
 
 MISTAKE = Mistake(
     name="shared-transactional-id",
-    about="Another instance initialises the id without taking over a partition. The fenced process ends with an error, "
-    "or its instance never commits again.",
+    about="Another instance initialises the same transactional id without taking over a partition. The fenced "
+    "process ends with an error, or never commits again.",
     advice="Give each instance a transactional id of its own.",
     explains=("workload-error", "stalled"),
     precedence=420,

@@ -89,8 +89,8 @@ def _misplaced(run: Run, sample: Misplaced) -> Episode | None:
 
 MISTAKE = Mistake(
     name="transaction-spans-revocation",
-    about="A process commits outputs of a partition that it has lost; or it regains the partition and fetches its "
-    "offset with the transaction open.",
+    about="A process commits outputs from a partition that it no longer owns. Or it is assigned the partition again, "
+    "and reads the committed offset while its transaction is still open.",
     advice="End the open transaction when partitions are revoked or lost, drop their buffered records, and send "
     "offsets with the consumer's group metadata (KIP-447).",
     explains=("duplicate", "zombie-write", "offset-divergence"),

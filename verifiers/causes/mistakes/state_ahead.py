@@ -38,7 +38,8 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 
 MISTAKE = Mistake(
     name="state-ahead-of-outputs",
-    about="A successor reads inputs again that a deduplication had marked as seen, and writes nothing for them.",
+    about="A successor reads inputs again that the deduplication has already marked as seen, and writes nothing for "
+    "them.",
     advice="Store the ids that were seen in the same transaction as their outputs; in Kafka Streams, set "
     "processing.guarantee = exactly_once_v2.",
     explains=("lost",),

@@ -51,8 +51,8 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 
 MISTAKE = Mistake(
     name="transaction-expired",
-    about="A transaction between the outputs around the lost inputs outlives its time-out. Its commit is refused, "
-    "usually after a restore from a checkpoint.",
+    about="The transaction that held the lost outputs exceeds its time-out. Its commit is refused, usually after a "
+    "restore from a checkpoint.",
     advice="Set transaction.timeout.ms above the checkpoint interval plus the longest restart.",
     explains=("lost",),
     precedence=220,

@@ -58,7 +58,7 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
         return victim.attempt.sent.records is not None and lost_with(run, gap, victim.attempt)
 
     return _overwrite(
-        run, gap.sink.name, fits, f"no row is left of {inputs(gap.inputs)} of {run.partition(gap.partition)}"
+        run, gap.sink.name, fits, f"the store has no row for {inputs(gap.inputs)} of {run.partition(gap.partition)}"
     )
 
 
@@ -72,16 +72,18 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
 MISTAKES = (
     Mistake(
         name="zombie-commit",
-        about="Two processes commit the same rows, one of them while the other is held.",
-        advice="Commit the offsets together with the rows, and only if the store still has those that were read.",
+        about="Two processes commit the same rows, one of them while the other is paused or its request is delayed.",
+        advice="Commit the offsets together with the rows, and only if the stored offsets are still those that you "
+        "started from.",
         explains=("duplicate",),
         precedence=170,
         repeat=_repeat,
     ),
     Mistake(
         name="zombie-overwrite",
-        about="A held process replaces its successor's object, which has the copies or is next to the lost inputs.",
-        advice="Give an object of one name the same content in every attempt, or write it with If-None-Match.",
+        about="A paused process resumes and overwrites an object of its successor. That object contains the "
+        "duplicates, or is next to the lost inputs.",
+        advice="Give an object the same content in every attempt that uses its name, or write it with If-None-Match.",
         explains=("lost", "duplicate"),
         precedence=120,
         gap=_gap,

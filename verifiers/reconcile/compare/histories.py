@@ -40,7 +40,9 @@ def judge(evidence: Evidence) -> tuple[Judged, dict[str, str]]:
     still = {key: cls for key, cls in (earlier | {_key(it): it.cls for it in found}).items() if cls not in allowed}
     limits = [it for location, history in histories.items() for it in commit_anomalies.limits(location, history)]
     if REPEATED_COMMITS in snapshot.accept and (repeats := sum(each.cls == "duplicate" for each in found)):
-        limits.append(Limit(says=f"{counted(repeats, 'commit|commits repeats|repeat')} an earlier one, as is accepted"))
+        limits.append(
+            Limit(says=f"{counted(repeats, 'commit|commits repeats|repeat')} an earlier one, which you have accepted")
+        )
         found = [each for each in found if each.cls != "duplicate"]
     doubts = (doubt(snapshot, *each) for each in histories.items() for doubt in (_unread, _unconfirmed))
     judged = Judged(
@@ -67,10 +69,8 @@ def _unread(snapshot: Snapshot, location: str, history: StoreHistory) -> Iterato
         return
     if {_hashed(location, "newest", each.id) for each in history.commits}.isdisjoint(snapshot.seen_in_histories):
         those, first = counted(history.unread, "commit"), iso(history.commits[0].timestamp_ms)
-        says = f"the history of {location} was judged from {first} on, without {those} before that"
-        remedy = (
-            "a later --since decides the rest, and --accept undecided accepts that, which can hide a repeated commit"
-        )
+        says = f"the commit log of {location} was judged from {first} on, without {those} before that"
+        remedy = "use a later --since to judge the rest, or pass --accept undecided, which can hide a repeated commit"
         yield Reason(kind="indeterminate", code="commits-unread", says=f"{says}; {remedy}", partitions=[(location, 0)])
 
 

@@ -23,7 +23,9 @@ from onceproof.verifiers.reconcile.snapshot import DELETE, IGNORED, NO_CONTENT, 
 from onceproof.verifiers.spark import views
 from onceproof.verifiers.spark.frames import frozen, kept
 
-_ALLOWED = "allowed with a state: a model in which each input decides its own outputs, or the last one of an id its row"
+_ALLOWED = (
+    "allowed with --state: a model in which each output depends on one input, or each row on the last input with its id"
+)
 _BY_ROW = {"Project", "Filter", "Generate", "Union", "SubqueryAlias", "View", "WithCTE", "CTERelationDef", "Sort"}
 _CONSTANT = {"LocalRelation", "OneRowRelation", "Range"}
 _EXACT = (T.StringType, T.IntegralType, T.DecimalType, T.BooleanType)  # types whose equal values have one text

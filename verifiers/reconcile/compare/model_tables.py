@@ -62,7 +62,9 @@ def write_differences(
 def uncompared(wanted: Reconciliation, reading: Reading) -> list[str]:
     """Return a note if the model returns a column that is not compared."""
     if reading.last_values and (names := ", ".join(reading.last_values.uncompared)):
-        return [f"increments compare only text, integers, decimals and booleans, and so not the model's {names}"]
+        return [
+            f"with --state only text, integers, decimals and booleans are compared, so the model's {names} cannot be"
+        ]
     unused = wanted.by_key and "number" in models.rows(wanted, reading.inputs).columns
     return ["the model's column number is not compared; give it another name if the outputs have it"] * unused
 
@@ -95,7 +97,7 @@ def _by_input(wanted: Reconciliation, reading: Reading, evidence: Evidence) -> t
         ]
         if (left := inside.where(f"inputs > {most}").count()) and "undecided" not in evidence.snapshot.accept:
             says = f"the outputs of {counted(left, 'input')} were not compared with the model, since their ids repeat"
-            unsure.append(f"{says}; --accept undecided accepts that, which can hide a wrong output")
+            unsure.append(f"{says}; --accept undecided ignores this, which can hide a wrong output")
     return 0, parts, unsure
 
 
@@ -105,7 +107,10 @@ def _by_key(wanted: Reconciliation, reading: Reading, evidence: Evidence) -> tup
         return (
             0,
             [],
-            ["inputs have expired, so the model cannot be computed; --shape last-per-key needs no earlier ones"],
+            [
+                "inputs have expired, so the model cannot be computed; --shape last-per-key does not need the "
+                "expired ones"
+            ],
         )
     if _gone(snapshot.inputs.logs) and not models.needs_last_values_only(wanted, reading.inputs):
         return 0, [], ["the inputs are compacted, and the model depends on more than the last value of each key"]
@@ -117,7 +122,10 @@ def _by_key(wanted: Reconciliation, reading: Reading, evidence: Evidence) -> tup
         if any(each.removed for each in evidence.logs(comparison, inputs=False)):
             missing, wrong = wrong.where("output IS NULL").count(), wrong.where("output IS NOT NULL")
             if missing and "expired" not in snapshot.accept:
-                says = f"{sink.location} has no output for {counted(missing, 'key')}, and retention has cut it"
-                unsure.append(f"{says}; --accept expired accepts that, which can hide a loss")
+                says = (
+                    f"{sink.location} has no output for {counted(missing, 'key')}, and retention has removed some of "
+                    "its records"
+                )
+                unsure.append(f"{says}; --accept expired ignores this, which can hide a loss")
         keys, parts = keys + count, [*parts, wrong]
     return keys, parts, unsure if keys else ["every key has inputs in flight"]

@@ -54,7 +54,7 @@ class Explanation:
 SHORT = "undecided:short"  # one of these inputs is lost, so the row cannot be accepted
 REMOVED = "lost:removed"
 REMOVED_BEFORE = "expired:removed"  # its name in a state up to version 3
-_CONTENT = "--content says what tells them apart, and --shape what is right for them"
+_CONTENT = "use --content to say what distinguishes them, and --shape to say how many outputs they should have"
 _OPEN = f"status != {REPORTED}"  # a finding is not put in doubt by what happens later
 _SHORT = (
     "{vague} AND lacks AND NOT shares AND expired <=> false AND cleaned <=> false AND NOT skipped AND NOT {thinned}"
@@ -91,21 +91,22 @@ OF_INPUTS = (
         "undecided:deduplicated",
         Rank.INDISTINCT,
         "{vague} AND lacks AND shares",
-        "no output of their own in {output}, where their ids have one",
-        "--shape one-per-id says that this is right, and then misses a lost update; --shape each says that it is not",
+        "no output of their own in {output}, although another input with the same id has one",
+        "pass --shape one-per-id if that is right (a lost update is then missed), or --shape each if it is not",
     ),
     Explanation(
         SHORT,
         Rank.INDISTINCT,
         _SHORT,
-        "the ids of other inputs, with too few outputs in {output}: as many inputs are lost",
+        "ids that other inputs share, and too few outputs in {output}; each missing output is a lost input",
         _CONTENT,
     ),
     Explanation(
         "undecided:repeated",
         Rank.INDISTINCT,
         f"IF({{vague}}, NOT (lacks AND shares) AND NOT ({_SHORT}), {{uncounted}} AND lacks)",
-        "the ids of other inputs, and nothing says which output in {output} is whose, so a duplicate may hide a loss",
+        "ids that other inputs share, and nothing says which output in {output} belongs to which input, so a "
+        "duplicate may hide a loss",
         _CONTENT,
     ),
     Explanation("matched", Rank.COMPLETE, "NOT lacks AND NOT replayed AND ({ran} OR most = 0)"),
@@ -113,7 +114,7 @@ OF_INPUTS = (
         "replayed",
         Rank.COMPLETE,
         "replayed",
-        "no output of their own in {output}, but they were sent again, and those inputs have one",
+        "no output of their own in {output}, but they were sent again, and the copies have one",
     ),
     Explanation(
         "erased",
@@ -146,13 +147,13 @@ OF_INPUTS = (
         "before-pipeline:declared",
         Rank.PROVED,
         f"skipped AND declared AND NOT (differs OR {_EXPIRED} OR {_CLEANED} OR {_GONE} OR {_TRUNCATED})",
-        "no output in {output}, and the pipeline began later",
+        "no output in {output}, because the pipeline began later",
     ),
     Explanation(
         "undecided:open",
         Rank.DOUBT,
         f"{{damaged}} AND {_OPEN}",
-        "no output in {output}, which may still come: {kept}",
+        "no output in {output} yet, but it may still come: {kept}",
         "see --wait",
     ),
     Explanation(
@@ -172,14 +173,14 @@ OF_INPUTS = (
         Rank.DOUBT,
         "NOT {ran}",
         "no output, and no record of {output} has the id of any input",
-        "if it has any, check the ids and the formats",
+        "if that topic has outputs, check the ids and the formats",
     ),
     Explanation(
         "undecided:retention",
         Rank.DOUBT,
         "expired IS NULL AND NOT shown OR was = 'stalled:retention'",
         "no output in {output}, which may be among the records that are gone from {cut}",
-        "a later --since leaves them out, and --retention-only says that only retention.ms has removed records",
+        "use a later --since to leave them out, or --retention-only if nothing but retention.ms removes records",
         event=True,
     ),
     Explanation(
@@ -192,15 +193,15 @@ OF_INPUTS = (
         "undecided:delete",
         Rank.DOUBT,
         f"kind = {NO_ROW} OR {{by_last_content}} AND kind = {PLAIN} AND digest = {NO_CONTENT} AND NOT differs",
-        "no content, and nothing says whether they delete their ids in {output}",
-        "`deleted` of a model names the column that says so",
+        "no content, and nothing says whether that means a delete in {output}",
+        "set `deleted` in a model to the column that says so",
     ),
     Explanation(
         "undecided:contents",
         Rank.DOUBT,
         f"differs AND kind != {TOMBSTONE} AND NOT {{comparable}}",
-        "another content than the last output of their id, which the pipeline may have changed",
-        "--content says what to compare",
+        "content that differs from the last output of their id, but the pipeline may have changed it on purpose",
+        "use --content to say which field to compare",
     ),
     *_AS_BEFORE,
     Explanation(
@@ -208,7 +209,7 @@ OF_INPUTS = (
         Rank.DOUBT,
         "skipped AND NOT differs",
         "no output in {output}, and the pipeline may have started at a later offset",
-        "--began says when it first ran, and earlier inputs are then not judged",
+        "use --began to say when it first ran; earlier inputs are then not judged",
         event=True,
     ),
     Explanation("undecided:deduplicated", Rank.DOUBT, "shares"),
@@ -216,7 +217,7 @@ OF_INPUTS = (
         "undecided:moved",
         Rank.DOUBT,
         f"{{moved}} AND {_OPEN}",
-        "another last value in {output}, but keys have moved to other partitions, whose tombstones may be gone",
+        "a different last value in {output}, but keys have moved to other partitions, whose tombstones may be gone",
     ),
     Explanation(
         "undecided:forgotten",
@@ -229,27 +230,28 @@ OF_INPUTS = (
         "undecided:detour",
         Rank.DOUBT,
         f"on_detour IS NULL AND {_OPEN}",
-        "no output in {output}, and records of their time, without their ids, wait in {detours}",
-        "see --wait, and --unrelated for a topic of another pipeline",
+        "no output in {output}, but records from the same time, whose ids are unknown, are waiting in {detours}",
+        "raise --wait, or use --unrelated if that topic belongs to another pipeline",
     ),
     Explanation(
         "undecided:changed",
         Rank.DOUBT,
         f"{{changed}} AND {_OPEN}",
-        "no output with the same value in {output}, but one with another value",
-        "--content says what to compare",
+        "no output with the same value in {output}, only one with a different value",
+        "use --content to say which field to compare",
     ),
     Explanation(
         "undecided:without-id",
         Rank.DOUBT,
         f"{{among_nameless}} AND {_OPEN}",
-        "no output in {output}, unless it is one of those without an id",
+        "no output in {output}, unless it is one of the outputs that have no id",
     ),
     Explanation(
         "undecided:window",
         Rank.DOUBT,
         "{straddles}",
-        "no output in {output}, unless it is an input with that id outside of the window that has none",
+        "no output in {output}, unless the missing output belongs to an input with the same id outside the examined "
+        "range",
         _CONTENT,
     ),
     Explanation("lost", Rank.WRONG, "lacks"),
@@ -271,7 +273,7 @@ OF_OUTPUTS = (
         "undecided:repeated",
         Rank.INDISTINCT,
         f"extra > 0 AND {{uncounted}} AND NOT {_OF_ABORTED}",
-        "no input of their own, but their ids repeat, and records with them may be gone",
+        "no input of their own, but their ids repeat, and inputs with those ids may be gone",
         _CONTENT,
     ),
     Explanation("matched", Rank.COMPLETE, "extra = 0 AND NOT {corrupted}"),
@@ -307,7 +309,7 @@ OF_OUTPUTS = (
         Rank.DOUBT,
         "expired IS NULL AND {excusable}",
         "no input of their own, which may have expired",
-        "a later --since leaves them out",
+        "use a later --since to leave them out",
         event=True,
     ),
     *_AS_BEFORE,
@@ -315,19 +317,20 @@ OF_OUTPUTS = (
         "expired:undated",
         Rank.DOUBT,
         "inputs = 0 AND {before_window}",
-        "no input and no time, and retention has removed at least as many inputs; --output-time dates them",
+        "no input and no timestamp, and retention has removed at least as many inputs; use --output-time to say "
+        "where their time is",
     ),
     Explanation(
         "without-input",
         Rank.DOUBT,
         "inputs = 0",
-        "an id that no input has, as with another producer, a wrong id, or a missed delete",
+        "an id that no input has, which suggests another producer, a wrong id or a missed delete",
     ),
     Explanation(
         "undecided:window",
         Rank.DOUBT,
         "{straddles} AND {vague}",
-        "no input of their own, and their ids have inputs inside and outside of the window",
+        "no input of their own, and their ids have inputs both inside and outside the examined range",
         _CONTENT,
     ),
     Explanation("duplicate", Rank.WRONG, "true"),

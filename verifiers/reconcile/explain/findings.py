@@ -24,7 +24,7 @@ _SAYS = {
     "lost": "inputs were processed and lack an output",
     "wrong-aggregate": "outputs of a key are not what the model gives for it, or are missing",
 }
-_GONE = "inputs were delivered, and their outputs are gone"
+_GONE = "inputs had outputs earlier, but these are gone"
 _ROWS = {"aborted-read": "aborted-input", "duplicate": "duplicate", "lost": "lost"}
 _OF_MODEL = {"each": "corrupted", "final-per-key": "wrong-aggregate"}
 _ORDER = ("topic", "partition", "offset")
@@ -69,7 +69,7 @@ def finding(evidence: Evidence, cls: str, wrong: DataFrame) -> Finding:
     samples = [_sample(evidence, cls, row) for row in rows(wrong.orderBy(*_ORDER, "id").limit(SAMPLES_MAX))]
     if cls == "lost":
         [(count, removed)] = rows(wrong.selectExpr("count(*)", f"count_if(row = '{REMOVED}')"))
-        partly = f"{_SAYS[cls]}; {removed:,} of them had one, which is gone" if removed else _SAYS[cls]
+        partly = f"{_SAYS[cls]}; {removed:,} of them had one earlier, but it is gone" if removed else _SAYS[cls]
         return Finding(cls=cls, count=count, says=_GONE if removed == count else partly, samples=samples, inputs=count)
     if cls not in ("duplicate", "aborted-read"):
         return Finding(cls=cls, count=wrong.count(), says=_SAYS[cls], samples=samples)
@@ -95,7 +95,7 @@ def _sample(evidence: Evidence, cls: str, row: Row) -> dict[str, Any]:
         other = (
             "a record, which the input deletes"
             if found["kind"] in (TOMBSTONE, DELETE)
-            else "another last value of this id"
+            else "a different last value for this id"
         )
         sample["missing_from"] = found["missing_from"]
         if snapshot := row_files.where(evidence.folder, found["missing_from"]):

@@ -52,7 +52,7 @@ def of(snapshot: Snapshot, account: Account) -> tuple[list[Reason], list[Limit]]
         elif each.row in ("replayed", "erased"):
             limits.append(Limit(says=each.says))
         elif each.label in snapshot.outside:
-            limits.append(Limit(says=f"outside of the window: {each.says}"))
+            limits.append(Limit(says=f"outside the examined range: {each.says}"))
         elif each.acknowledged:
             limits.append(Limit(says=f"acknowledged, and still watched: {each.says}"))
         elif snapshot.accepts(each.row, event=each.event) and each.label != explanations.SHORT:
@@ -72,8 +72,8 @@ def _advice(snapshot: Snapshot, left: _Open) -> str:
             f"; --accept {left.row} accepts that, {'and no stall is then reported' if left.row == 'stalled' else hides}"
         )
     if left.row == "stalled":
-        return "; `onceproof acknowledge` excuses the wait, and these records stay watched"
-    later = "" if left.event else f", and --accept {left.row} accepts that for all later records too"
+        return "; `onceproof acknowledge` accepts the delay, and these records are still watched"
+    later = "" if left.event else f", and --accept {left.row} ignores this for all later records too"
     return f"; `onceproof acknowledge` closes these{later}, {hides}"
 
 
@@ -142,7 +142,10 @@ def _blocker(snapshot: Snapshot, account: Account, log: Log, first: int, *, held
         if snapshot.detours:
             says += f", since records wait in {first_of(snapshot.detours)}"
     elif not snapshot.tracked(log):
-        says = f"nothing shows that those from offset {first} on were processed; --group or --checkpoint would say so"
+        says = (
+            f"nothing shows that those from offset {first} on were processed; pass --group or --checkpoint so that "
+            "onceproof can tell"
+        )
     elif log.committed is None:
         says = f"{positions} has committed no offset of this partition"
     else:
@@ -159,7 +162,7 @@ def _unread(snapshot: Snapshot, account: Account) -> Iterator[_Open]:
     short = [it.log for it in cut if it.window_from <= it.start and (it.by_size or (it.retention_ms or 0) < recent_ms)]
     if snapshot.since_ms and short:
         names = first_of(list(map(layout.name, short)))
-        says = f"inputs of the window may have expired: what retention has left of {names} begins after --since"
+        says = f"inputs of the examined range may have expired: the oldest record left in {names} is newer than --since"
         yield _Open("expired", says, list(map(layout.partition, short)), read=False)
     for inputs in (True, False):
         layout = snapshot.side(inputs=inputs).layout
@@ -171,7 +174,11 @@ def _unread(snapshot: Snapshot, account: Account) -> Iterator[_Open]:
             elif snapshot.increment > 1:
                 says = f"offsets {log.first - log.removed} to {log.first - 1} of {layout.name(log.log)} expired"
                 yield _Open(
-                    "expired", f"{says} between two increments, and went unread", where, read=False, inputs=inputs
+                    "expired",
+                    f"{says} between two passes, before onceproof read them",
+                    where,
+                    read=False,
+                    inputs=inputs,
                 )
 
 
@@ -179,7 +186,7 @@ def _unproved(snapshot: Snapshot, account: Account) -> Iterator[Limit]:
     each = account.comparison
     if beginning.replaced(snapshot.logs(each, inputs=True), account.learnt):
         yield Limit(
-            says="the checkpoint has replaced an earlier one, since it begins behind inputs that were processed"
+            says="the checkpoint must have replaced an earlier one, since it begins behind inputs that were processed"
         )
     if each.least < each.most and not snapshot.model:
         yield Limit(classes=["lost"], says=f"an input has {each.least} to {each.most} outputs in {each.name}")

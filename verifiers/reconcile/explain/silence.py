@@ -24,8 +24,8 @@ def of(snapshot: Snapshot, account: Account) -> Iterator[Reason]:
         processed, share = account.processed.get(log, 0), count / max(1, last + 1 - learnt.first_paired[log])
         if processed > comparison.processed.get(log, 0) and (processed - last - 1) * min(1, share) > _DUE_MAX:
             says = (
-                f"no input of {snapshot.inputs.layout.name(log)} after offset {last} has an output "
-                f"in {comparison.name}, although {count:,} earlier ones had; a [model] says which inputs need "
-                "one, and --accept undecided accepts that, which hides a filter that drops everything"
+                f"no input of {snapshot.inputs.layout.name(log)} after offset {last} has an output in "
+                f"{comparison.name}, although {count:,} earlier ones had; say in a [model] which inputs need one, or "
+                "pass --accept undecided, which would hide a filter that drops everything"
             )
             yield Reason(kind="indeterminate", code=CODE, says=says, partitions=[snapshot.inputs.layout.partition(log)])

@@ -36,7 +36,7 @@ def check(evidence: Evidence, accounts: Sequence[Account]) -> tuple[list[Partiti
             if not log.gaps[0] <= rest <= log.gaps[1]:
                 least, most = (log.end - log.first - each for each in reversed(log.gaps))
                 says = (
-                    f"{records:,} records of {topic}/{partition} were read, and its batches have {least:,} to {most:,}"
+                    f"{records:,} records of {topic}/{partition} were read, but its batches hold {least:,} to {most:,}"
                 )
                 wrong.append(says)
     said = (f"the balance does not add up: {each}" for each in wrong)
@@ -74,4 +74,7 @@ def _of_rows(snapshot: Snapshot, account: Account, counts: Sequence[Row]) -> Ite
     for log in sorted({*found, *most}):
         if not least[log] <= found[log] <= most[log]:
             name = comparison.name if log < 0 else snapshot.inputs.layout.name(log)
-            yield f"its rows have {found[log]:,} records of {name}, and the window has {least[log]:,} to {most[log]:,}"
+            yield (
+                f"its rows have {found[log]:,} records of {name}, but the examined range has {least[log]:,} to "
+                f"{most[log]:,}"
+            )

@@ -41,7 +41,7 @@ class LastPositions:
         if gone := [f"{topic}/{n}" for topic, n in now if (topic, n) not in found] or ["its inputs"] * (not found):
             says = f"no offsets of {first_of(gone)} are left in {source}"
             says += ", as when an idle group expires or a topic is deleted"
-            self.notes.append(f"{says}; the last ones that still apply count")
+            self.notes.append(f"{says}; the last known offsets are used instead")
         return {at: each.offset for at, each in now.items()}
 
     def saw_query(self, query_id: str) -> None:

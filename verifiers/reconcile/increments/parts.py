@@ -46,7 +46,7 @@ class Parts:
             found = -1
         if found != (part.bytes or part.records):
             says = f"{PARTS}/{part.name:.80} is damaged"
-            raise BadInput(f"--state {self._folder}: {says}; allowed: a whole state, or another folder")
+            raise BadInput(f"--state {self._folder}: {says}; allowed: a complete ledger, or another folder")
 
     def read(self, spark: SparkSession, parts: Iterable[Part | None], columns: str) -> DataFrame:
         """Return all rows of some parts."""

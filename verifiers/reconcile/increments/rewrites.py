@@ -45,7 +45,7 @@ def since(spark: SparkSession, stored: Stored, sides: Sequence[Topics]) -> Itera
 def notes(cuts: Sequence[Cut]) -> Iterator[str]:
     """Yield what has happened, and what follows from it."""
     for name in sorted({each.topic for each in cuts if each.anew and not each.input}):
-        yield f"the topic {name} was deleted and made anew; the inputs whose outputs it had were judged again"
+        yield f"the topic {name} was deleted and created again; the inputs whose outputs it had were judged again"
     for inputs in (True, False):
         truncated = [each for each in cuts if not each.anew and each.input == inputs]
         if places := [
@@ -59,7 +59,7 @@ def reasons(cuts: Sequence[Cut], era: int) -> Iterator[Reason]:
     """Yield a reason for each input that was made anew, which the ledger keeps."""
     for name in sorted({each.topic for each in cuts if each.anew and each.input}):
         says = (
-            f"the topic {name} was deleted and made anew (rewrite {era}), and may have had inputs that went unread; "
-            "`onceproof acknowledge` closes this, which can hide a loss"
+            f"the topic {name} was deleted and created again (rewrite {era}), and may have had inputs that went "
+            "unread; `onceproof acknowledge` closes this, which can hide a loss"
         )
         yield Reason(kind="indeterminate", code=UNREAD, says=says, partitions=[(name, 0)])

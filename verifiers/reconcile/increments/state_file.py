@@ -184,12 +184,16 @@ def of_side(side: str, values: Mapping[str, Mapping[int, T]]) -> dict[Partition,
 def locked(folder: Path) -> Iterator[None]:
     """Hold a state's folder. Raises BadInput when it has other files, or another process holds it."""
     if not (folder / _LOCK).exists() and not (folder / FILE).exists() and any(folder.iterdir()):
-        raise BadInput(f"--state {folder}: it has files of something else; allowed: a state, or a new or empty folder")
+        raise BadInput(
+            f"--state {folder}: the folder contains other files; allowed: a ledger, or a new or empty folder"
+        )
     with (folder / _LOCK).open("a") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise BadInput(f"--state {folder}: another `onceproof reconcile` uses it; allowed: one at a time") from None
+            raise BadInput(
+                f"--state {folder}: another `onceproof reconcile` is using it; allowed: one at a time"
+            ) from None
         yield
 
 

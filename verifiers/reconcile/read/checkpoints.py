@@ -29,7 +29,9 @@ def read(storage: Storage, folder: str) -> tuple[Offsets, Offsets | None]:
     root = _root(folder)
     try:
         if not storage.entries(f"{root}/offsets") and not storage.entry(f"{root}/metadata"):
-            raise NoOffsets(f"checkpoint {folder}: it has no offsets/; allowed: the checkpointLocation of a query")
+            raise NoOffsets(
+                f"checkpoint {folder}: it has no folder offsets/; allowed: the checkpointLocation of a Spark query"
+            )
         firsts = (f"{each.uri}/0" for each in storage.entries(f"{root}/sources") if each.is_folder)
         began = least(each for uri in firsts if storage.entry(uri) for each in _of_sources(storage.read(uri)))
         batches = [int(each.name) for each in storage.entries(f"{root}/commits") if re.fullmatch("[0-9]+", each.name)]

@@ -85,7 +85,7 @@ def of(
         what, offsets = f"outputs.{sink.name}.offsets", _of_store(running, sink, wanted.offsets[sink.name])
         topics = [each.location for each in wanted.sources if each.name in sink.sources and each.tracked]
         if len(topics) > 1 and offsets and not any(topic for topic, _ in offsets):
-            raise BadInput(f"{what}: they name no topic; allowed: one input for this output")
+            raise BadInput(f"{what}: the stored offsets name no topic; allowed: an output that has only one input")
         unnamed = topics[0] if len(topics) == 1 else ""
         return of_inputs(what, {(topic or unnamed, number): at for (topic, number), at in offsets.items()})
 
@@ -121,7 +121,7 @@ def _retry_topics(wanted: Reconciliation, inputs: Topics) -> Topics:
     names, existing = set[str](), inputs.admin.topics() if wanted.retry_topics else set()
     for each in wanted.retry_topics:
         if not (own := set(filter(compiled(each).fullmatch, existing))):
-            raise BadInput(f"retry topic {each:.200}: no such topic; allowed: a topic, or a pattern that one matches")
+            raise BadInput(f"retry topic {each:.200}: no such topic; allowed: a topic, or a pattern that matches one")
         names |= own
     return Topics.of(inputs.connection, inputs.admin, sorted(names))
 
@@ -142,7 +142,7 @@ def _of_store(spark: SparkSession, sink: Sink, name: str) -> dict[Partition, int
         if isinstance(opened := stores.opened(sink), Positioned):
             return dict(opened.offsets(name))
         if not sink.url:  # on a server, another name is another table
-            raise BadInput(f"outputs.{sink.name}.offsets: allowed for a table of Delta Lake, Iceberg or a database")
+            raise BadInput(f"outputs.{sink.name}.offsets: allowed only for a Delta, Iceberg or database table")
         params = {key: each for key, each in sink.params.items() if key not in ("table", "query")}
         try:
             found = [json.loads(each) for each in _values(spark, replace(sink, location=name, params=params))]

@@ -159,7 +159,7 @@ class Reading:
     def older(self) -> None:
         """Read what is before that."""
         if self.read_from_ms:
-            self._options.say("reading the records before the window")
+            self._options.say("reading the records before the examined range")
             for records, extent in self._extents.items():
                 oldest = {place: min(start, extent.first[place]) for place, start in self._oldest(records).items()}
                 records.read(oldest, extent.first)
@@ -175,7 +175,7 @@ class Reading:
             self._kept = settle(self._spark, *topics, self._wanted.group, until=until, deadline_s=deadline_s)
         time.sleep(max(0.0, self.wait_left_s))
         if grown := self.outputs.topics.grown():
-            self._kept = self._kept or f"{grown[0]} has got partitions meanwhile"
+            self._kept = self._kept or f"{grown[0]} has gained partitions in the meantime"
 
     def later(self) -> None:
         """Read what has come since the window was read."""
@@ -188,7 +188,9 @@ class Reading:
         topics, starts, closed = positions.detours(self._wanted, self.inputs.topics)
         yield
         if closed:
-            self._kept = self._kept or f"records may wait in {closed[0]}, which may not be read; see --unrelated"
+            self._kept = self._kept or (
+                f"records may be waiting in {closed[0]}, which onceproof is not allowed to read; see --unrelated"
+            )
         folder, stable, high = self.inputs.folder.with_name(detours.TABLE), topics.stable(), topics.high()
         shutil.rmtree(folder, ignore_errors=True)
         first = next(each for each in self._wanted.sources if each.name in self._wanted.sinks[0].sources)

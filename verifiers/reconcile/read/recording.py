@@ -172,7 +172,7 @@ def _id_hint(evidence: Evidence, reading: Reading) -> str:
     if not any(each.row == "without-id" or each.why == "no-match" for each in tallies):
         return ""
     found = ", or ".join(each.options for each in id_search.matches(reading)[:_HINTS])
-    return found and f"samples of both sides match with {found}"
+    return found and f"in a sample of the records, inputs and outputs match with {found}"
 
 
 def _meanwhile(evidence: Evidence) -> None:
@@ -276,13 +276,13 @@ def _uncompared(wanted: Reconciliation) -> list[Source]:
 def _not_compared(wanted: Reconciliation) -> Iterator[Reason]:
     for each in (each for each in _uncompared(wanted) if each.tracked and not each.preloaded):
         says = (
-            f"the inputs of {each.location} are in no balance, since no output has it among its from_inputs; "
-            "name it there, or say preload = true if its records need no output"
+            f"the inputs of {each.location} are not compared, since no output lists it in from_inputs; list it there, "
+            "or set preload = true if its records need no output"
         )
         yield Reason(kind="indeterminate", code="input-not-compared", says=says)
 
 
 def _notes(wanted: Reconciliation) -> Iterator[str]:
     for each in (each for each in _uncompared(wanted) if each.preloaded or not each.tracked):
-        yield f"{each.location} is only looked up, so its records are in no balance"
-    yield from (f"the output {each} is internal, so its records are in no balance" for each in wanted.internal)
+        yield f"{each.location} is only used for look-ups, so its records are not compared"
+    yield from (f"the output {each} is internal, so its records are not compared" for each in wanted.internal)

@@ -44,8 +44,8 @@ _DATA = re.compile(r"/(data|bitnami|var/lib|var/opt|var/log|usr/share/\w+/data)(
 _OF_THE_MACHINE = tuple(map(Path, ("/run", "/var/run", "/dev", "/proc", "/sys", "/var/lib/docker")))
 _REMOVABLE_DISKS = Path("/run/media")
 _REMEDY = (
-    "allowed: a service without it, as by `!reset` in a second file of app.compose.file, "
-    "or one that app.compose.services leaves out"
+    "allowed: a service without this setting (remove it with `!reset` in a second file of app.compose.file), or a "
+    "service that app.compose.services leaves out"
 )
 
 
@@ -102,7 +102,10 @@ def check_path(key: str, path: Path) -> None:
     above = any(each.is_relative_to(real) for each in (*_OF_THE_MACHINE, *[engine.resolve()] * engine.is_absolute()))
     below = any(map(real.is_relative_to, _OF_THE_MACHINE)) and not real.is_relative_to(_REMOVABLE_DISKS)
     if special or above or below or _has_socket(real):
-        says = "a socket or a device, or a folder with them, reaches outside the run's own project"
+        says = (
+            "a socket, a device or a folder that contains one would let the container reach outside the run's own "
+            "project"
+        )
         raise BadInput(f"{key}: {path}: {says}; allowed: plain files and folders")
 
 

@@ -70,7 +70,7 @@ class Project:
         """Return its PostgreSQL, if it has one. Raises BadInput when it has several, or an unusual port."""
         if len(self.postgresql) > 1:
             allowed = ", ".join(it.service for it in self.postgresql)
-            raise BadInput(f"{KEY}.database: missing, and the project has several; allowed: {allowed}")
+            raise BadInput(f"{KEY}.database: missing, and the project has several databases; allowed: {allowed}")
         for found in self.postgresql:
             if ports := set(file.ports_named(self.services[self.tested], found.hosts)) - {roles.POSTGRESQL_PORT}:
                 says = f"port {min(ports)}; allowed for the run's database: {roles.POSTGRESQL_PORT}"
@@ -152,9 +152,9 @@ def _left_out(
             continue
         is_called = file.names(tested, file.host_names(name, services))
         if roles.is_tool(each):
-            found[name] = "left out as a part or a tool of Kafka"
+            found[name] = "left out because it is a part of Kafka or a tool for it"
         elif file.names(each, kafka.hosts) and not is_called and not roles.is_postgresql(each):
-            found[name] = "left out as another client of Kafka"
+            found[name] = "left out because it is another client of Kafka"
         elif is_called and table.services is None and not each.get("profiles"):
             listed.add(name)
     needed = _with_dependencies({table.service, *listed}, services, without=found)
@@ -163,9 +163,9 @@ def _left_out(
         if table.services is not None:
             found[name] = f"left out by {KEY}.services"
         elif services[name].get("profiles"):
-            found[name] = "left out as a part of a profile"
+            found[name] = "left out because it belongs to a profile"
         elif unmet := sorted(dependencies & {table.service, *found}):
-            found[name] = f"left out for depending on {unmet[0]}"
+            found[name] = f"left out because it depends on {unmet[0]}"
     return found
 
 

@@ -100,9 +100,11 @@ def obstacle(case: Case, loaded: Scenario) -> str:
     cluster, system = loaded.cluster, capabilities.system_of(loaded.cluster)
     absent = [each for spec in case.specs for each in capabilities.missing(system, spec)]
     if "aged" in case.tables.get("cluster", ()) and (cluster.bootstrap or cluster.system != "kafka"):
-        return "only a cluster of Kafka that onceproof starts can age"
+        return "only a Kafka cluster that onceproof starts can be aged"
     if cluster.bootstrap and capabilities.of_nodes(absent):
-        return capabilities.lacking_command(absent) or "it acts on a node, and onceproof has not started the cluster"
+        return capabilities.lacking_command(absent) or (
+            "it acts on a broker or controller, and onceproof did not start this cluster"
+        )
     return f"it {capabilities.refusal(system, absent)}" if absent else ""
 
 

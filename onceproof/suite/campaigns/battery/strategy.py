@@ -160,14 +160,14 @@ class BatteryStrategy:
         for case in (each for each in cases if each.id in self._plans):
             tried = shared.quick(case) if self._quick else shared.drawn(case, *self._jobs[case.id])
             if not self._skips(case, "the run without faults", case.skipped):
-                self._skips(case, "--quick", "a quick battery leaves it out" * (tried is None))
+                self._skips(case, "--quick", "--quick skips it" * (tried is None))
             self._plans[case.id] = tried or case
 
     def _worded(self, outcome: Outcome) -> Outcome:
         """Add to the outcome of a plan how to leave it out, and note if it has not waited for a session."""
         case = self._plans[outcome.case]
         if outcome.is_wrong and (word := plans.brings(case)):
-            how = f'`never = ["{word}"]` in its table, or in [load], leaves the plan out.'
+            how = f'set `never = ["{word}"]` in its table, or in [load], to skip this plan.'
             outcome.says.append(f"If this cannot happen to the input, {how}")
         outcome.without_session = bool(outcome.shared) and any(keys.get("skip_session") for keys in case.faults)
         return outcome

@@ -83,7 +83,7 @@ class Explorer:
         if state.cells and not any(map(self._limits.wants, state.cells)):
             some = ", ".join(each.id for each in state.cells[:: max(1, len(state.cells) // 3)])
             raise BadInput(
-                f"--only, --skip: no cell is left; allowed: patterns of the ids in {exploration.FILE}: {some}"
+                f"--only, --skip: no case is left; allowed: patterns that match the ids in {exploration.FILE}: {some}"
             )
         Campaign(journal=self.journal, runner=self._runner.runner, share=self._share).run(self)
         return state
@@ -99,7 +99,7 @@ class Explorer:
             self._search.leave_unexplained(trial)
             return
         self.accept(trial)
-        self.journal.say(f"without faults: {state.headline}; {len(state.cells)} cells for {', '.join(state.requests)}")
+        self.journal.say(f"without faults: {state.headline}; {len(state.cells)} cases for {', '.join(state.requests)}")
         self.journal.save()
 
     def _take(self, found: Iterable[Cell]) -> None:
@@ -182,7 +182,7 @@ class Explorer:
             cell.scenario, cell.command = str(trial.file.relative_to(self.journal.folder)), trial.results.command
             says = trial.says
         elif hung_in is not None:
-            says = f"it was slow or hung once in {hung_in.folder.name}, and never alone"
+            says = f"it was slow or hung once in {hung_in.folder.name}, but never in a run of its own"
         self._set(met, status, trial, says=says)
         self.journal.save()
         self.journal.say(f"{cell.id} alone: {WORDS[status]}{': ' * bool(cell.classes)}{', '.join(cell.classes)}")

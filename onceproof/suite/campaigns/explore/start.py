@@ -33,5 +33,7 @@ def checked_state(runner: Runner, file: Path, loaded: Scenario, *, seed: int | N
     state = exploration.read(folder)
     if state.digest not in digests or seed not in (None, state.seed):
         what = "another description or Kafka release" if state.digest not in digests else f"the seed {state.seed}"
-        raise BadInput(f"--resume: {folder / exploration.FILE} is of {what}; allowed: the same, or no --resume")
+        raise BadInput(
+            f"--resume: {folder / exploration.FILE} belongs to {what}; allowed: the same as before, or no --resume"
+        )
     return state

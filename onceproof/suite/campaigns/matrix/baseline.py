@@ -83,7 +83,7 @@ class Comparison:
         if not not_run:
             return says
         cells = own(self.now)
-        missing = f"{not_run} of {len(cells)} cells {'was' if not_run == 1 else 'were'} not run"
+        missing = f"{not_run} of {len(cells)} cases {'was' if not_run == 1 else 'were'} not run"
         if all(cell.as_expected is None for cell in cells) and not changed:
             return missing
         return f"{says}, and {missing}" if changed else f"{missing}; of the others, {says}"

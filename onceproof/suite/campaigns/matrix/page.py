@@ -85,6 +85,10 @@ def bounds(table: Sequence[Cell]) -> list[str]:
         if judged < 2:
             continue
         rate = f"proved in {rates.said(proved, judged)}"
-        says = rate if proved else f"refuted in {judged} runs: rate below {rates.upper_bound(judged):.0%} at 95%"
+        says = (
+            rate
+            if proved
+            else (f"refuted in {judged} runs: the rate is below {rates.upper_bound(judged):.0%} with 95% confidence")
+        )
         lines.append(f"{'  '.join(filter(None, kind))}: {says}")
     return lines

@@ -73,7 +73,9 @@ def merge(folder: Path) -> list[Cell]:
     BadInput when there is no shard, or a damaged one.
     """
     if not (files := sorted(folder.glob("*/matrix.json"))):
-        raise BadInput(f"{folder}: no shard in it; allowed: a folder with the folders that `matrix --shard` wrote")
+        raise BadInput(
+            f"{folder}: it contains no shard; allowed: a folder with the folders that `matrix --shard` wrote"
+        )
     alike: dict[tuple[str, ...], list[tuple[Cell, str]]] = {}
     planned: Counter[tuple[str, ...]] = Counter()
     for file in files:

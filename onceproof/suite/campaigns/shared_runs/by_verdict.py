@@ -52,7 +52,7 @@ class ByVerdict:
 
     def give_up(self, case: Case, _trial: Trial) -> None:
         """Run a case alone."""
-        self._retry(case, "shared runs have left it open")
+        self._retry(case, "runs with several cases did not decide it")
 
     def _retry(self, case: Case, why: str) -> None:
         if self.campaign.journal.may_go_on():

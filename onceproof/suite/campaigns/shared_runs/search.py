@@ -99,7 +99,10 @@ class Search:
         results, unexplained = trial.results, self._journal.record.unexplained
         if trial.had_neighbours and not self.disturbed:
             self.disturbed = True
-            self._journal.say(f"{trial.folder.name} beside other runs: {results.headline}; going on with one at a time")
+            self._journal.say(
+                f"{trial.folder.name} gave this result while other runs were active: {results.headline}; continuing "
+                "with one run at a time"
+            )
         if (results.findings or not trial.had_neighbours) and trial.outcome not in unexplained:
             unexplained.append(trial.outcome)
 
@@ -170,7 +173,10 @@ class Search:
     def _halve(self, chosen: Sequence[Case], trial: Trial) -> None:
         journal = self._journal
         if journal.may_go_on():
-            journal.say(f"what {trial.folder.name} has found cannot be placed in time; each half of its cases is tried")
+            journal.say(
+                f"the finding of {trial.folder.name} cannot be tied to one fault by its time, so each half of its "
+                "cases is tried separately"
+            )
         before = self._findings(chosen)
         for half in (chosen[: len(chosen) // 2], chosen[len(chosen) // 2 :]):
             if (waiting := [each for each in half if journal.is_open(each.id)]) and journal.may_go_on():

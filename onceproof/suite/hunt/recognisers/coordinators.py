@@ -48,13 +48,15 @@ def _high_watermark_of_follower(_: StoredRun, symptom: Symptom) -> Shown:
 KNOWN = (
     Known(
         name="KAFKA-20785",
-        about="A commit after the coordinator's time-out is fatal for the producer.",
+        about="If a commit arrives after the coordinator has timed the transaction out, the producer gets a fatal "
+        "error.",
         scenario="late-commit",
         shown=_commit_after_timeout,
     ),
     Known(
         name="the commit during a fence",
-        about="A commit that arrives between the two steps of a time-out's abort fails with UNKNOWN_SERVER_ERROR.",
+        about="A commit that arrives while the coordinator is aborting a timed-out transaction fails with "
+        "UNKNOWN_SERVER_ERROR.",
         shown=_commit_during_fence,
         diagnosis=Diagnosis(
             expected="A commit that races the time-out succeeds, or is told to retry, or that it is fenced.",
@@ -65,7 +67,8 @@ KNOWN = (
     ),
     Known(
         name="the fenced abort",
-        about="A coordinator that moves while it completes a transaction fences the abort of the next one.",
+        about="If the coordinator moves while it completes a transaction, the producer is fenced when it aborts the "
+        "next one.",
         fixed=(FixedSpec(transaction_version=(0, 1)),),
         shown=_abort_while_completing,
         diagnosis=Diagnosis(
@@ -84,13 +87,13 @@ KNOWN = (
     ),
     Known(
         name="KAFKA-20634",
-        about="A group coordinator that has become a follower applies the high watermark of its successor.",
+        about="A group coordinator that has become a follower wrongly applies its successor's high watermark.",
         fixed=(FixedSpec(kafka=">=4.3.1"),),
         shown=_high_watermark_of_follower,
     ),
     Known(
         name="KAFKA-19862",
-        about="A group coordinator cannot load a log that was compacted meanwhile.",
+        about="A group coordinator fails to load its log if that log is compacted at the same time.",
         scenario="group-log-compacted",
         lasting=True,
         shown=_group_log_unloadable,

@@ -37,21 +37,23 @@ def _next_id_forgotten(run: StoredRun, symptom: Symptom) -> Shown:
 KNOWN = (
     Known(
         name="KAFKA-20090",
-        about="After a time-out at the last epoch, a transaction can be neither ended nor fenced.",
+        about="A transaction that times out at the highest producer epoch can be neither ended nor fenced.",
         scenario="last-epoch-time-out",
         shown=partial(_open_at, epoch=FENCING_EPOCH),
         avoid=("age: epochs", "transaction version: 2", "mix: timeouts"),
     ),
     Known(
         name="KAFKA-19367",
-        about="A fence bumps the epoch twice. At the last epoch it overflows, and the transaction stays open.",
+        about="Fencing a producer bumps its epoch twice. At the highest epoch this overflows, and the transaction "
+        "stays open.",
         fixed=(FixedSpec(kafka="!=4.0.0"),),
         shown=partial(_open_at, epoch=FENCING_EPOCH - 1),
         avoid=("age: epochs",),
     ),
     Known(
         name="KAFKA-20310",
-        about="A coordinator that moves while a producer id changes forgets the new one, which is fatal.",
+        about="If the coordinator moves while a producer gets a new producer id, it forgets the new id, and the "
+        "producer fails.",
         fixed=(FixedSpec(kafka=">=4.3.0"), FixedSpec(transaction_version=(0, 1))),
         shown=_next_id_forgotten,
     ),

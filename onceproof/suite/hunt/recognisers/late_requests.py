@@ -92,7 +92,7 @@ KNOWN = (
     ),
     Known(
         name="KAFKA-19446",
-        about="A marker that arrives late ends the next transaction, although that has an epoch of its own.",
+        about="A marker that arrives late ends the next transaction, although that transaction has a newer epoch.",
         scenario="late-marker",
         shown=_marker_despite_epoch,
     ),

@@ -31,7 +31,8 @@ def _has_met(run: StoredRun, symptom: Symptom, loss: Loss) -> bool:
 KNOWN = (
     Known(
         name="the last replica standing",
-        about="The last replica in the ISR loses power, and leads again without what it had not flushed (KIP-966).",
+        about="The last replica in the ISR loses power, and becomes the leader again without its unflushed records "
+        "(KIP-966).",
         scenario="last-replica-standing",
         lasting=True,
         shown=partial(_lost, last_replica=True),
@@ -39,7 +40,8 @@ KNOWN = (
     ),
     Known(
         name="the whole ISR loses power",
-        about="Kafka does not flush before it acknowledges, and relies on an in-sync replica that survives.",
+        about="All in-sync replicas lose power. Kafka does not flush before it acknowledges, so acknowledged records "
+        "are lost.",
         kind="documented limit",
         lasting=True,
         shown=partial(_lost, last_replica=False),

@@ -58,7 +58,7 @@ def _first_batch_refused(run: StoredRun, symptom: Symptom) -> Shown:
 KNOWN = (
     Known(
         name="the expiry in an abort",
-        about="After a batch has expired during an abort, the Java producer can begin no transaction.",
+        about="If a batch expires during an abort, the Java producer can never begin another transaction.",
         scenario="expiry-in-abort",
         any_broker=True,
         shown=_expiry_in_abort,
@@ -70,18 +70,20 @@ KNOWN = (
     ),
     Known(
         name="librdkafka#4953",
-        about="After a gap in one partition, an idempotent producer bumps its epoch and repeats batches of others.",
+        about="After a sequence gap in one partition, an idempotent producer bumps its epoch and duplicates batches "
+        "in other partitions.",
         shown=_sent_again_in_new_epoch,
     ),
     Known(
         name="librdkafka#4849",
-        about="The abort of a transaction of which the coordinator knows nothing is fatal for the producer.",
+        about="A producer gets a fatal error when it aborts a transaction that the coordinator does not know.",
         scenario="abort-of-nothing",
         shown=_abort_of_nothing,
     ),
     Known(
         name="KAFKA-15591",
-        about="A partition accepts the second batch of a new idempotent producer, and then never the first.",
+        about="A partition accepts the second batch of a new idempotent producer before the first, and then never "
+        "accepts the first.",
         scenario="first-batch-refused",
         shown=_first_batch_refused,
     ),

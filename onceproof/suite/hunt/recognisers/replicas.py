@@ -64,7 +64,8 @@ KNOWN = (
     ),
     Known(
         name="a replica fails after DeleteRecords",
-        about="A replica that truncates to a log start offset within a batch cannot append, and stays out of the ISR.",
+        about="A replica that truncates to a log start offset in the middle of a batch cannot append any more, and "
+        "stays out of the ISR.",
         lasting=True,
         shown=_cannot_append,
     ),

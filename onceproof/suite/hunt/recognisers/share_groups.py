@@ -98,7 +98,7 @@ def _delivered_before(state: ShareState, deliveries: Deliveries, moment: float) 
 KNOWN = (
     Known(
         name="apache/kafka#23074",
-        about="A share coordinator stores the older start offset of a write that later ones have overtaken.",
+        about="A share coordinator stores an older start offset, because a delayed write arrives after newer ones.",
         scenario="share-start-goes-back",
         shown=_start_goes_back,
     ),

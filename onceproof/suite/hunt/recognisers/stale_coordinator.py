@@ -43,7 +43,8 @@ def _is_recorded(run: StoredRun, commit: Transaction) -> bool:
 KNOWN = (
     Known(
         name="the stale coordinator",
-        about="A broker that has not learnt that it no longer coordinates refuses a transaction, which is fatal.",
+        about="A broker that does not know that it is no longer the coordinator refuses a transaction, and the "
+        "producer fails.",
         scenario="stale-coordinator",
         shown=_refuses,
         avoid=("cut off from: controllers", "transaction version: 2"),
@@ -55,7 +56,7 @@ KNOWN = (
     ),
     Known(
         name="the stale commit",
-        about="A broker that no longer coordinates acknowledges the commit of a transaction that is then aborted.",
+        about="A broker that is no longer the coordinator acknowledges a commit, and the transaction is then aborted.",
         scenario="stale-commit",
         shown=_acknowledges,
         diagnosis=Diagnosis(

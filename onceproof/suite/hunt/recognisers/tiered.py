@@ -62,7 +62,7 @@ KNOWN = (
     ),
     Known(
         name="the stale remote offset",
-        about="A new leader counts the segments twice that were uploaded since it last looked, and deletes too early.",
+        about="A new leader counts recently uploaded segments twice, and so deletes records too early.",
         scenario="stale-remote-offset",
         shown=lambda run, symptom: bool(_before_deletion(run, symptom)),
         diagnosis=Diagnosis(
@@ -75,12 +75,14 @@ KNOWN = (
     ),
     Known(
         name="the repeated remote deletion",
-        about="Two leaders in turn delete the same remote segment. Brokers log the second deletion, and ignore it.",
+        about="Two successive leaders delete the same remote segment. The brokers log the second deletion and ignore "
+        "it.",
         shown=_deleted_again,
     ),
     Known(
         name="the upload of a deleted segment",
-        about="DeleteRecords passes a segment that waits for its upload. The copy task fails once, and then goes on.",
+        about="DeleteRecords removes a segment that is waiting to be uploaded. The copy task fails once, and then "
+        "continues.",
         shown=_deleted_before_upload,
     ),
     Known(

@@ -47,13 +47,15 @@ def _cleared(run: StoredRun, symptom: Symptom) -> Shown:
 KNOWN = (
     Known(
         name="KAFKA-16386",
-        about="A network error during verification is passed on to the producer, for which it is fatal.",
+        about="A network error while a broker verifies a transactional write is passed on to the producer, which "
+        "treats it as fatal.",
         scenario="verification-cut",
         shown=_cut,
     ),
     Known(
         name="the stale sequence",
-        about="A late copy of a batch makes its leader refuse the next transaction, which is fatal for librdkafka.",
+        about="A late copy of a batch makes the partition's leader refuse the next transaction, which is fatal for "
+        "librdkafka.",
         scenario="stale-sequence",
         shown=_stale_sequence,
         diagnosis=Diagnosis(
@@ -65,7 +67,8 @@ KNOWN = (
     ),
     Known(
         name="the sequence of an older epoch",
-        about="A late batch of an older epoch is refused, but makes its leader refuse the open transaction too.",
+        about="The leader refuses a late batch of an older epoch, but then also refuses the writes of the open "
+        "transaction.",
         fixed=(FixedSpec(kafka=">=4.1.0"), FixedSpec(transaction_version=(0, 1))),
         shown=_sequence_of_older_epoch,
         diagnosis=Diagnosis(
@@ -76,7 +79,8 @@ KNOWN = (
     ),
     Known(
         name="the cleared verification",
-        about="A late copy of a marker clears the verification of a later transaction, which is fatal.",
+        about="A late copy of a marker undoes the broker's verification of a later transaction, and the producer "
+        "fails.",
         scenario="cleared-verification",
         shown=_cleared,
         diagnosis=Diagnosis(
