@@ -22,10 +22,11 @@ _TAKEOVER_S = 10.0
 class RecoverySpec(FaultSpec):
     """The keys of a fault that waits for the recovery of the workers.
 
-    - `target`: the worker, `worker-0` (default) to `worker-3`.
-    - `recover`: whether the fault ends only when all workers have committed again (default). They are hung if that
-      takes 15 s longer than their session, their transaction time-out and two intervals between commits together, and
-      are then started again; with `optional`, 11 s sooner. With false, a fault with `after` begins during the recovery.
+    - `target`: the worker that the fault hits, `worker-0` (default) to `worker-3`.
+    - `recover`: whether the fault ends only when all workers have committed again (the default). The workers get their
+      session time-out, their transaction time-out, two intervals between commits and 15 s more; with `optional`, only 4
+      s more. After that time they count as hung and are restarted. If this is false, a fault that has `after` begins
+      while they recover.
     """
 
     awaits_recovery: ClassVar[bool] = True

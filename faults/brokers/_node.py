@@ -40,10 +40,11 @@ RESTARTS: tuple[Provoked, ...] = ("restarts", "elections")
 class NodeSpec(FaultSpec):
     """The key of every fault that is aimed at one node.
 
-    - `target`: the node by its number or role, resolved when the fault starts: `broker-1` to `broker-3`, `controller-1`
-      to `controller-3`, `broker-random` and `controller-random` (chosen by the plan), `leader:TOPIC/PARTITION`,
-      `follower-1:TOPIC/PARTITION` and `follower-2:…`, `transaction-coordinator:worker-N`, `group-coordinator`,
-      `share-coordinator:TOPIC/PARTITION`, `controller-leader`, or `database`, which is the cluster's PostgreSQL.
+    - `target`: the node to hit. You can name it by its number (`broker-1` to `broker-3`, `controller-1` to
+      `controller-3`), or let the seed choose it (`broker-random`, `controller-random`). Or you can name the role that
+      it has when the fault starts: `leader:TOPIC/PARTITION`, `follower-1:TOPIC/PARTITION`,
+      `follower-2:TOPIC/PARTITION`, `transaction-coordinator:worker-N`, `group-coordinator`,
+      `share-coordinator:TOPIC/PARTITION` or `controller-leader`. `database` is the cluster's PostgreSQL.
     """
 
     target: Annotated[str, Key(pattern=f"^({NODE_ROLE})$")]
@@ -88,7 +89,7 @@ def strike_node(
 class BrokerSpec(NodeSpec):
     """The key of faults after which a broker ends by itself.
 
-    - `target`: a broker by its number or role, as for `kill`.
+    - `target`: the broker to hit, named by its number or its role as for the fault `kill`.
     """
 
     target: Annotated[str, Key(pattern=f"^({BROKER_ROLE})$")]

@@ -1,4 +1,4 @@
-"""Fill the disk of a broker, and make room again after `lasts_s`.
+"""Fill the disk of a broker, and free the space again after `lasts_s`.
 
     [cluster]
     disk_mb = 300                    # each broker has a file system of this size
@@ -9,9 +9,9 @@
     at_s = 4
     lasts_s = 4
 
-A file takes all space that is left on the broker's file system. Its next write to the log fails with "No space left on
-device"; since that is its only log directory, it shuts down (KIP-112). When the fault ends, the file is removed and the
-broker is started.
+A file takes up all the space that is left on the broker's file system. The broker's next write to its log fails with
+"No space left on device". It has only one log directory, so it shuts down (KIP-112). When the fault ends, the file is
+removed and the broker is started again.
 """
 
 from collections.abc import Mapping

@@ -6,7 +6,7 @@
     at_s = 4
     lasts_s = 5
 
-The process ends at once, but the page cache of its machine survives. So this shows a crash of the process and not a
+The process ends at once, but the page cache of its machine survives. So this fault tests a crash of the process, not a
 power failure.
 """
 

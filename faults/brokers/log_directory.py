@@ -6,9 +6,9 @@
     at_s = 4
     lasts_s = 4
 
-The directory is renamed under the running broker, as if its mount had gone. Files that are open can still be written,
-but the broker cannot make new ones: at its next checkpoint, within five seconds, it finds that its only log directory
-has failed, and shuts down (KIP-112). When the fault ends, the directory is there again and the broker is started.
+The directory is renamed while the broker runs, as if its mount had disappeared. The broker can still write to open
+files, but cannot create new ones. Within five seconds it tries to write a checkpoint, finds that its only log directory
+has failed, and shuts down (KIP-112). When the fault ends, the directory is restored and the broker is started again.
 """
 
 from collections.abc import Mapping

@@ -1,14 +1,14 @@
-"""Kill a transaction's coordinator after it has decided the transaction and before it has written any marker.
+"""Kill a transaction's coordinator after it has logged PrepareCommit or PrepareAbort, but before it writes a marker.
 
     [[faults]]
     name = "move-coordinator"
     when = { worker = 0, phase = "before-commit", count = 12 }      # the worker whose transaction it is
     end = "commit"                   # or "abort": another producer's InitProducerId makes the coordinator abort
 
-The links from the coordinator to every broker, itself included, are cut. So it can write its decision (PrepareCommit or
-PrepareAbort) to its log, but no marker to any partition. Then it is killed, and the links are healed. Its successor
-reads the decision from the log and must write the markers (KIP-98). An InitProducerId for the same transactional id
-must wait until that is done; the history records for how long it waited.
+The fault cuts the links from the coordinator to every broker, including itself. So the coordinator can write
+PrepareCommit or PrepareAbort to its log, but cannot write a marker to any partition. Then it is killed, and the links
+are restored. The new coordinator reads the log and must write the markers (KIP-98). An InitProducerId request for the
+same transactional id must wait until that is done, and the history records how long it waited.
 """
 
 import threading
@@ -38,8 +38,8 @@ _PREPARED = {"commit": "PrepareCommit", "abort": "PrepareAbort"}
 class MoveCoordinatorSpec(FaultSpec):
     """The keys of `move-coordinator`.
 
-    - `when`: the worker whose transaction it is, the phase and the transaction; required.
-    - `end`: what the coordinator has decided when it is killed, `commit` or `abort`.
+    - `when`: the worker, the transaction and the phase at which the fault starts. This key is required.
+    - `end`: whether the coordinator is killed during a `commit` or during an `abort`.
     """
 
     when: When

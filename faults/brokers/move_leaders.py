@@ -1,4 +1,4 @@
-"""Elect other leaders for all partitions of a topic, again and again, as a tool that balances a cluster does.
+"""Elect new leaders for all partitions of a topic again and again, as a tool that balances a cluster does.
 
     [[faults]]
     name = "move-leaders"
@@ -7,7 +7,8 @@
     lasts_s = 10
     every_s = 1                      # default
 
-No node stops, and no replica is copied. With `__transaction_state` or `__consumer_offsets`, the coordinators move.
+No node stops, and no replica is copied. If the topic is `__transaction_state` or `__consumer_offsets`, the coordinators
+move with the leaders.
 """
 
 import time

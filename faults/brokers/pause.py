@@ -6,8 +6,8 @@
     when = { worker = 0, phase = "before-commit", count = 20 }
     lasts_s = 6
 
-A broker that is frozen for longer than its session with the controllers is fenced by them. When it continues, it is a
-zombie broker and must discover that others lead its partitions now.
+If a broker is frozen for longer than its session with the controllers, they fence it. When it continues, it is a
+zombie, and must discover that other brokers now lead its partitions.
 """
 
 from collections.abc import Mapping

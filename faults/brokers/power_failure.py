@@ -1,4 +1,4 @@
-"""Kill brokers so that they also lose what Kafka had not flushed, and start them again after `lasts_s`.
+"""Kill brokers, discard the data that they had not flushed to disk, and start them again after `lasts_s`.
 
     [[faults]]
     name = "power-failure"
@@ -7,12 +7,13 @@
     at_s = 4
     lasts_s = 4
 
-The active segment of each replica is cut at a byte that is drawn from the seed (`storage/page_cache.py`). A
-topic with `flush.messages` or `flush.ms` can lose only what these leave unflushed. The controllers keep their power.
+The active segment of each replica is cut off at a byte that the seed chooses. If a topic sets `flush.messages` or
+`flush.ms`, it loses only what those settings leave unflushed. The controllers are not affected.
 
-Kafka promises to lose no committed record while a replica that was in sync survives; with eligible leader replicas
-(KIP-966) also if the ISR had shrunk below `min.insync.replicas`. Where it promises nothing, the findings are still
-reported. One whose records all relied on what was lost has the cause `power-failure`, as a documented limit.
+Kafka promises to lose no committed record as long as one in-sync replica survives. With eligible leader replicas
+(KIP-966), that promise also holds if the ISR had shrunk below `min.insync.replicas`. onceproof reports lost records
+even where Kafka promises nothing. If all records of a finding depended on the discarded data, the finding gets the
+cause `power-failure`, which marks it as a documented limit of Kafka.
 """
 
 import random
@@ -58,9 +59,10 @@ _States = dict[Partition, tuple[PartitionState, Mapping[str, int]]]
 class PowerFailureSpec(BrokerSpec):
     """The keys of `power-failure`.
 
-    - `target`: a broker by its number or role, as for `kill`.
-    - `brokers`: how many brokers lose power at once: the target, and those with the next numbers.
-    - `loses`: the share of its unflushed bytes that each replica loses; by default the seed draws one for each.
+    - `target`: the broker to hit, named by its number or its role as for the fault `kill`.
+    - `brokers`: how many brokers lose power at once. They are the target and the brokers with the next numbers.
+    - `loses`: the fraction of its unflushed bytes that each replica loses. By default, the seed chooses a fraction for
+      each replica.
     """
 
     brokers: Annotated[int, Key(ge=1, le=3)] = 1

@@ -1,4 +1,4 @@
-"""Raise a feature of the brokers, such as transaction.version (KIP-890), while workers run (KIP-584).
+"""Raise the level of a broker feature (KIP-584), such as `transaction.version` (KIP-890), while the workers run.
 
     [[faults]]
     name = "raise-feature"
@@ -6,7 +6,7 @@
     level = 2                        # default: the highest that every broker supports
     at_s = 5
 
-The feature is not lowered again, and so the cluster is not reused for another run.
+The level is not lowered again, so the cluster is not reused for another run.
 """
 
 from typing import Annotated, ClassVar
@@ -22,7 +22,7 @@ class RaiseFeatureSpec(FaultSpec):
     """The keys of `raise-feature`.
 
     - `feature`: the feature's name, such as `transaction.version` or `metadata.version`.
-    - `level`: the level to which it is raised, at least 1 (default: the highest that every broker supports).
+    - `level`: the new level of the feature, at least 1 (default: the highest level that every broker supports).
     """
 
     feature: Annotated[str, Key(pattern=FEATURE)]

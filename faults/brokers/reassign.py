@@ -6,10 +6,10 @@
     at_s = 4
     lasts_s = 4
 
-Every partition first loses the replica that was its preferred leader, so that most leaders move at once. When the fault
-ends, that replica is added again as the last one: the broker has deleted its copy, so it fetches the whole partition
-while the workers go on. Then the preferred leaders are elected. With `__transaction_state` or `__consumer_offsets`, the
-coordinators of transactional ids or groups move with their partitions.
+First, every partition loses the replica that was its preferred leader, so most leaders move at once. When the fault
+ends, that replica is added back as the last in the list. Its broker has deleted the data, so it fetches the whole
+partition again while the workers continue. Then the preferred leaders are elected. If the topic is
+`__transaction_state` or `__consumer_offsets`, the coordinators move with their partitions.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -48,8 +48,8 @@ def _hunted(choices: Choices, transactional: bool) -> Keys:
 class ReassignSpec(FaultSpec):
     """The key of `reassign`.
 
-    - `topic`: the topic, by the workload's own name of it, `__transaction_state`, `__consumer_offsets`, or with a
-      share group `__share_group_state`.
+    - `topic`: the topic, by the name that the scenario uses for it. You can also name `__transaction_state`,
+      `__consumer_offsets` or, with a share group, `__share_group_state`.
     """
 
     topic: str

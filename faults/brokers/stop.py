@@ -6,8 +6,8 @@
     at_s = 4
     lasts_s = 3                      # how long each node is down
 
-A broker that is stopped cleanly first hands over the leadership of its partitions, and with it its coordinators' roles.
-With `every-broker`, the next broker is stopped only when all replicas are in sync again.
+A broker that stops cleanly first hands its partitions to other leaders, and so its coordinators move too. With
+`every-broker`, the next broker is stopped only when all replicas are in sync again.
 """
 
 from collections.abc import Iterator, Mapping
@@ -38,7 +38,7 @@ _KILLED = 137  # the exit code of a container ended by SIGKILL
 class StopSpec(NodeSpec):
     """The key of `stop`.
 
-    - `target`: a node by its number or role, as for `kill`, or `every-broker` for each broker in turn.
+    - `target`: the node to stop, named as for the fault `kill`. With `every-broker`, each broker is stopped in turn.
     """
 
     target: Annotated[str, Key(pattern=f"^(every-broker|{NODE_ROLE})$")]

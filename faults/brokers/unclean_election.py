@@ -1,4 +1,4 @@
-"""Leave a partition with one live replica that is behind, so that only an unclean election could give it a leader.
+"""Leave a partition with only an out-of-sync replica alive, so that only an unclean election could give it a leader.
 
     [[faults]]
     name = "unclean-election"
@@ -6,12 +6,12 @@
     at_s = 4
     lasts_s = 5
 
-The follower is killed. When it is out of the ISR, the load goes on for two seconds, and it is behind. Then the other
-two brokers are killed, and the follower is started. It lacks committed records, so it must not become the leader: the
-partition has none for `lasts_s`. Then the other brokers are started, and one of them leads. With `allowed`, the
-follower becomes the leader, and the records that it lacks are lost.
+The fault kills a follower. After the follower has left the ISR, the load continues for two seconds, so that it falls
+behind. Then the other two brokers are killed, and the follower is started. The follower lacks committed records, so it
+must not become the leader, and the partition has no leader for `lasts_s`. Then the other brokers are started, and one
+of them leads. If you set `allowed`, the follower does become the leader, and the records that it lacks are lost.
 
-Since KIP-966 a replica that is no longer in the ISR may still be eligible; one that was behind is not.
+Since KIP-966, a replica that has left the ISR may still be eligible as the leader, but not if it had fallen behind.
 """
 
 import time
@@ -38,7 +38,7 @@ _BEHIND_S = 2.0
 class UncleanElectionSpec(FaultSpec):
     """The keys of `unclean-election`.
 
-    - `target`: the broker that is behind: `follower-1:TOPIC/PARTITION` or `follower-2:…`.
+    - `target`: the follower that falls behind, as `follower-1:TOPIC/PARTITION` or `follower-2:TOPIC/PARTITION`.
     - `allowed`: whether the topic allows an unclean election (its `unclean.leader.election.enable`).
     """
 

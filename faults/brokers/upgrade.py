@@ -1,12 +1,13 @@
-"""Restart every node in turn with another release, up or down, on its own data and under load.
+"""Upgrade or downgrade the cluster under load, by restarting each node in turn with another Kafka release.
 
     [[faults]]
     name = "upgrade"
     to = "4.3.1"                     # the Kafka release
     at_s = 3
 
-Controllers are restarted first, then brokers, each one when all replicas are in sync again. Features are not raised:
-`raise-feature` does that, and until then a downgrade is possible (KIP-584). The cluster is not reused for another run.
+The controllers are restarted first, and then the brokers. Each node keeps its data, and is restarted only when all
+replicas are in sync again. The fault does not raise feature levels, so a downgrade remains possible (KIP-584); use
+`raise-feature` to raise them. The cluster is not reused for another run.
 """
 
 import re
@@ -38,8 +39,8 @@ _ORDER = sorted(topology.NODES, key=lambda node: not topology.is_controller(node
 class UpgradeSpec(FaultSpec):
     """The key of `upgrade`.
 
-    - `to`: the Kafka release with which every node is started, 3.x or later, such as `4.3.1`; or the version of a
-      tarball that is in the cache.
+    - `to`: the Kafka release with which every node is restarted, such as `4.3.1`. It must be 3.x or later. You can also
+      give the version of a tarball that is in the cache.
     """
 
     to: Annotated[str, Key(pattern=f"^{versions.VERSION}$")]

@@ -6,16 +6,18 @@
     partitions = 2               # default: how many are added
     at_s = 3
 
-The load goes to the new partitions at once, so keys move, as they do with Kafka's own producer. A consumer learns of
-the partitions from its next metadata request. With `auto.offset.reset=latest` it then skips what they already have, and
-`lost` must be found. So that no consumer is ahead of the load, the brokers' responses to the workers are delayed by a
-second until a new partition has a record, but for no longer than five seconds. With a load that is too slow for that, a
-consumer may have nothing to skip, and the run then shows nothing about `auto.offset.reset`.
+The load goes to the new partitions at once, so keys move to other partitions, as they do with Kafka's own producer. A
+consumer learns about the new partitions from its next metadata request. With `auto.offset.reset=latest`, it then skips
+the records that they already have, and the run must report `lost`.
 
-Clients ask for metadata every five minutes by default. Java's also does when it loses a connection, and librdkafka when
-its group rebalances. So if the group has not assigned the partitions after `lasts_s`, the workers' connections to the
-brokers that do not coordinate it are closed, and if that does not help, one worker is stopped and started again.
-Partitions are not taken away.
+To make sure that there are records to skip, the brokers' responses to the workers are delayed by a second until a new
+partition has a record. This delay ends after five seconds at the latest. If the load is too slow for that, the run may
+show nothing about `auto.offset.reset`.
+
+By default, clients refresh their metadata every five minutes. The Java client also does so when it loses a connection,
+and librdkafka when its group rebalances. So if the group has not assigned the new partitions after `lasts_s`, the fault
+closes the workers' connections to all brokers except the group coordinator. If that does not help, it restarts one
+worker. The new partitions stay when the fault ends.
 """
 
 from collections.abc import Iterator, Sequence
@@ -60,7 +62,7 @@ _ONE_AT_A_TIME = Lock()
 class AddPartitionsSpec(FaultSpec):
     """The keys of `add-partitions`.
 
-    - `topic`: the input topic, by the scenario's name for it.
+    - `topic`: the input topic, by the name that the scenario uses for it.
     - `partitions`: how many partitions are added.
     """
 

@@ -1,4 +1,4 @@
-"""Delete records of a topic that a group reads: below, up to or beyond the group's committed offsets.
+"""Delete records from a topic that a group reads, up to a point before, at or after the group's committed offsets.
 
     [[faults]]
     name = "delete-records"
@@ -7,23 +7,26 @@
     at_s = 6
     reassign = false             # default
 
-In each partition, `to = "behind"` deletes half of the records below the committed offset, and `to = "up-to"` deletes
-all of them, as Kafka Streams does with its repartition topics. Neither may lose anything. `to = "past"` deletes half of
-the records between the committed offset and the end of the log. A consumer that fetches from its committed offset then
-gets OFFSET_OUT_OF_RANGE and follows auto.offset.reset, and `reset-skip` must be found.
+In each partition, `to = "behind"` deletes half of the records below the committed offset. `to = "up-to"` deletes all of
+them, as Kafka Streams does with its repartition topics. The pipeline must lose nothing in either case. `to = "past"`
+also deletes half of the records between the committed offset and the end of the log. A consumer that fetches from its
+committed offset then gets OFFSET_OUT_OF_RANGE and follows `auto.offset.reset`, and the run must report `reset-skip`.
 
-Of several groups the lowest offset counts, and of a share group its first input that has not ended.
-Only records that are still in the log count. `behind` and `up-to` wait up to 30 s for such records, and a run in which
-the fault deletes nothing is vacuous.
+If several groups read the topic, the lowest of their offsets is used. For a share group, it is the offset of the first
+input that is still to be processed. `behind` and `up-to` wait up to 30 s until the log has records below that offset. A
+run in which the fault deletes nothing is vacuous.
 
-The history records the committed offsets before the deletion, and the low watermarks that the brokers returned. They
-bound which inputs `reset-skip` and `reset-reprocess` may explain. The deletion is not undone.
+The history records the committed offsets before the deletion, and the low watermarks that the brokers returned. Only
+inputs between these two can be reported as `reset-skip` or `reset-reprocess`. The deletion is not undone.
 
-With `reassign = true`, the topic's producer waits: the generator, or for an intermediate topic the worker of `when`.
-Once the group has read everything, the records are deleted, and each leader's replica is replaced by a new one, which
-leads again. It has copied none of the producer's batches. `to = "up-to"` leaves it the last transaction's marker, and
-`to = "end"` deletes that too. The run is vacuous unless DescribeProducers shows that the new leader lacks the
-producer's sequence number, or with `end` the whole producer, and that leader then accepts or refuses its next batch.
+With `reassign = true`, the fault tests a leader that has never seen the topic's producer. That producer is made to
+wait; it is the load generator or, for an intermediate topic, the worker that `when` names. Once the group has read
+everything, the records are deleted, and each leader is replaced by a new replica, which copies none of the producer's
+batches. `to = "up-to"` keeps the marker of the last transaction, and `to = "end"` deletes that marker too.
+
+Such a run is vacuous unless two things are seen. DescribeProducers must show that the new leader does not know the
+producer's sequence number or, with `end`, the producer at all. And that leader must then accept or refuse the
+producer's next batch.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -61,11 +64,12 @@ _OFFSETS_DEADLINE_S = 30.0
 class DeleteRecordsSpec(FaultSpec):
     """The keys of `delete-records`.
 
-    - `to`: how far records are deleted: `behind`, `up-to` or `past` the committed offset, or with `reassign` to the
-      `end` of the log.
-    - `topic`: the topic, by the workload's name for it: `input` (default), or the intermediate topic of a chain.
-    - `reassign`: whether the topic's producer waits until its last records are deleted and a new replica leads, which
-      lacks its state. For an intermediate topic, `when` names the worker that writes it, at `polled` or `begun`.
+    - `to`: how far records are deleted: `behind`, `up-to` or `past` the committed offset. With `reassign`, you can also
+      delete to the `end` of the log.
+    - `topic`: the topic, by the name that the scenario uses for it. This is `input` (default), or the intermediate
+      topic of a chain.
+    - `reassign`: whether a new replica, which does not know the topic's producer, becomes the leader after the
+      deletion. For an intermediate topic, `when` must name the worker that writes it, at the phase `polled` or `begun`.
     """
 
     to: Literal["behind", "up-to", "past", "end"]

@@ -1,13 +1,14 @@
-"""Commit rows of a table input after rows with higher numbers, as concurrent transactions do.
+"""Commit rows of an input table after rows with higher numbers, as concurrent transactions do.
 
     [[faults]]
     name = "late-commits"
     input = "outbox"             # default: the first input that is a table
     at_s = 3
 
-While it lasts, one row a second is committed three seconds after the next rows have become visible. A relay that keeps
-the highest number as its cursor never reads that row, and `lost` must be found. A relay that deletes or marks what it
-has sent, or that reads the database's log, sends it late, which is not `reordered`.
+While the fault lasts, one row in each second is committed three seconds after the rows that follow it have become
+visible. An outbox relay that uses the highest number as its cursor never reads that row, and the run must report
+`lost`. A relay that deletes or marks the rows that it has sent, or that reads the database's log, sends the row late.
+That is not reported as `reordered`.
 """
 
 from collections.abc import Iterator
@@ -35,7 +36,8 @@ from onceproof.harness.record.events import HeldRowsCommitted, RowsCommittedLate
 class LateCommitsSpec(FaultSpec):
     """The keys of `late-commits`.
 
-    - `input`: the input, by the scenario's name for it (default: the first one that is a table and gets load).
+    - `input`: the input table, by the name that the scenario uses for it (default: the first input table that is not
+      preloaded).
     """
 
     input: Name | None = None

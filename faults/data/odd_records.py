@@ -1,4 +1,4 @@
-"""Send tombstones, records without a key, or poison records amid the load of an application.
+"""Mix tombstones, records without a key, or poison records into the load of an application.
 
     [[faults]]
     name = "odd-records"
@@ -7,9 +7,10 @@
     records = 12                 # default: two for each partition
     at_s = 3
 
-A record without a key is an input like any other, and needs its outputs. For a tombstone or a poison record the
-application may write nothing, pass it on, or write a dead letter. An ordinary input follows each of these in its
-partition, so `lost` must be found if the rest of a batch is skipped. The fault ends when they are acknowledged.
+A record without a key is an input like any other, and needs its outputs. For a tombstone or a poison record, the
+application may write nothing, pass the record on, or write a dead letter. An ordinary input follows each of these
+records in its partition, so the run reports `lost` if the application skips the rest of a batch. The fault ends when
+the brokers have acknowledged the records.
 """
 
 from collections.abc import Iterator, Sequence
@@ -40,10 +41,10 @@ _EACH_PARTITION = 2
 class OddRecordsSpec(FaultSpec):
     """The keys of `odd-records`.
 
-    - `kind`: `tombstone` (a key of the load, and no value), `null-key` (an input without its key), or `poison` (a
-      value that no format decodes).
-    - `topic`: the input topic, by the scenario's name for it.
-    - `records`: how many are sent, to each partition in turn (default: two for each partition).
+    - `kind`: what to send: a `tombstone` (a key from the load, with no value), a `null-key` record (an ordinary input
+      without its key), or a `poison` record (a value that no format can decode).
+    - `topic`: the input topic, by the name that the scenario uses for it.
+    - `records`: how many such records are sent. They go to each partition in turn (default: two for each partition).
     """
 
     kind: Literal["tombstone", "null-key", "poison"]

@@ -1,4 +1,4 @@
-"""Delete an input topic under its running consumers, and create it again after `lasts_s`.
+"""Delete an input topic while its consumers run, and create it again after `lasts_s`.
 
     [[faults]]
     name = "recreate-topic"
@@ -6,10 +6,10 @@
     at_s = 4
     lasts_s = 2
 
-The load waits from when the fault begins, and the topic is deleted when its group has committed all of it. So each
-input must still take effect once. The new topic has another id, its offsets begin at 0, and Kafka has deleted the
-committed offsets. It gets the inputs that have waited at once. A consumer that keeps its old position, or resets it to
-`latest`, skips some of them, and `lost` must be found.
+The load pauses when the fault begins, and the topic is deleted only after the group has committed all of its records.
+So each input must still take effect exactly once. The new topic has a new id, its offsets begin at 0, and Kafka has
+deleted the committed offsets. The inputs that were held back are sent to it at once. A consumer that keeps its old
+position, or resets it to `latest`, skips some of them, and the run must report `lost`.
 """
 
 from collections.abc import Sequence
@@ -39,7 +39,7 @@ _DEADLINE_S = 30.0
 class RecreateTopicSpec(FaultSpec):
     """The keys of `recreate-topic`.
 
-    - `topic`: the input topic, by the scenario's name for it.
+    - `topic`: the input topic, by the name that the scenario uses for it.
     """
 
     topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "input"

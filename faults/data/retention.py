@@ -1,14 +1,15 @@
-"""Let retention remove every record of a topic, and with them the last ones of its producers (KIP-360).
+"""Let retention remove every record of a topic, including the last batch of each producer (KIP-360).
 
     [[faults]]
     name = "retention"
     topic = "middle"                 # the intermediate topic of a chain
     when = { worker = 0, phase = "begun", count = 20 }
 
-The worker that writes the topic waits at a phase before it sends anything. When the group has read the whole topic, its
-`retention.ms` becomes 1 until the brokers have removed all segments, and then -1 again. The producer goes on with its
-next sequence numbers in a partition that has none of its records any more. Up to Kafka 2.4 a broker had forgotten it
-then, and refused it with UNKNOWN_PRODUCER_ID (KAFKA-7190); since 2.5 producers expire by time only.
+The worker that writes the topic waits at a phase of its transaction, before it sends anything. When the group has read
+the whole topic, the fault sets `retention.ms` to 1 until the brokers have removed all segments, and then back to -1.
+The producer then continues with its next sequence number, in a partition that has none of its earlier records. Up to
+Kafka 2.4, the broker had forgotten the producer by then, and refused it with UNKNOWN_PRODUCER_ID (KAFKA-7190). Since
+2.5, brokers forget a producer only after a time-out.
 """
 
 from collections.abc import Sequence
@@ -36,7 +37,7 @@ _KEY, _NEVER = "retention.ms", "-1"
 class RetentionSpec(FaultSpec):
     """The key of `retention`.
 
-    - `topic`: the intermediate topic of a chain. Nobody stops writing the input, so it is never read to its end.
+    - `topic`: the intermediate topic of a chain. You cannot name the input, because the load never stops writing to it.
     """
 
     topic: Annotated[str, Key(pattern=f"^{TOPIC}$")]

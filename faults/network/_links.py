@@ -37,16 +37,18 @@ _NO_NODE = re.compile("worker-|ring$|minority$|database$")
 class LinksSpec(FaultSpec):
     """The keys of every fault that is aimed at links.
 
-    - `target`: `worker-0` to `worker-3` or `worker-random` for a worker's lane, which is its links to all brokers; the
-      number or role of a node (`broker-1`, `controller-random`, `leader:output/0`, `transaction-coordinator:worker-0`,
-      `group-coordinator`, `controller-leader`) for the links of that node; `database` for the links of all workers to
-      the cluster's PostgreSQL; or one of the shapes `ring` and `minority`.
-    - `links`: which links of a node: `all` (default; clients included), those to all other `nodes`, those to `brokers`,
-      or those to `controllers`. Only for a target that is a node, without `peer`.
-    - `direction`: `both` (default), `out` for what the node sends, or `in` for what it receives. Only for a target that
-      is a node, without `peer`.
-    - `peer`: the number or role of a second node, or, for a target that is a worker, `database`. Only the link from the
-      target to this node is affected. Only for a target that is a worker or a node.
+    - `target`: whose links are affected. A worker (`worker-0` to `worker-3`, `worker-random`) stands for its links to
+      all brokers. A node's number or role (`broker-1`, `controller-random`, `leader:output/0`,
+      `transaction-coordinator:worker-0`, `group-coordinator`, `controller-leader`) stands for the links of that node.
+      `database` stands for the links from all workers to the cluster's PostgreSQL. `ring` and `minority` are fixed sets
+      of links, which the fault `partition` describes.
+    - `links`: which links of the node are affected: `all` (default), including those of clients, or only those to the
+      other `nodes`, to `brokers` or to `controllers`. You can set this only if the target is a node and there is no
+      `peer`.
+    - `direction`: which traffic of the node is affected: what it sends (`out`), what it receives (`in`), or `both`
+      (default). You can set this only if the target is a node and there is no `peer`.
+    - `peer`: the number or role of a second node; only the link from the target to this node is then affected. The
+      target must be a worker or a node. If it is a worker, the peer can also be `database`.
     """
 
     target: Annotated[str, Key(pattern=f"^(worker-([0-3]|random)|ring|minority|{NODE_ROLE})$")]

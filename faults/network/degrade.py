@@ -1,4 +1,4 @@
-"""Make links slow, narrow or unreliable with one of Toxiproxy's toxics.
+"""Make network links slow or unreliable with one of Toxiproxy's toxics.
 
     [[faults]]
     name = "degrade"
@@ -6,7 +6,7 @@
     toxic = "latency"
     at_s = 3
 
-`toxic` is one of these, and acts on both directions of each link:
+The toxic acts on both directions of each link. `toxic` is one of these:
 
     latency       delays every byte by 150 ms
     bandwidth     limits the rate to 200 KB/s
@@ -16,7 +16,7 @@
     timeout       stops all data, and closes connections after 500 ms
     limit_data    closes a connection after 100,000 bytes; a new connection may carry as many again
 
-Toxiproxy's own randomness (`toxicity`, jitter) is not used, since it would not follow from the plan.
+Toxiproxy's own randomness (`toxicity`, jitter) is not used, because the seed could not reproduce it.
 """
 
 from collections.abc import Mapping
@@ -40,7 +40,7 @@ _SLOW = ("latency", "bandwidth", "slicer", "slow_close")  # these lose no data
 class DegradeSpec(LinksSpec):
     """The keys of `degrade`, in addition to those of `LinksSpec`.
 
-    - `toxic`: how the links are degraded. The values are those of Toxiproxy; what each of them does is listed above.
+    - `toxic`: how the links are degraded. The values are Toxiproxy's names, and are explained above.
     """
 
     toxic: Literal["latency", "bandwidth", "slicer", "slow_close", "reset_peer", "timeout", "limit_data"]

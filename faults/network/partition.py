@@ -1,4 +1,4 @@
-"""Break links: a worker's lane, the links of a node, or the links of a whole shape.
+"""Break network links: those of a worker, those of a node, or a fixed set of links between nodes.
 
     [[faults]]
     name = "partition"
@@ -16,9 +16,10 @@
     stall             holds every byte and delivers it when the fault is healed
     responses-lost    delivers requests and drops responses; connections are closed when the fault is healed
 
-With `peer`, only the link from the target to that node is broken. `ring` breaks the links from broker 1 to 2, 2 to 3
-and 3 to 1, and `minority` those between broker 1 and controller 1 and all other nodes. Connections are closed at the
-heal in some modes because bytes are missing from them: a proxied TCP connection cannot lose single packets.
+With `peer`, only the link from the target to that node is broken. The target `ring` breaks the links from broker 1 to
+2, from 2 to 3 and from 3 to 1. The target `minority` cuts broker 1 and controller 1 off from all other nodes. In the
+modes that discard bytes, the connections are closed when the fault ends, because a proxied TCP connection cannot
+recover from missing bytes.
 """
 
 from collections.abc import Iterator, Mapping

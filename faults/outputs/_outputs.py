@@ -27,7 +27,7 @@ def failing(mode: str) -> dict[str, object]:
 class OutputFaultSpec(RecoverySpec):
     """The key of a fault on outputs, in addition to those of `RecoverySpec`. The workers have 60 s in place of its 15.
 
-    - `output`: the name of the output.
+    - `output`: the name of the output that the fault hits.
     """
 
     output: Annotated[str, Key(max_length=200)] = ""

@@ -1,4 +1,4 @@
-"""Make the destination of an application fail: a topic, a table, a service, or another store that can.
+"""Make an output of an application fail. The output can be a topic, a table, an HTTP endpoint or another store.
 
     [[faults]]
     name = "fail-output"
@@ -17,12 +17,14 @@
     items-refused every second document of a bulk call to Elasticsearch fails with 429, inside an answer 200
     killed        the run's PostgreSQL is killed, and started again after lasts_s
 
-The writes of all instances are hit. `lasts_s` counts from the first one. The failure ends sooner if the application has
-given up: an instance has ended, or five seconds have passed and each one commits offsets or a transaction again. The
-fault ends when all have recovered.
+The fault hits the writes of all instances, and `lasts_s` counts from the first write that it hits. The failure ends
+sooner if the application has given up on the write. That is assumed when an instance has ended, or when five seconds
+have passed and every instance is committing offsets or transactions again. The fault ends when all instances have
+recovered.
 
-A table of SQLite has `refused` and `outage`, which is a lock. One in a PostgreSQL of yours has these two as well, by a
-trigger on the run's table. To Produce, a failure is the answer for the whole request.
+A SQLite table supports the modes `refused` and `outage`; the outage is a lock on the database. A table in your own
+PostgreSQL supports the same two modes, by means of a trigger on the run's table. For a topic, the error applies to the
+whole Produce request.
 """
 
 import time

@@ -1,4 +1,4 @@
-"""Hold the outputs of an application back, let its offset commits pass, and end its instances.
+"""Hold back the outputs of an application while its offset commits get through, and then end its instances.
 
     [[faults]]
     name = "hold-outputs"
@@ -6,19 +6,23 @@
     action = "SIGKILL"               # default; or "SIGTERM"
     at_s = 3
 
-No write that is held is acknowledged, and none takes effect. So an application that commits an offset, accepts a
-record, or saves its place in another way, before its outputs are acknowledged loses them, however short that moment
-otherwise is. For a second only one write is held, so that a pool of threads can overtake it; then all are.
+A write that is held is not acknowledged, and never takes effect. So the application loses outputs if it commits an
+offset, accepts a record or otherwise saves its position before its writes are acknowledged. The fault finds this
+mistake even if the gap normally lasts only a moment. During the first second only one write is held, so that other
+threads can overtake it. After that, all writes are held.
 
-With `SIGKILL`, the outputs are held for six seconds more, which is longer than the default interval of auto-commit, or
-for longer than the application's own interval between two commits. Files cannot be held: the instances are then killed
-when a broker has stored an offset commit, before they get its answer.
+With `SIGKILL`, the outputs are held for six more seconds before the kill, which is longer than the default interval of
+auto-commit. If the application commits less often, they are held for longer than its own interval. Writes to files
+cannot be held. In that case, the instances are killed when a broker has stored an offset commit, before they get the
+response.
 
-With `SIGTERM`, the instances are asked to end at once, as in a deployment, and are killed after three seconds: that
-shows a commit at shutdown. Their successors find a backlog, and get SIGTERM while their first write is held. That write
-then passes, and they have `stop_s` to end: that shows a loop that leaves its batch early and commits all of it.
+With `SIGTERM`, the instances are asked to end at once, as in a deployment, and are killed three seconds later. This
+finds an application that commits offsets at shutdown without waiting for its writes. The restarted instances find a
+backlog, and get SIGTERM while their first write is held. That write is then released, and they have `stop_s` to end.
+This finds a loop that stops in the middle of a batch but commits the whole batch.
 
-All instances are hit, since a table cannot be held for one alone. The fault ends when all have recovered.
+The fault hits all instances, because the writes to a table cannot be held for just one of them. It ends when all
+instances have recovered.
 """
 
 import time

@@ -6,14 +6,15 @@
     when = { worker = 0, phase = "begun", count = 8 }
     lasts_s = 4
 
-Each produce request gets MESSAGE_TOO_LARGE, as when somebody changes a topic's configuration under a running pipeline.
-Coordinators and consumers are not affected, and transaction markers are small enough to be written. So a worker must
-abort while it keeps its partitions, and whether it then seeks back is up to the pipeline.
+Each Produce request gets MESSAGE_TOO_LARGE, as it would if somebody changed the topic's configuration while the
+pipeline runs. Coordinators and consumers are not affected, and transaction markers are small enough to be written. So a
+worker must abort its transaction while it keeps its partitions, which tests whether it then seeks back.
 
-An application may write seldom, as to a dead-letter topic. So without `when`, its `lasts_s` counts from the first
-refusal.
+An application may write to a topic only rarely, as to a dead-letter topic. So unless you set `when`, `lasts_s` counts
+from the first refused write.
 
-Setting min.insync.replicas above the number of replicas would not have this effect: brokers use the smaller of the two.
+Setting `min.insync.replicas` above the number of replicas would not refuse writes, because brokers use the smaller of
+the two numbers.
 """
 
 import math
@@ -58,7 +59,7 @@ _REPORTED_S = 10.0  # after which a worker has ended a transaction with a record
 class RefuseWritesSpec(FaultSpec):
     """The key of `refuse-writes`.
 
-    - `topic`: the topic whose records are refused, by the workload's name for it, `output` by default.
+    - `topic`: the topic whose records are refused, by the name that the scenario uses for it.
     """
 
     topic: Annotated[str, Key(pattern=f"^{TOPIC}$")] = "output"

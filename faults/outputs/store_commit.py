@@ -1,4 +1,4 @@
-"""Strike at the request by which an application commits rows to a store, such as an Iceberg catalog or S3.
+"""Disturb the request with which an application commits rows to a store, such as an Iceberg catalog or S3.
 
     [[faults]]
     name = "store-commit"
@@ -17,13 +17,15 @@
     pause-after    it is delivered, and its instance is stopped before the answer
     hold           it is kept back while its instance is killed, or gets the answer `end`, and is delivered later
 
-A commit that is held is delivered `before-restart`, `before-successor` or `after-successor`. Its successor is the next
-commit to the table, or the next write of the same object. Just before it, a writer has already looked whether its batch
-is in the table, and the server refuses its commit only as any that another has overtaken.
+`deliver` says when a held commit reaches the store: `before-restart`, `before-successor` or `after-successor`. The
+successor is the next commit to the table, or the next write of the same object. `before-successor` is the hardest case:
+the writer has already checked whether its batch is in the table, and the store then refuses its commit as an ordinary
+conflict.
 
-A stopped instance is removed from its group, and goes on when another has taken over and committed; without one, after
-`lasts_s`. With `maintenance`, another client compacts the table, or does that and lets all older snapshots expire,
-before the instance can try again. The fault ends when rows are committed again and all instances have recovered.
+An instance that the fault pauses is removed from its group, and resumes when another instance has taken over and
+committed. If there is no other instance, it resumes after `lasts_s`. With `maintenance`, another client compacts the
+table before the instance can retry, and with `expiry` it also expires all older snapshots. The fault ends when rows are
+committed again and all instances have recovered.
 """
 
 from collections.abc import Iterator
@@ -71,12 +73,14 @@ class StoreCommitSpec(OutputFaultSpec):
     """The keys of `store-commit`, in addition to those of `OutputFaultSpec` and `RecoverySpec`.
 
     - `action`: what happens to the commit, as described above.
-    - `commit`: the `first` commit of rows, with `at_s = 0`, or the `next` one that follows another (default). For
-      the first, the application starts with a backlog, unless it begins at the end of its input.
-    - `end`: for `refuse`, `lose-answer` and `hold`, how the request ends for its instance: `close`, the status `500`,
-      `503` or `504`, or for `hold` also `kill`.
-    - `deliver`: for `hold`, when the commit is delivered (default: `before-successor`).
-    - `maintenance`: `compaction` or `expiry`; not with `hold`, unless it is delivered `before-restart`.
+    - `commit`: which commit is hit: the `next` one that follows an earlier commit (default), or the very `first` one,
+      which needs `at_s = 0`. For `first`, the application starts with a backlog of inputs, unless it begins to read at
+      the end of its input.
+    - `end`: what the instance sees with the actions `refuse`, `lose-answer` and `hold`: a closed connection (`close`),
+      or the HTTP status `500`, `503` or `504`. With `hold`, you can also `kill` the instance.
+    - `deliver`: with the action `hold`, when the commit reaches the store (default: `before-successor`).
+    - `maintenance`: what another client does to the table meanwhile, `compaction` or `expiry`. With the action `hold`,
+      this needs `deliver = "before-restart"`.
     """
 
     action: Literal["refuse", "lose-answer", "kill-before", "kill-after", "pause-before", "pause-after", "hold"]

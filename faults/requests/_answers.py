@@ -17,19 +17,21 @@ CLOSE = "close"
 class AnswerWithSpec(RecoverySpec):
     """The keys of `answer-with`, in addition to those of `RecoverySpec`.
 
-    - `api`: the API of the request.
-    - `answer`: the name of an error, or `close`: the connection is closed. An error that implies a state is not
-      injected: the request waits until the state has been created, and the broker answers. A state can also be named:
-      `fenced`, `timed-out`, `unknown-member` or `rebalancing`.
-    - `effect`: `refused`, the request has no effect (default); `applied`, the broker has carried it out; or, with
-      `close`, `late`: it reaches the broker during the next transaction of an application. After a late EndTxn, the
-      instance is killed there.
-    - `partitions`: whether `all` partitions of a request get the error (default), or `one` of several.
-    - `requests`: how many requests are answered so, 1 by default; 0 means every one for `lasts_s`.
-    - `until_given_up`: with `requests = 0`, whether it lasts until the worker has begun another transaction or has
-      ended, in place of `lasts_s`. That is waited for 5 s longer than its transaction time-out, and 70 s at most.
-    - `provoke`: what makes the worker send a request that it rarely sends: a `restart` by SIGTERM, or a `rebalance`,
-      for which another worker is removed from the group (default: nothing).
+    - `api`: the API of the request that is answered.
+    - `answer`: the name of the error to return, or `close` to close the connection. Some errors imply a state of the
+      broker, such as a fenced producer. For these, the request is held until onceproof has really created that state,
+      and the broker itself answers. You can also name the state: `fenced`, `timed-out`, `unknown-member` or
+      `rebalancing`.
+    - `effect`: what becomes of the request. With `refused` (default) it has no effect, and with `applied` the broker
+      carries it out. With `late`, which needs the answer `close`, it reaches the broker during the application's next
+      transaction. After a late EndTxn, the instance is killed during that transaction.
+    - `partitions`: whether `all` partitions of a request get the error (default), or only `one` of them.
+    - `requests`: how many requests get this answer. With 0, every request gets it for `lasts_s`.
+    - `until_given_up`: with `requests = 0`, whether the fault lasts until the worker has begun another transaction or
+      has ended, instead of for `lasts_s`. onceproof waits for that until 5 s after the worker's transaction time-out,
+      and for 70 s at most.
+    - `provoke`: how to make the worker send a request that it rarely sends. `restart` restarts it with SIGTERM, and
+      `rebalance` removes another worker from the group. By default, nothing is provoked.
     """
 
     api: Api

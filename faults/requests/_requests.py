@@ -28,17 +28,14 @@ class RequestSpec(LinksSpec):
     only those to that broker; of a broker, those that it exchanges with brokers, with `peer` only those that it sends
     to that broker. A broker's requests to itself are included.
 
-    - `target`: `worker-0` to `worker-3` or `worker-random`; or a broker by its number or role (`broker-1`,
-      `leader:output/0`, `transaction-coordinator:worker-0`, `group-coordinator`).
-    - `peer`: a second broker by its number or role (default: every broker).
-    - `api`: the request's API: `Produce`, `Fetch`, `OffsetCommit`, `FindCoordinator`, `InitProducerId`,
-      `AddPartitionsToTxn`, `AddOffsetsToTxn`, `EndTxn`, `WriteTxnMarkers`, `TxnOffsetCommit`, `OffsetFetch`,
-      `JoinGroup`, `SyncGroup`, `Heartbeat`, `LeaveGroup`, `ConsumerGroupHeartbeat`, `StreamsGroupHeartbeat`,
-      `ShareGroupHeartbeat`, `ShareFetch`, or `ShareAcknowledge`, which includes a ShareFetch with acknowledgements.
-    - `client`: affect only requests whose client id begins with this text (default: any). A worker's client id is
-      `worker-0-1`, with its incarnation at the end.
-    - `requests`: how many requests are affected, 1 by default, 1000 at most; 0 means every one until the fault is
-      healed.
+    - `target`: whose requests are affected: a worker (`worker-0` to `worker-3`, `worker-random`), or a broker by its
+      number or role (`broker-1`, `leader:output/0`, `transaction-coordinator:worker-0`, `group-coordinator`).
+    - `peer`: the broker to which the requests go, by its number or role (default: every broker).
+    - `api`: the API of the requests that are affected. `ShareAcknowledge` also matches a ShareFetch that carries
+      acknowledgements.
+    - `client`: if set, only requests whose client id begins with this text are affected. A worker's client id looks
+      like `worker-0-1`, where the last number counts its starts.
+    - `requests`: how many requests are affected. With 0, every request is affected until the fault ends.
     """
 
     api: Api

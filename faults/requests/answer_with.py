@@ -10,8 +10,8 @@
     partitions = "all"               # default; or "one"
     requests = 1                     # default; 0: every one, for lasts_s or with until_given_up = true
 
-Only answers that a real broker can give to that API are allowed, and only requests of the versions that can get them
-are taken. The fault ends when the workers have committed again.
+You can choose only an answer that a real broker can give to that API, and the fault hits only requests whose version
+can get it. The fault ends when the workers have committed again.
 """
 
 import time

@@ -1,4 +1,4 @@
-"""Let a request take effect and drop its response, by closing the connection instead.
+"""Let a request take effect, and then close the connection instead of delivering the response.
 
     [[faults]]
     name = "drop-response"
@@ -9,8 +9,8 @@
     client = ""                      # default: any; or how the client id begins, such as "worker-0-"
     when = { worker = 0, phase = "before-commit", count = 12 }
 
-With `EndTxn`, the worker cannot know whether its transaction was committed. With `requests = 1` the fault ends with the
-first response that is dropped; otherwise it lasts for `lasts_s` after that.
+If the request is `EndTxn`, the worker cannot know whether its transaction was committed. With `requests = 1`, the fault
+ends as soon as one response is dropped. Otherwise it continues for `lasts_s` after the first dropped response.
 """
 
 import time
@@ -40,9 +40,9 @@ from onceproof.harness.record.events import Began, Exited, RequestDropped
 class DropResponseSpec(RequestSpec):
     """The further key of `drop-response`.
 
-    - `until_given_up`: with `requests = 0` and a worker as the target, whether the fault goes on after `lasts_s` until
-      the worker has begun another transaction or has ended. It waits 5 s longer than the worker's transaction time-out
-      for that, and 70 s at most, which is more than clients wait for a commit by default.
+    - `until_given_up`: whether the fault continues after `lasts_s`, until the worker has begun another transaction or
+      has ended. This needs `requests = 0` and a worker as the target. onceproof waits until 5 s after the worker's
+      transaction time-out, and for 70 s at most, which is longer than clients wait for a commit by default.
     """
 
     until_given_up: bool = False

@@ -1,18 +1,18 @@
-"""Hit an application at the first transaction that commits work on its inputs.
+"""Disturb the first transaction in which an application commits work on its inputs.
 
     [[faults]]
     name = "first-commit"
     action = "kill-after"            # or "kill-before", "lose-answer"
     at_s = 0                         # it is injected before the first input
 
-Until then its groups have no offsets and its checkpoints are empty, so a restart takes a path that no later one takes:
-`auto.offset.reset`, for example. The transaction is the first one of any instance that commits offsets of inputs, or
-records of a compared output. Those with which a framework only talks to itself pass. The application starts with a
-backlog, unless it begins at the end of its input.
+Before that commit, the application's groups have no offsets and its checkpoints are empty. So a restart at this moment
+runs code that no later restart runs, such as `auto.offset.reset`. The fault hits the first transaction of any instance
+that commits input offsets or records of a compared output. It lets a framework's internal transactions pass. The
+application starts with a backlog of inputs, unless it begins to read at the end of its input.
 
-`kill-before` kills all instances while its EndTxn waits. `kill-after` stops them, lets the EndTxn pass, and kills them
-when the coordinator has answered, so that none does anything in between. `lose-answer` drops the answers to the EndTxn
-until the instance gives up. The fault ends when all have recovered.
+`kill-before` holds the EndTxn request and kills all instances. `kill-after` pauses the instances, lets the EndTxn
+through, and kills them when the coordinator has answered, so that they can do nothing in between. `lose-answer` drops
+the responses to the EndTxn until the instance gives up. The fault ends when all instances have recovered.
 """
 
 import time
@@ -42,7 +42,7 @@ _ANSWER_S = 15.0
 class FirstCommitSpec(RecoverySpec):
     """The key of `first-commit`, in addition to those of `RecoverySpec`. Its `target` has no effect.
 
-    - `action`: `kill-before`, `kill-after` or `lose-answer`.
+    - `action`: `kill-before`, `kill-after` or `lose-answer`, as described above.
     """
 
     action: Literal["kill-before", "kill-after", "lose-answer"]

@@ -9,13 +9,14 @@
     when = { worker = 0, phase = "before-commit", count = 12 }
     until = { worker = 0, phase = "produced", count = 13 }      # default: the request is delivered after lasts_s
 
-Without `until`, the request is delivered `lasts_s` after it came, which is late only if its client's request time-out
-is shorter than that. With `until`, it is delivered when that worker reaches that phase of that transaction, and
-`lasts_s` has no effect; the worker waits there until the broker has answered the request.
+By default, the request is delivered `lasts_s` after it was sent. So it is late only if its client's request time-out is
+shorter than that. If you set `until`, the request is delivered when the named worker reaches the named phase of the
+named transaction, and `lasts_s` has no effect. The worker waits at that phase until the broker has answered the
+request.
 
-TCP does not prevent this: a network may hold a segment for longer than the client's request time-out, the client then
-retries on another connection, and the broker cannot tell which of the two requests was sent first. KAFKA-17754,
-KAFKA-14561 and KAFKA-19446 describe the consequences in a protocol whose requests do not all carry an epoch.
+This can happen on a real network. A TCP segment may be delayed for longer than the client's request time-out. The
+client then retries on another connection, and the broker cannot tell which of the two requests was sent first.
+KAFKA-17754, KAFKA-14561 and KAFKA-19446 describe what follows when such requests carry no epoch that tells them apart.
 """
 
 from collections.abc import Mapping
@@ -38,8 +39,8 @@ _SETTLES_S = 1.0
 class HoldRequestSpec(RequestSpec):
     """The keys of `hold-request`, in addition to those of `RequestSpec` and `LinksSpec`.
 
-    - `until`: the worker, phase and transaction at which the held requests are delivered (default: none; they are
-      delivered after `lasts_s`).
+    - `until`: the worker, phase and transaction at which the held requests are delivered. By default, they are
+      delivered after `lasts_s`.
     """
 
     until: When | None = None

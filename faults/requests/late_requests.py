@@ -1,4 +1,4 @@
-"""Delay requests of one API or lose their answers, again and again, at moments and for times that the seed draws.
+"""Delay requests of one API or lose their responses, again and again, at moments and for times that the seed chooses.
 
     [[faults]]
     name = "late-requests"
@@ -9,15 +9,16 @@
     at_s = 0
     lasts_s = 20
 
-Each time, one of `how` is drawn:
+For each request that is hit, the seed chooses one of the values in `how`:
 
     reset         the sender's connection is reset, so it retries at once; the request still arrives, later
     answer-lost   the request takes effect, and the connection is closed in place of the answer
     held          the request and all retries wait for half of `delay_max_s` or more, and then arrive in any order
     answer-held   the request takes effect, and its answer waits that long
 
-A proxy, a load balancer or a congested route can do each of these. No request is changed, copied or made up, and those
-of one connection keep their order. No request is taken after `lasts_s`, and the last delay is completed.
+A proxy, a load balancer or a congested route can do each of these things. No request is changed, copied or made up, and
+the requests of one connection keep their order. After `lasts_s`, no further request is hit, but the last delay runs to
+its end.
 """
 
 import random
@@ -56,12 +57,13 @@ ACTIONS: Mapping[How, Action] = {
 class LateRequestsSpec(FaultSpec):
     """The keys of `late-requests`.
 
-    - `path`: whose requests: of `clients`, which are the workers; of `brokers` to brokers; or of any node to
-      `controllers`.
-    - `api`: their API. Brokers send each other `Fetch`, `WriteTxnMarkers`, `WriteShareGroupState` and, to verify a
-      transaction, `AddPartitionsToTxn`. Controllers get `Fetch`, and the APIs from `Vote` on.
+    - `path`: which requests are hit: those that the workers send (`clients`), those between `brokers`, or those that
+      any node sends to the `controllers`.
+    - `api`: the API of the requests that are hit. Brokers send each other `Fetch`, `WriteTxnMarkers`,
+      `WriteShareGroupState` and, to verify a transaction, `AddPartitionsToTxn`. Controllers receive `Fetch`, and the
+      APIs that are listed here from `Vote` on.
     - `how`: what may happen to a request, as described above.
-    - `delay_max_s`: the longest delay in seconds. Up to half as long passes before the next request is taken.
+    - `delay_max_s`: the longest delay, in seconds. The pause before the next request is hit lasts up to half as long.
     """
 
     path: Path

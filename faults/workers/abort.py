@@ -36,7 +36,7 @@ class AbortSpec(FaultSpec):
     """The keys of `abort`.
 
     - `when`: the worker, the phase and the transaction that is aborted.
-    - `lasts_s`: time in seconds until the fault counts as healed, 0.5 by default.
+    - `lasts_s`: the time in seconds until the fault counts as healed.
     """
 
     when: AbortWhen

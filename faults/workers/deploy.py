@@ -1,4 +1,4 @@
-"""Replace the instances of an application by its next version (`[app.next]`), under load.
+"""Replace the instances of an application with its next version (`[app.next]`), under load.
 
     [[faults]]
     name = "deploy"
@@ -6,9 +6,10 @@
     how = "rolling"                  # default: one after the other; or "at-once": all end before any starts
     back = false                     # default; true: after `lasts_s`, the first version is deployed again
 
-An instance gets SIGTERM, and SIGKILL after `stop_s`. Its successor has its number, its `{state}` and its transactional
-id. A rolling deploy goes on when the successor has committed, or has had the time to. The fault ends when all instances
-have recovered. It is not undone.
+Each instance gets SIGTERM, and SIGKILL if it still runs after `stop_s`. Its replacement keeps the same number,
+`{state}` folder and transactional id. A rolling deploy moves on to the next instance when the replacement has
+committed, or has had enough time to commit. The fault ends when all instances have recovered. The new version stays
+deployed.
 """
 
 import time
@@ -30,8 +31,8 @@ _IDLE_S = 5.0  # for so long an instance must have no partitions, before no comm
 class DeploySpec(RecoverySpec):
     """The keys of `deploy`, in addition to those of `RecoverySpec`.
 
-    - `how`: `rolling` (default) or `at-once`.
-    - `back`: whether the first version is deployed again, in the same way, after the next one has run for `lasts_s`.
+    - `how`: whether the instances are replaced one by one (`rolling`) or all together (`at-once`).
+    - `back`: whether to roll back to the first version, in the same way, after the next version has run for `lasts_s`.
     """
 
     how: Literal["rolling", "at-once"] = "rolling"

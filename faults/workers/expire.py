@@ -5,16 +5,18 @@
     what = "transactional-id"        # or "transaction", "producer-id"
     when = { worker = 0, phase = "polled", count = 20 }
 
-The worker waits at the phase, and its group still hears from it, so nobody takes its partitions over. What it meets
-when it goes on depends on what has expired:
+The worker waits at the chosen phase. It keeps sending heartbeats to its group, so no other worker takes over its
+partitions. What happens when it continues depends on what has expired:
 
-- `transaction`: the coordinator has aborted it (`transaction.timeout.ms`); choose a phase at which it is open.
-- `transactional-id`: the coordinator has forgotten it (`transactional.id.expiration.ms`, KAFKA-6840), and refuses its
-  producer id with INVALID_PRODUCER_ID_MAPPING.
-- `producer-id`: the leaders of the outputs have forgotten its sequence numbers (`producer.id.expiration.ms`, KIP-854).
+- `transaction`: the coordinator has aborted the transaction (`transaction.timeout.ms`). Choose a phase at which a
+  transaction is open.
+- `transactional-id`: the coordinator has forgotten the transactional id (`transactional.id.expiration.ms`, KAFKA-6840),
+  and refuses the worker's producer id with INVALID_PRODUCER_ID_MAPPING.
+- `producer-id`: the leaders of the output partitions have forgotten the worker's sequence numbers
+  (`producer.id.expiration.ms`, KIP-854).
 
-The scenario sets short times in `[cluster] settings`, also for the brokers' checks:
-`transaction.remove.expired.transaction.cleanup.interval.ms` and `producer.id.expiration.check.interval.ms`.
+Your scenario must shorten these times in `[cluster] settings`. It must also shorten the intervals at which the brokers
+check them: `transaction.remove.expired.transaction.cleanup.interval.ms` and `producer.id.expiration.check.interval.ms`.
 """
 
 import time

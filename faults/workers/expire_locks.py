@@ -1,13 +1,14 @@
-"""Let the locks of a share group's member expire while it has the records, as a long pause in its work would.
+"""Let the locks of a share group's member expire while it holds records, as a long pause in its work would.
 
     [[faults]]
     name = "expire-locks"
     target = "worker-0"              # default
     at_s = 3
 
-The worker is stopped with SIGSTOP until a fetch of its own has been answered with records, and then for as long as a
-lock lasts: 30 s unless the group has `share.record.lock.duration.ms`. Others get these records meanwhile. When it goes
-on, it works on records that it holds no longer, and its acknowledgement is refused. The fault ends with the recovery.
+The worker is paused with SIGSTOP. It stays paused until one of its fetches has been answered with records, and then
+until the locks on those records expire. That takes 30 s, unless the group sets `share.record.lock.duration.ms`. Other
+members then get these records. When the worker resumes, it processes records that it no longer holds, and the broker
+refuses its acknowledgement. The fault ends when the workers have recovered.
 """
 
 import time

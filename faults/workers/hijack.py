@@ -6,8 +6,8 @@
     when = { worker = 0, phase = "produced", count = 12 }
 
 InitProducerId raises the producer epoch, and the coordinator aborts the worker's open transaction. The worker's next
-call fails with a fatal error, and the worker exits. Its next incarnation takes the transactional id back in the same
-way. No record of the aborted transaction may be visible.
+call fails with a fatal error, and the worker exits. When it is restarted, it takes the transactional id back in the
+same way. No record of the aborted transaction may be visible.
 """
 
 from collections.abc import Mapping

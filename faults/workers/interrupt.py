@@ -1,4 +1,4 @@
-"""Interrupt an instance of an application at the next phase of a transaction, or while it processes a fetched batch.
+"""Interrupt an instance of an application at a phase of its next transaction, or while it processes a fetched batch.
 
     [[faults]]
     name = "interrupt"
@@ -7,9 +7,10 @@
     action = "SIGKILL"               # or "SIGTERM", "pause", "rebalance"
     phase = "offsets-sent"           # as for `when`; or "fetched": a Fetch has just been answered with records
 
-SIGKILL and SIGTERM end the instance, and it is started again at once. `pause` stops it with SIGSTOP and removes it from
-its group, until another instance has its partitions and has had the time to commit. `rebalance` removes another
-instance from the group, which then joins again. The request of the phase waits meanwhile.
+`SIGKILL` and `SIGTERM` end the instance, which is restarted at once. `pause` stops it with SIGSTOP and removes it from
+its group, until another instance has taken over its partitions and has had time to commit. `rebalance` removes another
+instance from the group, and that instance then joins again. In each case, the request that marks the phase is held back
+meanwhile.
 """
 
 from collections.abc import Callable, Iterator
@@ -40,8 +41,9 @@ _SHOWN_BY = {"fetched": "Fetch", "produced": "Produce", "offsets-sent": "TxnOffs
 class InterruptSpec(RecoverySpec):
     """The keys of `interrupt`, in addition to those of `RecoverySpec`.
 
-    - `action`: `SIGKILL`, `SIGTERM`, `pause` or `rebalance`.
-    - `phase`: `fetched`, `begun`, `produced`, `offsets-sent`, `before-commit` or `after-commit`.
+    - `action`: what happens to the instance, as described above.
+    - `phase`: the phase at which the instance is interrupted. `fetched` is just after it has fetched records, and the
+      others are phases of a transaction.
     """
 
     action: Literal["SIGKILL", "SIGTERM", "pause", "rebalance"]

@@ -8,22 +8,26 @@
     for_good = false                 # default; true: no new incarnation is started
     lasts_s = 1                      # time until the next incarnation is started
 
-What the worker leaves behind depends on the phase: nothing (`polled`), an open transaction that the InitProducerId of
-its next incarnation aborts (`begun` to `before-commit`), or a committed transaction (`after-commit`). During `after_s`,
-background work of the client such as auto-commit continues. An application may take long to start. So a fault on its
-instance has healed when the next incarnation has committed a transaction, or its group has no work for it, and the load
-goes on until then.
+What the worker leaves behind depends on the phase. At `polled` it leaves nothing, and at `after-commit` a committed
+transaction. From `begun` to `before-commit` it leaves an open transaction, which is aborted when the restarted worker
+sends InitProducerId. During the delay `after_s`, the client continues its background work, such as auto-commit.
 
-An application without transactions has no phases. Unless the fault has `after_s`, the kill is aimed between a write and
-the checkpoint or offset commit that covers it:
+An application may take long to start. So the fault counts as healed only when the restarted instance has committed a
+transaction, or when its group has no work for it. The load continues until then.
 
-- with an output topic, when a broker has answered its next Produce, and that answer is dropped;
-- behind the store proxy, when the store has applied its next commit, before it gets the answer;
-- with committed offsets, at its next OffsetCommit or acknowledgement to a share group, which is not delivered;
-- otherwise, when rows have become visible and no file in its `{state}` has changed since. For that it runs in steps of
-  a few milliseconds, and the other instances are stopped.
+An application without transactions has no phases. Unless you set `after_s`, the kill is then aimed at a moment between
+a write and the checkpoint or offset commit that covers it:
 
-If no such moment comes, it is killed wherever it is, and the verdict line says `not aimed`.
+- If the output is a topic, the kill comes when a broker has answered the next Produce request. The instance does not
+  get that response.
+- If the output is on the run's S3 server or in its catalog, the kill comes when the store has applied the next commit,
+  before the instance gets the response.
+- If the application commits offsets, the kill comes at its next OffsetCommit, or at its next acknowledgement to a share
+  group. That request is not delivered.
+- Otherwise, the kill comes when new rows are visible and no file in the instance's `{state}` folder has changed since.
+  To catch that moment, the instance runs in steps of a few milliseconds while the others are paused.
+
+If no such moment comes, the instance is killed anyway, and the verdict line says `not aimed`.
 """
 
 import signal
@@ -59,9 +63,9 @@ _IDLE_S = 10.0
 class KillWorkerSpec(FaultSpec):
     """The keys of `kill-worker`.
 
-    - `target`: the worker, `worker-0` to `worker-3`, or `worker-random`.
-    - `after_s`: time in seconds from the moment of the fault to SIGKILL, 0 by default, 30 at most.
-    - `for_good`: whether the worker stays away for the rest of the run, false by default.
+    - `target`: the worker to kill: `worker-0` to `worker-3`, or `worker-random`.
+    - `after_s`: the delay in seconds between the start of the fault and the SIGKILL.
+    - `for_good`: whether the worker stays down for the rest of the run.
     """
 
     target: Annotated[str, Key(pattern=r"^worker-([0-3]|random)$")]

@@ -1,4 +1,4 @@
-"""Stop a worker with SIGSTOP, as a long garbage collection or a suspended machine would, and resume it.
+"""Pause a worker with SIGSTOP, as a long garbage collection or a suspended machine would, and then resume it.
 
     [[faults]]
     name = "pause-worker"
@@ -7,8 +7,8 @@
     lasts_s = 10
     past_session = false             # default; true: an application stays paused until its group has given it up
 
-It needs no transaction and no group, and claims nothing about fencing. `zombie` is for a transaction that must be
-fenced.
+This fault works without transactions or a consumer group, and does not check that the worker is fenced. To test
+fencing, use `zombie`.
 """
 
 from collections.abc import Iterator
@@ -36,10 +36,11 @@ _TAKEOVER_DEADLINE_S = 60.0
 class PauseWorkerSpec(FaultSpec):
     """The keys of `pause-worker`.
 
-    - `target`: the worker, `worker-0` to `worker-3`, or `worker-random`.
-    - `past_session`: whether an instance of an application that is a member of a group stays paused until the group
-      has given it up and another instance has gone on with its work. `lasts_s` counts from then.
-    - `skip_session`: with `past_session`, whether it is removed from its group at once, as for `zombie`.
+    - `target`: the worker to pause: `worker-0` to `worker-3`, or `worker-random`.
+    - `past_session`: whether an application's instance stays paused until its group has removed it and another instance
+      has taken over its work. `lasts_s` counts from that moment.
+    - `skip_session`: with `past_session`, whether the instance is removed from its group at once, without waiting for
+      its session to expire.
     """
 
     target: Annotated[str, Key(pattern=r"^worker-([0-3]|random)$")]

@@ -6,10 +6,10 @@
     lasts_s = 8
     every_s = 1.5                    # default: time between two workers that leave
 
-Each worker in turn ends after its current transaction, which leaves the group, and its next incarnation joins the
-group. `lasts_s` divided by `every_s` workers leave, but at least three. A static member (`static_member` of the
-workload, KIP-345) keeps its partitions while it is away. It is killed instead, since a worker that closes its consumer
-in order would give up its membership.
+Each worker in turn finishes its current transaction and exits, which makes it leave the group. It is then restarted and
+joins the group again. The number of workers that leave is `lasts_s` divided by `every_s`, but at least three. A static
+member (`static_member` in `[workload]`, KIP-345) keeps its partitions while it is away. A static member is killed
+instead of stopped, because closing its consumer cleanly would give up its membership.
 """
 
 from collections.abc import Iterator, Mapping
@@ -39,8 +39,8 @@ _ASSIGNED_S, _STOPPED_S = 20.0, 60.0
 class RebalancesSpec(FaultSpec):
     """The keys of `rebalances`.
 
-    - `every_s`: time in seconds between two workers that leave, 0.5 to 60, 1.5 by default.
-    - `lasts_s`: time in seconds during which workers leave; at least three leave, however short it is.
+    - `every_s`: the time in seconds from one worker leaving to the next.
+    - `lasts_s`: the time in seconds during which workers leave. At least three leave, however short this time is.
     """
 
     every_s: Annotated[float, Key(ge=0.5, le=60)] = 1.5

@@ -1,4 +1,4 @@
-"""Stop a worker, start a process in its place, and then let the stopped worker continue where it was.
+"""Pause a worker, start another process in its place, and then let the paused worker continue where it was.
 
     [[faults]]
     name = "replace"
@@ -6,9 +6,9 @@
     by = 0                           # its own next incarnation; or another worker, which gets its partitions too
     fenced = "epoch"                 # or "never": its late commit must then have succeeded
 
-This is for pipelines whose partitions are assigned by configuration: no group's generation protects them, so everything
-depends on the transactional id (KIP-98). The stopped worker, now a zombie, continues when its successor has committed.
-It is killed when it has been fenced, or after its first late commit.
+This fault is for pipelines whose partitions are assigned by configuration. No group generation protects them, so only
+the transactional id can fence a zombie (KIP-98). The paused worker, now a zombie, resumes when its successor has
+committed. It is killed once it has been fenced, or after its first late commit.
 """
 
 import signal
@@ -26,10 +26,12 @@ _DEADLINE_S = 60.0
 class ReplaceSpec(FaultSpec):
     """The keys of `replace`.
 
-    - `when`: the worker that is stopped by SIGSTOP, the phase and the transaction; required.
-    - `by`: the worker that takes its partitions over, 0 to 3: the same number for its own next incarnation.
-    - `fenced`: what must be seen for the run to count: the zombie is fenced by `epoch`, or it is `never` fenced and
-      commits.
+    - `when`: the worker to pause with SIGSTOP, and the phase and transaction at which that happens. This key is
+      required.
+    - `by`: the number of the worker that takes over the partitions. Give the paused worker's own number to start a
+      second process of that worker.
+    - `fenced`: what must happen for the run to count. With `epoch`, the zombie must be fenced by its producer epoch.
+      With `never`, it must commit without being fenced.
     """
 
     when: When

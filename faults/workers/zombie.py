@@ -1,4 +1,4 @@
-"""Stop a worker with SIGSTOP past its time-outs, and resume it after its group or coordinator has given it up.
+"""Pause a worker with SIGSTOP until its time-outs have passed, and then resume it as a zombie.
 
     [[faults]]
     name = "zombie"
@@ -7,9 +7,9 @@
     fenced = "generation"            # or "epoch", "either", "any", or "never"; an application may leave it out
     lasts_s = 60                     # default: deadline for each of the time-outs to take effect
 
-The worker is resumed when every time-out in `past` has taken effect: for `session`, the group has given its partitions
-to other workers; for `transaction`, its coordinator has aborted its open transaction. `fenced` states what the worker
-must then meet:
+The worker is resumed when every time-out in `past` has taken effect. For `session`, that is when the group has given
+its partitions to other workers. For `transaction`, it is when the coordinator has aborted its open transaction.
+`fenced` says what must then happen to the worker:
 
     generation   past its session, offsets not yet sent: a successor has committed on its partitions, and its offsets
                  are refused with an abortable error (KIP-447)
@@ -24,8 +24,8 @@ must then meet:
                  transactional id: the producer epoch was raised, and its requests are refused with a fatal error
                  (KIP-98)
 
-A run in which the worker meets anything else is vacuous. Without `fenced`, it only has to be given up. The time-outs
-of an application are those of its requests, and `lasts_s` is added to them.
+If anything else happens to the worker, the run is vacuous. If you do not set `fenced`, it is enough that the time-outs
+take effect. For an application, onceproof reads the time-outs from its requests, and adds `lasts_s` to them.
 """
 
 import time
@@ -71,14 +71,15 @@ _PLANNED_WAIT_MAX_S = 120  # a battery pauses no instance for longer than this t
 class ZombieSpec(FaultSpec):
     """The keys of `zombie`.
 
-    - `when`: the worker that is stopped, the phase and the transaction; required.
-    - `past`: the time-outs that must have taken effect, `session` (default), `transaction` or both. With `transaction`,
-      the phase must be one with an open transaction: `produced`, `offsets-sent` or `before-commit`.
-    - `fenced`: how the worker must be fenced, by `generation`, by `epoch`, by `either` of them, or in `any` way, so
-      that it does not commit its transaction; or `never`. By default nothing is claimed.
-    - `lasts_s`: deadline in seconds for each time-out to take effect, 60 by default, 600 at most.
-    - `skip_session`: whether an instance of an application is removed from its group at once, as the end of its session
-      would do. Its client then has not seen the session end by its own clock.
+    - `when`: the worker to pause, and the phase and transaction at which that happens. This key is required.
+    - `past`: the time-outs that must take effect before the worker resumes: `session` (default), `transaction` or both.
+      `transaction` needs a phase with an open transaction: `produced`, `offsets-sent` or `before-commit`.
+    - `fenced`: how the worker must be fenced: by its group `generation`, by its producer `epoch`, by `either` of the
+      two, or in `any` way that keeps it from committing. `never` means that it must not be fenced. By default, nothing
+      is required.
+    - `lasts_s`: how many seconds to wait for each time-out to take effect.
+    - `skip_session`: whether an application's instance is removed from its group at once, without waiting for its
+      session to expire. Its client then does not know from its own clock that the session has ended.
     """
 
     when: When

@@ -72,12 +72,12 @@ class CommandsSpec(Strict):
     Each is a program with its arguments, in which `{id}` is the broker's id. They run in the current folder, one at a
     time and without a shell, and only with `--allow-commands`.
 
-    - `kill`: ends a broker at once, as SIGKILL does.
-    - `start`: starts a broker and returns. It must succeed for a broker that runs already.
-    - `stop`: shuts a broker down cleanly.
-    - `pause`: freezes a broker, whose connections stay open.
-    - `resume`: lets a frozen broker continue. It must succeed for a broker that is not frozen.
-    - `timeout_s`: how long a command may take, and then a broker to answer again.
+    - `kill`: the command that ends a broker at once, as SIGKILL does.
+    - `start`: the command that starts a broker and then returns. It must also succeed if the broker is already running.
+    - `stop`: the command that shuts a broker down cleanly.
+    - `pause`: the command that freezes a broker while its connections stay open.
+    - `resume`: the command that lets a frozen broker continue. It must also succeed if the broker is not frozen.
+    - `timeout_s`: how many seconds a command may take, and how many more a broker may then take to answer again.
     """
 
     kill: Command
@@ -102,27 +102,28 @@ class CommandsSpec(Strict):
 class ClusterSpec(Extended):
     """The table `[cluster]` of a scenario. Runs with equal tables can share a kept cluster.
 
-    - `bootstrap`: the address of a test cluster that exists, in the place of one that the run starts. It may have any
-      number of brokers. The command needs `--allow-writes`, and faults of brokers need `commands`.
-    - `command_config`: with `bootstrap`, the path of a client.properties, as Kafka's own tools take it.
-    - `commands`: with `bootstrap`, the table `[cluster.commands]`.
-    - `proof`: with `bootstrap`, `client-protocol` judges runs without Kafka's internal topics, as if the cluster had
-      none. With the default, `full`, a run is `unknown` if an ACL hides one of them.
+    - `bootstrap`: the address of an existing test cluster, to use instead of starting one. That cluster may have any
+      number of brokers. You must pass `--allow-writes`, and faults of brokers need `commands`.
+    - `command_config`: with `bootstrap`, the path of a client.properties file, as for Kafka's own tools.
+    - `commands`: with `bootstrap`, your commands that kill and start the brokers, in the table `[cluster.commands]`.
+    - `proof`: with `bootstrap`, what a verdict may rely on. `client-protocol` judges runs without reading Kafka's
+      internal topics. With the default, `full`, a run is `unknown` if an ACL hides one of those topics.
     - `system`: the system under test, as a registered name or `FILE.py:NAME`.
-    - `version`: the system's version; `onceproof run --kafka` overrides it.
-    - `brokers`: the number of brokers that a run starts, which is always 3; there are three controllers as well.
-    - `features`: the feature levels with which the cluster is formatted, such as `{ "transaction.version" = 2 }`; other
-      features have the default level of the release.
-    - `settings`: broker and controller configuration by Kafka's property names; it overrides the harness's settings.
-      What is written or printed has the names, and the values only of settings that are known to contain no secret.
-    - `disk_mb`: the size in MB of a file system of its own for each broker's data, which `fill-disk` fills; by default
-      they share the machine's. It is in memory, and needs root and the runtime `docker`.
-    - `aged`: `true` lets days pass in seconds; or a list of what ages: `segments`, `compaction`, `retention`, `expiry`,
-      `epochs`. A list may also have `retention-time` and `retention-size`, for the outputs of a workload, and
-      `tiered`, for tiered storage. A run counts only if each part was seen to happen. Unless only `epochs` age, it has
-      a cluster of its own.
-    - `runtime`: what runs the nodes: `docker` (containers of Docker Compose), `local` (processes on loopback), or
-      `auto`, which is `docker` if an engine of this kernel answers; `--runtime` overrides it. It is not in the plan.
+    - `version`: the version of that system. `onceproof run --kafka` overrides it.
+    - `brokers`: the number of brokers that a run starts, which is always 3. The run also starts three controllers.
+    - `features`: the feature levels with which the cluster is formatted, such as `{ "transaction.version" = 2 }`. Other
+      features get the default level of the release.
+    - `settings`: settings of the brokers and controllers, under Kafka's property names. They override onceproof's
+      settings. onceproof stores or prints the value of a setting only if it is known not to be a secret.
+    - `disk_mb`: gives each broker a separate file system of this many MB, for the fault `fill-disk` to fill. That file
+      system is in memory, and needs root and the runtime `docker`. By default, the brokers share the machine's disk.
+    - `aged`: makes things that normally take days happen within seconds. Write `true`, or list what should happen:
+      `segments`, `compaction`, `retention`, `expiry` or `epochs`. A list may also have `retention-time` and
+      `retention-size` for the outputs of a built-in workload, and `tiered` for tiered storage. The run is vacuous
+      unless each of these was seen to happen. The run gets its own cluster, unless you list only `epochs`.
+    - `runtime`: how the nodes run: as containers of Docker Compose (`docker`), or as processes on loopback (`local`).
+      `auto` picks `docker` if a local Docker engine answers. `--runtime` overrides this key, and `plan.json` does not
+      record it.
     """
 
     _later_keys: ClassVar = ("commands", "proof")
@@ -196,12 +197,15 @@ class MixSpec(Strict):
     The seed draws each kind by itself, but a transaction that times out has no pause. In a worker's first
     transaction, each of the first three shares is 0 or at least one half.
 
-    - `aborts`: transactions that are aborted at some phase, also while their records are in flight.
-    - `timeouts`: transactions that wait for about `transaction_timeout_ms`, and are then committed or aborted.
-    - `pauses`: transactions that wait at some phase for up to half a second.
-    - `empty`: transactions that follow a transaction without records, which has unchanged offsets or nothing at all.
-    - `splits`: transactions that are split in two, each with any of the polled partitions and records.
-    - `seeks`: polls whose records are dropped, and read again from the committed offsets.
+    - `aborts`: the share of transactions that are aborted at a random phase, even while their records are in flight.
+    - `timeouts`: the share of transactions that wait for about `transaction_timeout_ms`, and are then committed or
+      aborted.
+    - `pauses`: the share of transactions that wait at a random phase for up to half a second.
+    - `empty`: the share of transactions that are preceded by an empty one, which has unchanged offsets or nothing at
+      all.
+    - `splits`: the share of transactions that are split in two, with the polled partitions and records divided at
+      random.
+    - `seeks`: the share of polls whose records are dropped and then read again from the committed offsets.
     """
 
     aborts: Share = 0.0
@@ -215,38 +219,40 @@ class MixSpec(Strict):
 class WorkloadSpec(Extended):
     """The table `[workload]` of a scenario: the pipeline, its load and its clients.
 
-    - `name`: the workload, as a registered name or `FILE.py:NAME`. A scenario with `[app]` may have tables `[outputs]`
-      instead, which say what the application must do.
-    - `client`: the client library of the workers, `librdkafka` or `java`, or a version of it such as `java==3.9.2`. A
-      version of `librdkafka` is the number of the confluent-kafka release that contains it. Without a version, it is
-      the one that comes with onceproof.
-    - `workers`: the number of worker processes; a workload with an intermediate topic needs at least two.
-    - `records`: the minimum number of inputs. The generator continues until the last fault is healed. A run
-      with fewer acknowledged inputs is vacuous. Beyond this number it slows down while an application lags.
-    - `records_per_s`: the number of inputs that the generator sends per second.
+    - `name`: the built-in pipeline to run, as a registered name or `FILE.py:NAME`. A scenario with `[app]` can instead
+      have `[outputs]` tables, which say what the application must do.
+    - `client`: the client library of the workers: `librdkafka` or `java`, optionally with a version, as in
+      `java==3.9.2`. For `librdkafka`, give the version of the confluent-kafka package that contains it. Without a
+      version, the workers use the one that comes with onceproof.
+    - `workers`: the number of worker processes. A workload with an intermediate topic needs at least two.
+    - `records`: the minimum number of inputs; a run with fewer acknowledged inputs is vacuous. The load continues
+      beyond this number until the last fault has ended, but then slows down whenever the application lags behind.
+    - `records_per_s`: the number of inputs that are sent per second.
     - `record_bytes`: the size of an input's value, in bytes.
-    - `compression`: the `compression.type` of all producers: of the inputs, and of the outputs.
+    - `compression`: the `compression.type` of all producers, for both inputs and outputs.
     - `keys`: the number of distinct keys.
-    - `key_skew`: the exponent of the Zipf distribution of keys; with 0, all keys are equally frequent.
+    - `key_skew`: the exponent of the Zipf distribution of the keys. With 0, all keys are equally frequent.
     - `partitions`: the number of partitions of the input topic and of each output topic.
     - `transaction_records`: the maximum number of inputs in a transaction.
     - `transaction_timeout_ms`: the producers' `transaction.timeout.ms`.
-    - `message_timeout_ms`: the time in ms after which a producer gives up a record (`message.timeout.ms`,
-      `delivery.timeout.ms`); at most `transaction_timeout_ms`.
-    - `request_timeout_ms`: the time in ms after which a client gives up a request (`socket.timeout.ms`,
-      `request.timeout.ms`); it is capped at `transaction_timeout_ms`.
+    - `message_timeout_ms`: the time in milliseconds after which a producer gives up on a record (`message.timeout.ms`,
+      `delivery.timeout.ms`). It must not exceed `transaction_timeout_ms`.
+    - `request_timeout_ms`: the time in milliseconds after which a client gives up on a request (`socket.timeout.ms`,
+      `request.timeout.ms`). It is capped at `transaction_timeout_ms`.
     - `session_timeout_ms`: the consumers' `session.timeout.ms`, for the classic group protocol only. With
-      `cluster.bootstrap` the default is 6000, the least that Kafka's default settings allow.
+      `cluster.bootstrap`, the default is 6000, which is the lowest value that Kafka's default settings allow.
     - `group_protocol`: the consumers' `group.protocol`; the consumer protocol (KIP-848) needs Kafka 4.0 or later.
     - `assignor`: the consumers' partition assignor, for the classic group protocol only.
     - `static_member`: whether workers are static members of their group (`group.instance.id`, KIP-345).
     - `auto_offset_reset`: the consumers' `auto.offset.reset`.
-    - `database`: where a workload with tables, or an application that names `{database}`, keeps them: `sqlite` (a
-      file in the run folder), `postgresql` (a node of the cluster, which faults can hit), or the JDBC URL of
-      another PostgreSQL. The URL may name environment variables as `{env:NAME}`; the tables of the run remain there.
-    - `observer`: whether a live observer reads the outputs during the run; without one, the check `readers` is not
-      judged.
-    - `mix`: random transactions, for a built-in workload that commits its offsets in them.
+    - `database`: the database for a workload that writes tables, or for an application that uses `{database}`. `sqlite`
+      is a file in the run's folder, and `postgresql` is a server in the run's cluster, which faults can hit. You can
+      also give the JDBC URL of your own PostgreSQL, in which `{env:NAME}` reads an environment variable. The run leaves
+      its tables in that database.
+    - `observer`: whether a consumer reads the outputs while the run is in progress. Without this live observer, the
+      check `readers` is not judged.
+    - `mix`: makes the workers abort, split and delay transactions at random. It needs a built-in workload that commits
+      its offsets in transactions.
     """
 
     name: str = ""
@@ -277,11 +283,11 @@ class WorkloadSpec(Extended):
 class When(Strict):
     """A moment in a worker's processing: a phase of one of its transactions.
 
-    - `worker`: the number of the worker, from 0.
-    - `phase`: the phase of the transaction.
-    - `count`: the number of the transaction, counted from 1 over all incarnations of the worker. If that transaction
-      does not reach the phase, the next one that does is taken. What an application commits before the load begins is
-      not counted.
+    - `worker`: the number of the worker, counted from 0.
+    - `phase`: the phase of the transaction at which the fault starts.
+    - `count`: which of the worker's transactions is meant, counted from 1 across all of its restarts. If that
+      transaction does not reach the phase, the next one that does is used. Transactions that an application commits
+      before the load begins are not counted.
     """
 
     worker: Annotated[int, Field(ge=0, le=3)]
@@ -294,18 +300,19 @@ class FaultSpec(Extended):
 
     - `name`: the fault, as a registered name or `FILE.py:NAME`.
     - `at_s`: starts the fault this many seconds after the first inputs were sent.
-    - `from_start`: whether `at_s` counts from the start of the workers instead, so that the fault meets them as they
-      find their coordinators, get their producer ids and join their group. Not with `[app]`.
-    - `when`: starts the fault when a worker reaches this phase; the worker waits there until the fault is injected.
-    - `after`: starts the fault when an earlier fault, given by its number from 0, is healed. Beside it, the seconds of
-      `at_s` or the transactions of `when` count from then.
-    - `lasts_s`: the time in seconds until the fault is healed, unless the fault decides itself when it ends. A fault of
-      at least three seconds may last longer, until a transaction is committed.
-    - `recover`: whether a fault with `after` waits for more than the heal: until all earlier faults have ended, the
-      replicas are in sync, each worker has committed again, and the inputs that there were at the heal are committed.
-      The workers are hung if that takes 60 s longer than their own time-outs, and are then started again.
-    - `optional`: whether the run is conclusive even if the fault does not fire. With `recover`, it is so too if the
-      workers hang until they are started again, and the history says what happened (`fault-outcome`).
+    - `from_start`: whether `at_s` counts from the start of the workers instead. The fault can then hit them while they
+      find their coordinators, get their producer ids and join their group. You cannot use this key with `[app]`.
+    - `when`: starts the fault when a worker reaches a phase of a transaction. The worker waits there until the fault is
+      injected.
+    - `after`: starts the fault when an earlier fault has ended. Give the number of that fault, counted from 0. If you
+      also set `at_s` or `when`, their seconds or transactions count from that moment.
+    - `lasts_s`: how many seconds the fault lasts, unless it is a fault that ends by itself. A fault of three seconds or
+      more may be extended until a transaction has been committed.
+    - `recover`: whether a fault with `after` also waits for a full recovery. That means that all earlier faults have
+      ended, the replicas are in sync, each worker has committed again, and the backlog of inputs is committed. If the
+      recovery takes 60 s longer than the workers' own time-outs, they count as hung and are restarted.
+    - `optional`: whether the run still counts if this fault does not take effect. Together with `recover`, it also
+      counts if the workers hang until they are restarted. The event `fault-outcome` in the history says what happened.
     """
 
     awaits_recovery: ClassVar[bool] = False  # whether the fault's own code does what `recover` asks for
@@ -363,9 +370,11 @@ class RecordedFault(FaultSpec):
 class RandomSpec(Extended):
     """The table `[random]` of a scenario: faults drawn from the seed, in addition to those under `[[faults]]`.
 
-    - `periods`: the number of periods. Each has a set of one to three faults, or none in one case of four.
+    - `periods`: the number of periods with random faults. Each period has one to three faults, except that one period
+      in four has none.
     - `period_s`: the length of a period in seconds.
-    - `idle`: whether a period may have no fault. With `false`, each has at least one that the scenario can have.
+    - `idle`: whether a period may have no fault. With `false`, each period has at least one fault that fits the
+      scenario.
     """
 
     periods: Annotated[int, Field(ge=1, le=100)] = 2

@@ -31,11 +31,11 @@ CHANGES = ("new", "repaired", "acknowledged")  # what an increment does to items
 
 @dataclass(frozen=True, kw_only=True)
 class Balance:
-    """Every record of the window, each in one row.
+    """A count of every record in the examined range. Each record is counted in exactly one row.
 
-    - `output`: the output topic or table, and those that take records in its place.
-    - `inputs`: the number of inputs in each row.
-    - `outputs`: the number of outputs in each row.
+    - `output`: the output topic or table, together with its alternatives, such as a dead-letter topic.
+    - `inputs`: the number of inputs in each row of the balance.
+    - `outputs`: the number of outputs in each row of the balance.
     """
 
     output: str
@@ -53,13 +53,13 @@ class Balance:
 
 @dataclass(frozen=True, kw_only=True)
 class InputRange:
-    """Inputs of one partition that an incident concerns.
+    """The inputs of one partition that an incident affects.
 
-    - `topic`: their topic.
-    - `partition`: their partition.
-    - `start`: the offset of the first one.
-    - `end`: the offset behind the last one.
-    - `inputs`: their number.
+    - `topic`: the topic of the waiting inputs.
+    - `partition`: the partition of the waiting inputs.
+    - `start`: the offset of the first of these inputs.
+    - `end`: the offset after the last of these inputs.
+    - `inputs`: the number of these inputs.
     """
 
     topic: str
@@ -77,16 +77,18 @@ class InputRange:
 
 @dataclass(frozen=True, kw_only=True)
 class Incident:
-    """Findings of one class that are close in time.
+    """A group of findings of one class that are close together in time.
 
     - `cls`: the class.
-    - `output`: the output that it concerns, as in the balance.
-    - `inputs`: the number of inputs.
-    - `since`: when the first lost input, or the first output too many, was written, in ISO 8601; empty if not known.
-    - `until`: when the last one was.
-    - `pattern`: `gap`, `new-partition`, `removed`, `rewind` or `read-uncommitted`; empty if the records show none.
+    - `output`: the output that is affected, named as in the balance.
+    - `inputs`: the number of inputs that are affected.
+    - `since`: when the first lost input or the first surplus output was written, in ISO 8601. It is empty if that is
+      not known.
+    - `until`: when the last such record was written.
+    - `pattern`: the pattern that the records form: `gap`, `new-partition`, `removed`, `rewind` or `read-uncommitted`.
+      It is empty if they form none.
     - `says`: what the pattern means.
-    - `ranges`: the inputs. Of a partition with many ranges, one range spans them.
+    - `ranges`: the offset ranges of the affected inputs. If a partition has many ranges, they are merged into one.
     """
 
     cls: str
@@ -106,13 +108,13 @@ class Incident:
 
 @dataclass(frozen=True, kw_only=True)
 class Lag:
-    """The inputs of a partition that wait for their outputs.
+    """The inputs of a partition that are still waiting for their outputs.
 
-    - `output`: the output that they wait for, as in the balance.
-    - `topic`: their topic.
-    - `partition`: their partition.
-    - `inputs`: their number, or the pipeline's lag in offsets if that is higher.
-    - `age_s`: the age of the oldest one; 0 if none waits.
+    - `output`: the output that they are waiting for, named as in the balance.
+    - `topic`: the topic of the waiting inputs.
+    - `partition`: the partition of the waiting inputs.
+    - `inputs`: the number of waiting inputs, or the pipeline's lag in offsets if that is higher.
+    - `age_s`: the age of the oldest waiting input, or 0 if none is waiting.
     """
 
     output: str
@@ -151,7 +153,7 @@ class PartitionTotal:
 
     - `side`: `inputs` or `outputs`.
     - `topic`: its topic.
-    - `partition`: its number.
+    - `partition`: the number of the partition.
     - `start`: the first offset that was read.
     - `end`: the last stable offset.
     - `records`: the committed records. Each is in a row of a balance, or outside of the window.

@@ -28,13 +28,14 @@ _WORDS = {"not-reached": "not reached", "open": "not decided"}
 
 @dataclass(frozen=True, kw_only=True)
 class Habits:
-    """What a run without faults has shown of the workers. Before that run, the defaults rule nothing out.
+    """What the run without faults showed about the workers. Until that run has ended, the values are defaults.
 
-    - `written`: the outputs that got a record; null if that is not known.
-    - `sends_offsets`: whether their transactions have offsets.
-    - `in_group`: whether they are members of a group.
-    - `assigned`: whether a group assigns their partitions.
-    - `session_s`, `transaction_s`, `lock_s`: the time-outs of their sessions, transactions and share groups' locks.
+    - `written`: the outputs to which the workers wrote, or null if that is not known.
+    - `sends_offsets`: whether the workers commit offsets in their transactions.
+    - `in_group`: whether the workers are members of a group.
+    - `assigned`: whether a group assigns partitions to the workers.
+    - `session_s`, `transaction_s`, `lock_s`: the workers' session time-out, transaction time-out and, in a share group,
+      lock duration.
     """
 
     written: Sequence[str] | None = None
@@ -51,29 +52,30 @@ class Habits:
 
 
 class Outcome(documents.Model):
-    """What came of one case.
+    """The result of one case of a campaign.
 
     - `case`: its id.
-    - `status`: `passed`, `failed`, `undecided` (its run is `unknown`), `not-reached` (its fault did not fire),
+    - `status`: `passed`, `failed`, `undecided` (its run is `unknown`), `not-reached` (its fault did not take effect),
       `skipped`, or `open` (no run has decided it yet).
-    - `headline`: its result in one line.
-    - `skipped_by`: what has left it out, if that is known.
-    - `verdict`: that of its run; empty if it has none.
-    - `proof`: that of its run: `full`, or by the `client-protocol` alone.
-    - `found`: its first finding or reason in a few words, with the name of the cause.
-    - `classes`: the classes of its findings, and the kinds of its reasons.
-    - `says`: its findings and reasons in whole with their advice, or why it is skipped.
-    - `issue`: the known hole of the protocol that it has shown.
-    - `run`, `fault`: the folder of the run that decided it, relative to this file, and the id of its last fault there.
-      A soak and a hunt remove the folders that they do not need.
-    - `command`: the command that runs it alone.
-    - `shared`: if it was decided in a run with other cases, the command that repeats that run.
-    - `seconds`: its share of the time of its run.
-    - `recovery_s`: the time from its first fault until every worker had committed again.
+    - `headline`: the result of the case in one line.
+    - `skipped_by`: what caused the case to be skipped, if that is known.
+    - `verdict`: the verdict of the case's run. It is empty if the case was not run.
+    - `proof`: what that verdict relies on: Kafka's internal topics too (`full`), or only the `client-protocol`.
+    - `found`: the first finding or reason in a few words, with the name of its cause.
+    - `classes`: the classes of the case's findings, and the kinds of its reasons.
+    - `says`: the full text of the findings and reasons with their advice, or why the case was skipped.
+    - `issue`: the known gap in Kafka's protocol that the case has shown.
+    - `run`, `fault`: the folder of the run that decided the case, relative to this file, and the id of the case's last
+      fault in that run. A soak and a hunt remove the folders that they do not need.
+    - `command`: the command that runs this case alone.
+    - `shared`: if the case was decided in a run with other cases, the command that repeats that run.
+    - `seconds`: the case's share of the duration of its run.
+    - `recovery_s`: the time from the case's first fault until every worker had committed again.
     - `not_aimed`: why a kill may have missed the moment between a write and its checkpoint.
     - `without_session`: whether a paused instance was removed from its group before its session ended.
-    - `lints`: those of its run; null if the requests were not judged.
-    - `attempts`, `suspected`: how many shared runs have left it open, and how many had an anomaly during it.
+    - `lints`: the lints of the case's run, or null if its requests were not judged.
+    - `attempts`, `suspected`: how many shared runs did not decide the case, and how many had a finding while it was
+      active.
     """
 
     case: str
@@ -147,23 +149,26 @@ class CampaignRecord(documents.Model):
     """The content of campaign.json.
 
     - `schema_version`: the version of this document.
-    - `kind`: `battery`, `exploration`, `matrix`, `soak`, `hunt`, or `campaign` for a strategy of your own.
-    - `name`: that of the scenario, or the Kafka release of a hunt.
-    - `result`: `passed`, `failed`, `undecided`, or `incomplete` if nothing was found, but not all was tried.
-    - `headline`: the result, what was found, and the numbers of the cases, in one line.
-    - `is_over`: whether it has come to its end, and was not interrupted or stopped.
+    - `kind`: the kind of campaign: `battery`, `exploration`, `matrix`, `soak`, `hunt`, or `campaign` for a strategy of
+      your own.
+    - `name`: the name of the scenario or, for a hunt, the Kafka release.
+    - `result`: `passed`, `failed`, `undecided` or `incomplete`. The last means that nothing was found, but not every
+      case was tried.
+    - `headline`: one line with the result, what was found, and the numbers of cases.
+    - `is_over`: whether the campaign ran to its end, without being interrupted or stopped.
     - `outcomes`: the outcome of each case, by its id.
-    - `unexplained`: the runs that were not valid, and for which no single case is blamed.
-    - `examining`: the runs with findings that are still to be explained, or to be repeated without neighbours.
-    - `cases_of`: the cases that began in each shared run.
-    - `lints`: those of all runs, each once.
-    - `notes`: what the runs could not prove, each with the last run that says so.
-    - `habits`: what the run without faults has shown, in a battery.
-    - `side_by_side`: whether that run has shown that the application can run beside itself.
-    - `digest`: that of the scenario and the options, to tell whether it can be resumed.
-    - `seed`: the first seed.
-    - `runs`: the number of runs that have taken a seed from it.
-    - `seconds`: the time so far.
+    - `unexplained`: the runs that were not valid, but that no single case explains.
+    - `examining`: the runs with findings that still have to be explained, or repeated with no other run active.
+    - `cases_of`: for each shared run, the cases that were started in it.
+    - `lints`: the lints of all runs, each listed once.
+    - `notes`: what the runs could not prove. Each note names the last run that reported it.
+    - `habits`: in a battery, what the run without faults showed about the workers.
+    - `side_by_side`: whether the run without faults showed that several runs of the application can go at the same
+      time.
+    - `digest`: a hash of the scenario and the options, which tells whether the campaign can be resumed.
+    - `seed`: the seed of the first run.
+    - `runs`: the number of runs that have been given a seed so far.
+    - `seconds`: how long the campaign has taken so far.
     """
 
     FILE = FILE

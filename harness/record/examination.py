@@ -24,12 +24,12 @@ _MS_MAX = 253_402_300_799_000  # the end of the year 9999
 
 @dataclass(frozen=True, kw_only=True)
 class OffsetRange:
-    """The offsets of a partition that were judged.
+    """The range of offsets that was judged in one partition.
 
     - `topic`: its topic.
-    - `partition`: its number.
-    - `start`: the first offset.
-    - `end`: the offset behind the last one.
+    - `partition`: the number of the partition.
+    - `start`: the first offset that was judged.
+    - `end`: the offset after the last one that was judged.
     """
 
     topic: str
@@ -40,11 +40,11 @@ class OffsetRange:
 
 @dataclass(frozen=True, kw_only=True)
 class Window:
-    """The part of a cluster's past that a verdict is about.
+    """The range of times and offsets that a verdict covers.
 
-    - `since`: the time of the first marker or input that was judged, in ISO 8601; empty if it is not known.
-    - `until`: the time of the last one.
-    - `partitions`: the offsets of each partition.
+    - `since`: the time of the first marker or input that was judged, in ISO 8601. It is empty if that is not known.
+    - `until`: the time of the last marker or input that was judged.
+    - `partitions`: the range of offsets that was judged in each partition.
     """
 
     since: str = ""

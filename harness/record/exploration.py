@@ -55,19 +55,23 @@ _OF_OUTCOMES: dict[Status, OutcomeStatus] = {
 class Cell(documents.Model):
     """A cell.
 
-    - `id`: its name, such as `EndTxn:NOT_COORDINATOR:applied`; that of a pair has a `+` between two names.
-    - `request`, `answer`: its place in the map. For a signal, a pause or a rebalance, `request` is the phase.
-    - `faults`: the keys of its faults, as a scenario has them.
-    - `one_instance`: whether its runs have one instance of the application, in place of all that are described.
-    - `status`: its outcome.
-    - `says`: what was found, or why it was not reached.
-    - `classes`: the classes of anomaly that it causes.
-    - `issue`: the known hole of the protocol.
-    - `recovery_s`: the time from its first effect until all workers had committed again.
-    - `run`, `fault`: the folder of the run that decided it, relative to this file, and the id of its fault there.
-    - `scenario`, `command`: for a finding, the file with this cell alone, and the command that repeats its run.
-    - `attempts`: the number of runs with other cells that have left it open.
-    - `suspected`: the number of runs with other cells that had an anomaly during it.
+    - `id`: the name of the case, such as `EndTxn:NOT_COORDINATOR:applied`. For a pair of faults, two names are joined
+      by `+`.
+    - `request`, `answer`: the request and the answer that the case combines. For a signal, a pause or a rebalance,
+      `request` is the phase.
+    - `faults`: the case's faults, with the keys that they have in a scenario.
+    - `one_instance`: whether the case is run with only one instance of the application, instead of the described
+      number.
+    - `status`: the outcome of the case.
+    - `says`: what was found, or why the case's fault did not take effect.
+    - `classes`: the classes of the findings that the case causes.
+    - `issue`: the known gap in Kafka's protocol that the case has shown.
+    - `recovery_s`: the time from the fault's first effect until all workers had committed again.
+    - `run`, `fault`: the folder of the run that decided the case, relative to this file, and the id of the case's fault
+      in that run.
+    - `scenario`, `command`: for a finding, the scenario file with only this case, and the command that repeats its run.
+    - `attempts`: the number of shared runs that did not decide the case.
+    - `suspected`: the number of shared runs that had a finding while this case was active.
     """
 
     id: str
@@ -120,16 +124,17 @@ class Exploration(documents.Model):
     """The content of exploration.json.
 
     - `schema_version`: the version of this document.
-    - `name`, `about`: those of the scenario.
-    - `seed`: decides the order of the cells, the pairs and the loads.
-    - `versions`: those of Kafka, the harness's clients and onceproof.
-    - `cells`: every cell, also those that were not tried.
-    - `unexplained`: runs that were not valid although no cell is so alone: `headline`, `says`, `run`, `command`.
-    - `lints`: those of all runs, each once.
+    - `name`, `about`: the name and the `about` text of the scenario.
+    - `seed`: the seed, which determines the order of the cases, the pairs and the loads.
+    - `versions`: the versions of Kafka, of onceproof's clients and of onceproof.
+    - `cells`: every case, including those that were not tried.
+    - `unexplained`: the runs that were not valid, although each of their cases is valid alone. Each has `headline`,
+      `says`, `run` and `command`.
+    - `lints`: the lints of all runs, each listed once.
     - `runs`: the number of runs.
-    - `digest`: that of the scenario, to tell whether it has changed.
+    - `digest`: a hash of the scenario, which tells whether it has changed.
     - `requests`: the versions of each API that the application sent.
-    - `headline`: the verdict of the run without faults; nothing is explored unless it is valid.
+    - `headline`: the verdict of the run without faults. Nothing is explored unless it is valid.
     - `seconds`: the time that all runs took.
     """
 

@@ -47,15 +47,15 @@ _CONFIG = ConfigDict(extra="forbid")  # of each model in results.json
 
 @dataclass(frozen=True, kw_only=True)
 class Cause:
-    """The mistake behind a finding or a reason, as the requests and logs of the same run show it.
+    """The mistake that explains a finding or a reason, as the requests and logs of the run show it.
 
-    - `name`: the kind of mistake.
-    - `says`: what happened, with instances and times.
+    - `name`: the name of the cause.
+    - `says`: what happened, with the instances and the times.
     - `workers`: the instances that took part.
-    - `first_at`: the time of the first request that shows it, as in the table `requests`.
-    - `last_at`: the time of the last one.
-    - `is_partial`: whether it explains only some of the inputs of its finding.
-    - `advice`: what to change. Empty in results of releases before 0.5.0.
+    - `first_at`: the time of the first request that shows the mistake, as in the table `requests`.
+    - `last_at`: the time of the last such request.
+    - `is_partial`: whether the cause explains only some of the inputs of its finding.
+    - `advice`: what you should change. It is empty in results of releases before 0.5.0.
     """
 
     name: str
@@ -74,11 +74,11 @@ class InputRange:
     - `happened`: what became of them: they were `dropped`, or `repeated`, or `forgotten` with the state that they had
       made; or they were `overwritten` by an older input of their key; or their outputs stayed `unwritten`, though later
       outputs include them.
-    - `topic`: their topic.
-    - `partition`: their partition.
-    - `first`: the offset of the first one.
+    - `topic`: the topic of these inputs.
+    - `partition`: the partition of these inputs.
+    - `first`: the offset of the first of these inputs.
     - `last`: the offset of the last one. The range may be longer, by inputs that leave no trace.
-    - `inputs`: their number.
+    - `inputs`: the number of these inputs.
     - `fault`: the fault that is nearest to them; empty if the run had none.
     - `ambiguous`: whether other inputs give the same rows, as in a count. These are then the nearest to a fault or a
       restart.
@@ -100,14 +100,15 @@ class Finding:
 
     - `cls`: its class.
     - `count`: the number of occurrences.
-    - `says`: a description.
-    - `samples`: up to ten occurrences, with their coordinates in the log.
-    - `cause`: why it happened; null if the run has no evidence of that.
-    - `inputs`: the number of different inputs that are `lost`, `duplicate` and so on; null if they were not counted.
-    - `surplus`: how many of the `count` outputs of a `duplicate` or `reset-reprocess` are too many. For a class that
-      replaces `duplicate`, such as `zombie-write`, how many of its outputs are, if any. Otherwise null.
-    - `ranges`: the inputs behind wrong rows, as a replay of the model has shown them; empty if none did.
-    - `reproduced`: how many of the `count` occurrences that replay gives.
+    - `says`: a sentence that describes the limit.
+    - `samples`: up to ten occurrences, each with its topic, partition and offset.
+    - `cause`: why it happened, or null if the run has no evidence of that.
+    - `inputs`: the number of different inputs that are affected, or null if they were not counted.
+    - `surplus`: for `duplicate` and `reset-reprocess`, how many of the `count` outputs are surplus. A class that
+      replaces `duplicate`, such as `zombie-write`, may also have this number. Otherwise it is null.
+    - `ranges`: the inputs that explain wrong rows, as found by replaying the model. It is empty if no replay explained
+      them.
+    - `reproduced`: how many of the `count` occurrences that replay reproduces.
     """
 
     cls: str
@@ -164,16 +165,18 @@ class Finding:
 
 @dataclass(frozen=True, kw_only=True)
 class Reason:
-    """A reason for which a run without findings is not valid.
+    """A reason why a run without findings is not `valid`.
 
-    - `kind`: the kind of reason, as in the verdict.
-    - `says`: a description.
-    - `cause`: the mistake behind a `stalled` or a `workload-error`; null if the run has no evidence of one.
-    - `code`: what went wrong, such as `open-transaction`, which stays when `says` is reworded. The reference lists
-      them under Reason codes. Empty in results of earlier releases, or if a check of your own gives none.
-    - `partitions`: the topic and the number of each partition that it is about; empty if it names none.
-    - `first_at`: when it began, as `at` in the history; null if that is not known.
-    - `last_at`: when it was last seen.
+    - `kind`: the kind of reason, as the verdict shows it.
+    - `says`: a sentence that describes the limit.
+    - `cause`: the mistake that explains a `stalled` or a `workload-error`, or null if the run has no evidence of a
+      mistake.
+    - `code`: a stable name for what went wrong, such as `open-transaction`; see [Reason codes](reasons.md). It is empty
+      in results of earlier releases, and if a check of your own gives no code.
+    - `partitions`: the topic and the number of each partition that the reason is about. The list is empty if it names
+      none.
+    - `first_at`: when the problem began, on the same clock as `at` in the history, or null if that is not known.
+    - `last_at`: when the problem was last seen.
     """
 
     kind: ReasonKind
@@ -204,10 +207,11 @@ def _after(cause: Cause | None, says: str) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class Limit:
-    """Something that the description of a pipeline could not have exposed, or that its guarantee allows.
+    """A note on something that the run could not have found with this description, or that the pipeline's guarantee
+    allows.
 
-    - `classes`: the classes of anomaly that are not proved because of it.
-    - `says`: a description.
+    - `classes`: the classes of finding that the run therefore cannot rule out.
+    - `says`: a sentence that describes the limit.
     """
 
     classes: Sequence[str] = ()
@@ -220,12 +224,13 @@ class CheckResult:
 
     - `name`: the name of the check.
     - `claim`: the property that it checks, in words.
-    - `findings`: the anomalies that it found.
-    - `reasons`: why it is not certain that there are no others.
-    - `compared`: the number of compared records, transactions and so on, by unit.
-    - `not_judged`: why the check did not run; empty if it ran.
-    - `limits`: what it could not have found.
-    - `not_recorded`: whether it did not run because the release that recorded the run did not keep its evidence.
+    - `findings`: the findings of this check.
+    - `reasons`: why the check cannot be sure that there are no other findings.
+    - `compared`: how many records, transactions and so on the check compared.
+    - `not_judged`: why the check did not run. It is empty if the check ran.
+    - `limits`: what the check could not have found.
+    - `not_recorded`: whether the check did not run because the release that recorded the run did not keep the evidence
+      for it.
     """
 
     __pydantic_config__ = _CONFIG
@@ -278,22 +283,24 @@ class Results:
     - `command`: the command that repeats the run.
     - `verdict`: the verdict in one word.
     - `as_expected`: whether the result is the one that the scenario expects.
-    - `expectation`: the comparison with the scenario's expectation, in words.
-    - `findings`: the anomalies of all checks.
+    - `expectation`: how the result compares with the scenario's expectation, in words.
+    - `findings`: the findings of all checks.
     - `reasons`: why a run without findings is not valid.
     - `checks`: the result of each check.
     - `counts`: the numbers of inputs, outputs, transactions and so on.
     - `versions`: the versions of Kafka, the clients and onceproof.
-    - `mode`: whether the input topic was read (`full`), or the acknowledgements were trusted (`ledger`).
-    - `level`: the level of proof, 0 to 2.
-    - `classes`: how far each class of anomaly was judged; empty if the run ended early.
-    - `lints`: what is unsafe in the clients' requests; null if these were not recorded.
-    - `issue`: the bug that the scenario reproduces, such as KAFKA-17754; empty if there is none.
-    - `result`: whether the bug was `proved` or `refuted`; empty if neither, or if there is none.
+    - `mode`: whether onceproof read the input topic back (`full`), or trusted the brokers' acknowledgements (`ledger`).
+    - `level`: how much the description lets onceproof prove, from 0 to 2.
+    - `classes`: how far each class of finding was judged. It is empty if the run ended early.
+    - `lints`: what is unsafe in the clients' requests, or null if the requests were not recorded.
+    - `issue`: the bug that the scenario reproduces, such as KAFKA-17754. It is empty if there is none.
+    - `result`: whether that bug was `proved` or `refuted`. It is empty if the run did neither, or if there is no bug.
     - `guarantee`: what the pipeline promises: exactly-once, at-least-once or at-most-once.
-    - `reference`: whether runs without faults are the model.
-    - `not_aimed`: the faults whose kill may not have come between a write and its checkpoint, each with the reason.
-    - `proof`: whether Kafka's internal topics and replicas were evidence (`full`), or only the `client-protocol`.
+    - `reference`: whether the model came from runs without faults.
+    - `not_aimed`: the faults whose kill may have missed the moment between a write and its checkpoint, each with the
+      reason.
+    - `proof`: whether the verdict also relies on Kafka's internal topics and replicas (`full`), or only on the
+      `client-protocol`.
     - `schema_version`: the version of this document.
     """
 

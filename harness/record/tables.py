@@ -120,7 +120,8 @@ OUTPUTS = _table(
 )
 # The content of the same records; only if they have a model or a format. `header` is the one that is read.
 CONTENTS = _table("contents", "topic string, partition int, offset bigint, key binary, value binary, header binary")
-# The last output of each key, and the rows of tables, while the load rested after a fault (the event `load-rested`).
+# The last output of each key, and the rows of tables, while the load was paused after a fault (the event
+# `load-rested`).
 RESTED = Table("rested", CONTENTS.columns)
 # The output records that the live observer read during the run; `at` is the time of reading.
 OBSERVED = _table("observed", "topic string, partition int, offset bigint, number bigint, digest bigint, at double")

@@ -27,9 +27,9 @@ class JudgedRun:
     """A run with its verdict.
 
     - `folder`: the run's folder.
-    - `report`: the path of its report; empty if it was not written.
+    - `report`: the path of the run's report. It is empty if no report was written.
     - `results`: the content of the run's results.json.
-    - `seconds`: the seconds of each phase; empty if the run was only judged again.
+    - `seconds`: how many seconds each phase of the run took. It is empty if the run was only judged again.
     - `schema_version`: the version of this document.
     """
 
@@ -43,12 +43,13 @@ class JudgedRun:
 
 @dataclass(frozen=True, kw_only=True)
 class Recognition:
-    """One result of a run, as a hunt has it. `verify --known-bugs` adds a list of them as the key `recognised`.
+    """One problem of a run, classified as a hunt would do it. `verify --known-bugs` lists them under the key
+    `recognised`.
 
     - `signature`: the name of a known bug or limit, or the signature of the first symptom.
     - `kind`: `known bug`, `documented limit`, `new` or `undecided`.
-    - `says`: the first symptom.
-    - `symptoms`: the signatures of its symptoms, each with how many records or occurrences belong to this result.
+    - `says`: a sentence that describes the first symptom.
+    - `symptoms`: the signature of each symptom, with the number of records or occurrences that belong to this result.
     """
 
     __pydantic_config__ = _CONFIG
@@ -65,11 +66,12 @@ class SoakDocument:
     - `valid`: the number of valid runs.
     - `unknown`: the number of unknown runs.
     - `invalid`: the number of invalid runs.
-    - `bound`: the upper bound on the probability of a violation in a run, with 95% confidence; null if a run was
-      invalid, or if none was valid.
-    - `held`: whether no run, and no audit of the logs of one, was invalid, and at most one run in ten was unknown.
-    - `runs`: a table for each run, as in soak.json.
-    - `skipped`: why scenarios could not be run on this machine, by their names.
+    - `bound`: an upper bound on the probability that a run violates the guarantee, with 95% confidence. It is null if a
+      run was invalid, or if none was valid.
+    - `held`: whether the soak passed: no run and no audit of a run's logs was invalid, and at most one run in ten was
+      unknown.
+    - `runs`: an entry for each run, as in soak.json.
+    - `skipped`: the scenarios that could not be run on this machine, each with the reason.
     - `schema_version`: the version of this document.
     """
 
@@ -86,15 +88,15 @@ class SoakDocument:
 
 @dataclass(frozen=True, kw_only=True)
 class AuditDocument:
-    """An audit of logs.
+    """The result of an audit.
 
     - `verdict`: valid, unknown or invalid.
-    - `findings`: the anomalies, with their coordinates in the log.
+    - `findings`: the findings, each with its topic, partition and offset.
     - `reasons`: why the audit is not valid although nothing was found.
-    - `compared`: what was compared, by unit.
-    - `ids`: a table for each transactional id.
-    - `limits`: what is outside of the window, or undecided.
-    - `window`: what the verdict is about.
+    - `compared`: how many batches, transactions and so on were compared.
+    - `ids`: an entry for each transactional id.
+    - `limits`: what lies outside the audited range, or could not be decided.
+    - `window`: the range of times and offsets that the verdict covers.
     - `schema_version`: the version of this document.
     """
 
@@ -111,17 +113,17 @@ class AuditDocument:
 
 @dataclass(frozen=True, kw_only=True)
 class ReconciliationDocument:
-    """A reconciliation.
+    """The result of a reconciliation.
 
-    - `folder`: its folder, which has a table of Parquet for each class that was found.
-    - `report`: the path of its report.
-    - `results`: the content of its results.json.
-    - `window`: the inputs that the verdict is about.
+    - `folder`: the folder of the reconciliation, which has a Parquet table for each class of finding.
+    - `report`: the path of the report.
+    - `results`: the content of results.json.
+    - `window`: the range of inputs that the verdict covers.
     - `balances`: a balance for each output.
-    - `incidents`: the findings by time.
-    - `lags`: what waits in each input partition.
+    - `incidents`: the findings, grouped by time.
+    - `lags`: the inputs that are still waiting for their outputs, for each input partition.
     - `totals`: the offsets of each partition, against which the balances were checked.
-    - `items`: with a state, its ledger by class; otherwise empty.
+    - `items`: with `--state`, the items of the ledger by class. Otherwise it is empty.
     - `schema_version`: the version of this document.
     """
 

@@ -151,7 +151,7 @@ def _scenario() -> Iterator[str]:
     systems = [registry.system(name) for name in registry.names("system")]
     rows = [(f"`{each.name}`", each.about, ", ".join(sorted(each.capabilities))) for each in systems]
     yield f"## Systems\n\n{_table(('system', 'what it is', 'capabilities'), rows)}"
-    yield "## Workloads\n\nThe [catalogue](../catalogue.md#pipelines) lists them."
+    yield "## Workloads\n\nThe [catalogue](../catalogue.md#pipelines) lists the built-in workloads."
     checks: list[Check] = [registry.get("check", name) for name in registry.names("check")]
     claims = [(f"`{each.name}`", each.claim, "; ".join(need.says for need in each.needs)) for each in checks]
     yield f"## Checks\n\n{_table(('check', 'claim', 'not judged if'), claims)}"
@@ -159,22 +159,22 @@ def _scenario() -> Iterator[str]:
 
 def _faults() -> Iterator[str]:
     yield _first("faults")
-    yield f"## Keys of every fault\n\nIt starts by `at_s`, `when` or `after`.\n\n{keys(FaultSpec)}"
+    yield f"## Keys of every fault\n\nUse `at_s`, `when` or `after` to say when a fault starts.\n\n{keys(FaultSpec)}"
     yield f"## Keys of `when` and `until`\n\n{keys(When)}"
     for name in registry.names("fault"):
         fault = registry.fault(name)
         yield f"## `{name}`\n\n{markdown(inspect.getmodule(type(fault)))}"
-        yield keys(fault.params, besides=FaultSpec) or "It has no keys of its own."
+        yield keys(fault.params, besides=FaultSpec) or "This fault has no keys of its own."
         yield "\n".join(_abilities(fault))
 
 
 def _abilities(fault: object) -> Iterator[str]:
     if isinstance(fault, SelfTimed):
-        yield "The fault ends by itself."
+        yield "This fault decides for itself when it ends."
     if isinstance(fault, Drawn):
-        yield "It can be drawn by `[random]`."
+        yield "`[random]` can choose this fault."
     if needs := getattr(fault, "needs", None):
-        yield f"It needs a system with these capabilities: {', '.join(sorted(needs))}."
+        yield f"The system under test must have these capabilities: {', '.join(sorted(needs))}."
 
 
 def _causes() -> Iterator[str]:
@@ -284,7 +284,7 @@ def _commands() -> Iterator[str]:
     yield f"## Other spellings\n\n{_table(('also works', 'in place of'), old)}"
     recorder: Any = _PytestOptions()
     pytest_plugin.pytest_addoption(recorder)
-    yield f"## `pytest`\n\nOptions of the pytest plugin.\n\n{_options(recorder.parser)}"
+    yield f"## `pytest`\n\nThe pytest plugin adds these options.\n\n{_options(recorder.parser)}"
     yield _first("after_commands")
 
 
@@ -324,7 +324,7 @@ class _PytestOptions:
 
 
 def _options(parser: argparse.ArgumentParser) -> str:
-    return _arguments(parser._actions) or "It has no options."
+    return _arguments(parser._actions) or "This command has no options."
 
 
 def _arguments(actions: Iterable[argparse.Action]) -> str:

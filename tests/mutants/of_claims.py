@@ -145,7 +145,7 @@ def offsets_kept_in_a_database(run: RunData) -> Expected:
     ZOMBIE,
     pipeline=_NOWHERE,
     alone=True,
-    unknown="1 input behind all of their partition that have an output has no output",
+    unknown="1 input at the end of a partition has no output",
 )
 def last_input_of_a_pipeline_without_offsets(run: RunData) -> Expected:
     """Nothing is asserted: a pipeline commits no offsets, so nobody knows whether it read an input without an output

@@ -111,7 +111,7 @@ def test_jars_may_have_the_version_of_the_pyspark_that_python_has(tmp_path, monk
     monkeypatch.setattr(jars, "artifacts", lambda coordinates: asked.extend(coordinates) or tmp_path)
     java, own = {"jars": [CONNECTOR + "{pyspark_version}"]}, {"requirements": ["orders"]}
     described(java=java).app.prepare()
-    with pytest.raises(BadInput, match="only if the requirements of [app.python] include pyspark"):
+    with pytest.raises(BadInput, match=r"only if the requirements of \[app\.python\] include pyspark"):
         described(java=java, python=own).app.prepare()
     [packages] = environments.interpreter(["orders"]).parents[1].glob("lib/*/site-packages")
     publish(tmp_path, "pyspark", "3.5.6")

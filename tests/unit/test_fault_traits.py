@@ -90,8 +90,14 @@ def test_traits_tell_how_an_output_failed(mine, traits, target, mode):
 @pytest.mark.parametrize(
     ("traits", "says"),
     [
-        ({"moves_offsets": True}, r"faults\[1\].name: recreate-topic: not with another fault that moves offsets"),
-        ({"topic": "input", "brings": "poison"}, r"faults\[1\].name: recreate-topic: not with .*mine.py:FAULT"),
+        (
+            {"moves_offsets": True},
+            r"faults\[1\].name: recreate-topic: cannot be combined with another fault that moves offsets",
+        ),
+        (
+            {"topic": "input", "brings": "poison"},
+            r"faults\[1\].name: recreate-topic: cannot be combined with .*mine.py:FAULT",
+        ),
         ({"instead": "much"}, r"faults\[0\].name: fault .*: traits: expected a FaultTraits; got 'much'"),
         ({"flies": True}, r"faults\[0\].name: fault .*: traits: ValidationError: .*flies"),
     ],

@@ -261,7 +261,7 @@ USERS = 's3 = { endpoint = "http://127.0.0.1:1", bucket = "tests", access_key = 
 @pytest.mark.parametrize(
     ("text", "placeholders", "says"),
     [
-        (USERS.replace("{env:S}", "hush"), "", r"secret_key: allowed with endpoint: \{env:NAME\}"),
+        (USERS.replace("{env:S}", "hush"), "", r"secret_key: .*must not contain the key; allowed: \{env:NAME\}"),
         (USERS.replace("//", "//me:hush@"), "", r"app\.s3\.endpoint: .*without a user"),
         ('s3 = { access_key = "a" }', "", "secret_key: missing"),
         (USERS, "{s3_bucket}", r"together with \{s3_prefix\}"),

@@ -17,8 +17,9 @@ _ALLOWED = "allowed: a folder on this machine, or s3://BUCKET/PREFIX"
 class TableSpec(FolderSpec, S3Keys):
     """The key of a store that is a table in a lake. For `reconcile`, it has those of `S3Keys` too.
 
-    - `path`: in a run, `s3` for a place on its S3 server instead of an empty folder. For `reconcile`, a folder or
-      `s3://BUCKET/PREFIX`, which is the table or has one below it; `{env:NAME}` is an environment variable.
+    - `path`: where the table is. In a run, leave it out to get an empty folder, or write `s3` to use the run's S3
+      server. For `reconcile`, give a folder or `s3://BUCKET/PREFIX` that is the table or contains it. `{env:NAME}`
+      reads an environment variable.
     """
 
     def problem(self, *, run: bool) -> str:

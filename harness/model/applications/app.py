@@ -94,8 +94,8 @@ class _Run(Protocol):
 class PythonSpec(Strict):
     """The table `[app.python]` of a scenario: the environment of `{python}`. It is made ready before the run.
 
-    - `requirements`: packages of the package index, such as `quixstreams==3.28.1`. Their wheels and all that they
-      depend on are installed into an environment of their own, which is kept in the cache.
+    - `requirements`: the Python packages to install, such as `quixstreams==3.28.1`. They are installed with their
+      dependencies into a separate environment, which is kept in the cache.
     """
 
     requirements: Annotated[tuple[Word, ...], Field(strict=False, min_length=1, max_length=100)]
@@ -119,9 +119,9 @@ class PythonSpec(Strict):
 class JavaSpec(Strict):
     """The table `[app.java]` of a scenario: what `{classpath}` has. It is made ready before the run.
 
-    - `jars`: artifacts of Maven Central with all that they depend on, each as `GROUP:NAME:VERSION`. The version
-      `{pyspark_version}` is that of the PySpark of `{python}`.
-    - `sources`: Java files of one program, which are compiled for Java 17.
+    - `jars`: the libraries to download from Maven Central with their dependencies, each as `GROUP:NAME:VERSION`. The
+      version `{pyspark_version}` stands for the version of PySpark that `{python}` has.
+    - `sources`: the Java source files of your program. They are compiled for Java 17.
     """
 
     jars: Annotated[tuple[Artifact, ...], Field(strict=False, max_length=20)] = ()
@@ -189,20 +189,23 @@ class NextSpec(Strict):
 class StageSpec(Extended):
     """A table `[app.stages.NAME]`: one of several programs. What it leaves out is as in `[app]`.
 
-    - `reads`: the inputs and outputs that its group reads. Stages that read the same topic are separate services.
-    - `writes`: of a service, the outputs that it writes (default: those that its own `command` and `env` name).
-    - `instances`: the number of its instances. Workers are numbered through the stages, in their order.
+    - `reads`: the inputs and outputs that this stage's group reads. Stages that read the same topic are judged as
+      separate services.
+    - `writes`: the outputs that this stage writes, if it is a separate service (default: the outputs that its own
+      `command` and `env` name).
+    - `instances`: the number of instances of this stage. Instances are numbered consecutively across the stages, in
+      their order.
     - `command`: as in `[app]`.
     - `image`: as in `[app]`.
     - `env`: environment variables, in addition to those of `[app]`.
     - `ready`: as in `[app]`.
-    - `group`: as in `[app]`; by default each stage has a generated group of its own.
-    - `group_config`: settings of its group, in addition to those of `[app]`.
+    - `group`: the consumer group of this stage. By default, each stage gets its own generated group.
+    - `group_config`: settings of this stage's group, in addition to those of `[app]`.
     - `transactional_id`: as in `[app]`.
     - `guarantee`: as in `[app]`.
     - `transactional`: as in `[app]`.
     - `position`: as in `[app]`.
-    - `next`: its next version, with the keys of `[app.next]`, in addition to these.
+    - `next`: the next version of this stage. It takes the same keys as `[app.next]`, and adds to that table.
     """
 
     reads: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)]
@@ -234,65 +237,77 @@ def _over(tables: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
 class AppSpec(Extended):
     """The table `[app]`.
 
-    - `command`: the program and its arguments; a program without `/` is looked for on PATH. With `image` it is what
-      the container runs (default: what the image says).
-    - `image`: run each instance in a container of this image, which is pulled unless it is here or `build` makes it.
-      The container has the network of this machine, the user of the `onceproof` command, and the folders `{state}`,
-      `{build}`, `{classpath}` and `{file:NAME}` under the same paths.
-    - `compose`: run each instance as a service of a Compose project. `command`, `image` and `env` then override the
-      service's own.
-    - `folder`: the working folder of command and build, and that of Java sources, relative to that of the `onceproof`
-      command (default: the same).
-    - `build`: a program and its arguments that are run once before a run, such as a compiler. The folder `{build}` is
-      for what it makes; it is kept in the cache.
-    - `env`: environment variables, in addition to those of the `onceproof` command. Values and arguments may contain
-      `{bootstrap}`, `{group}`, `{topic:input}` and so on for each topic of the workload, `{table:NAME}` for a table of
-      a database, `{database}`, the JDBC URL of `workload.database`, `{database_port}`, its port if that is
-      `postgresql`, `{instance}` (from 0), `{transactional_id}` (one for each instance, kept over its restarts),
-      `{prefix}`, with which the generated names of this run begin, `{state}` (a folder for each instance), `{build}`,
-      `{classpath}` (see `java`), `{file:NAME}` (see `files`, and `file` of an input or output), `{service:NAME}`, the
-      URL of an output that is a service, `{store:NAME}`, where an output in any store is, `{schema_registry}`, and
-      `{python}`, the interpreter of `python`, or else that of the `onceproof` command. For `{s3_endpoint}`,
-      `{s3_bucket}`, `{s3_prefix}`, `{s3_region}`, `{s3_access_key}` and `{s3_secret_key}` the run starts an S3 server,
-      and for `{iceberg_catalog}` a REST catalog too. `{secret}` is a random word that only this run has.
-      `{{word}}` is the text `{word}`; other braces, as in `${HOME}` or in JSON, are text as they are.
-    - `files`: configuration files, each a name and the file of its template, relative to `folder`. A template has the
-      placeholders of `env`, and is filled for each instance; `{file:NAME}` is the path of the result.
-    - `names`: whether the topics have `generated` names, or the `fixed` ones of their tables.
+    - `command`: the program and its arguments. A program name without `/` is looked up on the PATH. With `image`, this
+      is the command that the container runs (default: the image's own command).
+    - `image`: a Docker image in which each instance runs. The image is pulled unless it is already on this machine or
+      `build` creates it. The container shares this machine's network, and runs as the same user as `onceproof`. It sees
+      the folders `{state}`, `{build}`, `{classpath}` and `{file:NAME}` at the same paths.
+    - `compose`: runs each instance as a service of a Compose project. `command`, `image` and `env` then override the
+      settings of that service.
+    - `folder`: the working folder for `command` and `build`, and the folder of the Java sources. It is relative to the
+      folder in which you run `onceproof`, which is also the default.
+    - `build`: a command, such as a compiler, that is executed once before a run. It should write its results to the
+      folder `{build}`, which is kept in the cache.
+    - `env`: environment variables for the application, in addition to those that `onceproof` itself has. Their values,
+      and the arguments of `command`, may contain placeholders. `{bootstrap}` is the address of the brokers, `{group}`
+      the consumer group, and `{topic:NAME}` the name of a topic. `{instance}` is the number of the instance, from 0,
+      and `{transactional_id}` its transactional id, which stays the same across restarts. `{prefix}` is the text with
+      which all generated names of this run begin. `{state}` is a folder for each instance. `{build}` is the folder of
+      `build`, and `{classpath}` the class path of `java`. `{python}` is the interpreter of `python`, or else the one
+      that runs `onceproof`. `{database}` is the JDBC URL of `workload.database`, `{database_port}` its port if it is
+      `postgresql`, and `{table:NAME}` the name of a table. `{file:NAME}` is the path of an entry of `files`, or of an
+      input or output that is a file. `{service:NAME}` is the URL of an output that is an HTTP endpoint, and
+      `{store:NAME}` the location of an output in any store. `{schema_registry}` is the URL of the Schema Registry. If
+      you use `{s3_endpoint}`, `{s3_bucket}`, `{s3_prefix}`, `{s3_region}`, `{s3_access_key}` or `{s3_secret_key}`, the
+      run starts an S3 server. If you use `{iceberg_catalog}`, it also starts a REST catalog. `{secret}` is a random
+      word that only this run knows. Write `{{word}}` to get the text `{word}`. Other braces, as in `${HOME}` or in
+      JSON, are left as they are.
+    - `files`: configuration files to generate. Each entry maps a name to a template file, relative to `folder`. A
+      template may use the same placeholders as `env`, and is filled in for each instance. `{file:NAME}` is the path of
+      the result.
+    - `names`: how the topics are named. With `generated`, each run makes up new names. With `fixed`, each topic has the
+      NAME of its `[inputs.NAME]` or `[outputs.NAME]` table.
     - `group`: the consumer group, which may contain `{prefix}` (default: a generated one).
-    - `group_config`: settings of the group by Kafka's names, such as `share.isolation.level`. The run sets them before
-      the instances start.
-    - `transactional_id`: the transactional id, which may contain `{prefix}` and `{instance}` (default: a generated one
-      for each instance). An application that makes its ids itself needs neither this key nor the placeholder.
-    - `port`: a port on 127.0.0.1 at which the instances find the brokers, such as 9092.
-    - `schema_registry`: the URL of a Schema Registry, which may name environment variables as `{env:NAME}`. By default
-      the run starts an empty one if it needs one.
-    - `authenticates`: whether the run's PostgreSQL and services ask for `{secret}`, which keeps other users of the
-      machine out. It is the password in `{database}`, and the path with which `{service:NAME}` ends.
-    - `s3`: a test server in the place of the run's S3 server, or the bucket and the keys of that.
-    - `iceberg_catalog`: a test catalog in the place of the run's.
-    - `stages`: the programs of an application that has several.
-    - `next`: its next version, which the fault `deploy` brings.
-    - `archived`: whether an input that a share group has archived, as rejected or after its last delivery, is `allowed`
-      to have no output, or is `lost` then. By default a rejected one is allowed to, and the other gives `unknown`.
-    - `guarantee`: what it promises. `at-least-once` allows duplicates, and `at-most-once` lost inputs.
-    - `java`: the Java program and libraries in `{classpath}`.
-    - `python`: the packages that `{python}` has.
-    - `state`: whether the folder `{state}` is kept when an instance starts again, or is empty then.
-    - `ready`: what shows that an instance may receive inputs: `group`, the group has assigned every partition;
-      `reading`, every partition is fetched; `log: REGEX`, it has printed a line that matches; or `tcp: PORT`, it
-      accepts connections on 127.0.0.1, on that port plus its number.
-    - `stop_s`: the time in seconds that an instance has to end after SIGTERM; then it is killed.
-    - `transactional`: with `[outputs]`, whether it writes in transactions. What it has done then follows from the
-      offsets that its group commits, and no fault can begin at a phase of a transaction.
-    - `assignment`: with `[outputs]`, whether the group assigns partitions to its instances (`group`), or they choose
-      partitions by themselves and the group only keeps their offsets (`fixed`). With `fixed`, `ready` must say
-      something other than `group`.
-    - `position`: with `[outputs]`, what it claims of the offsets that its group commits: each is in the transaction of
-      the outputs that were made from the same input (`in-transaction`); or in some transaction, as of an application
-      with several steps (`transactional`); or anywhere (`group`). `none` is for one that keeps its place in its input
-      elsewhere, such as in a checkpoint; then its outputs show when it has processed its inputs. Without transactions,
-      the default is `group`. `share-group` is for a member of a share group, which a run also sees by itself.
+    - `group_config`: settings of the consumer group or share group, under Kafka's names, such as
+      `share.isolation.level`. The run applies them before the instances start.
+    - `transactional_id`: the transactional id, which may contain `{prefix}` and `{instance}` (default: a generated id
+      for each instance). If your application makes up its own ids, you need neither this key nor the placeholder.
+    - `port`: a fixed port on 127.0.0.1 at which the instances reach the brokers, such as 9092. Use it if your
+      application has that address built in.
+    - `schema_registry`: the URL of a Schema Registry, in which `{env:NAME}` reads an environment variable. By default,
+      the run starts an empty registry if it needs one.
+    - `authenticates`: whether the run's PostgreSQL and HTTP endpoints require `{secret}`, which keeps other users of
+      the machine out. The secret is the password in `{database}`, and the last part of the path in `{service:NAME}`.
+    - `s3`: your own S3 test server, to use instead of the one that the run starts. You can also use this table to set
+      the bucket and the keys of the run's own server.
+    - `iceberg_catalog`: your own Iceberg test catalog, to use instead of the one that the run starts.
+    - `stages`: the programs of an application that consists of several, each in a table `[app.stages.NAME]`.
+    - `next`: the next version of the application, which the fault `deploy` rolls out.
+    - `archived`: how to judge an input that a share group has archived, because it was rejected or reached the delivery
+      limit. With `allowed` it needs no output, and with `lost` a missing output is a finding. By default, a rejected
+      input needs no output, and one that reached the limit makes the verdict `unknown`.
+    - `guarantee`: the guarantee that the application promises. `at-least-once` allows duplicates, and `at-most-once`
+      allows lost inputs.
+    - `java`: the Java sources and libraries that make up `{classpath}`.
+    - `python`: the Python packages that are installed for `{python}`.
+    - `state`: whether the folder `{state}` is kept or emptied when an instance is restarted.
+    - `ready`: how onceproof knows that the application is ready for inputs. With `group`, its group must have assigned
+      every partition. With `reading`, it must have fetched from every partition. With `log: REGEX`, each instance must
+      print a line that matches. With `tcp: PORT`, each instance must accept connections on 127.0.0.1, at that port plus
+      its own number.
+    - `stop_s`: how many seconds an instance has to end after SIGTERM, before it is killed.
+    - `transactional`: whether the application writes its outputs in Kafka transactions. If it does not, its progress is
+      read from the offsets that its group commits, and no fault can start at a phase of a transaction. This key applies
+      only with `[outputs]`.
+    - `assignment`: whether the group assigns partitions to the instances (`group`), or the instances choose their
+      partitions and use the group only to store offsets (`fixed`). With `fixed`, you must set `ready` to something
+      other than `group`. This key applies only with `[outputs]`.
+    - `position`: how the application records its progress. With `in-transaction`, it commits each offset in the same
+      transaction as the outputs of that input. With `transactional`, it commits offsets in some transaction, as an
+      application with several steps does. With `group`, it commits offsets in any way; this is the default without
+      transactions. With `none`, it keeps its position elsewhere, such as in a checkpoint, and onceproof infers its
+      progress from its outputs. With `share-group`, it is a member of a share group, which a run also detects by
+      itself. This key applies only with `[outputs]`.
     """
 
     model_config = Strict.model_config | {"serialize_by_alias": True}

@@ -54,10 +54,10 @@ Selects = Annotated[str, AfterValidator(_selects)]
 class FormatSpec(Strict):
     """A key `key_format` or `value_format`: the name of a format, or a table with these keys.
 
-    - `name`: `bytes`, `text` (UTF-8), `json`, the serdes of Kafka for numbers (`short`, `integer`, `long`, `float`,
-      `double`), `avro` or `protobuf`. `raw` declares nothing.
-    - `schema`: the file of the schema: `.avsc`, `.proto`, a descriptor set, or with `registry` a JSON Schema. An output
-      with `registry` needs none.
+    - `name`: the name of the format. `text` is UTF-8, and `short`, `integer`, `long`, `float` and `double` are Kafka's
+      serdes for numbers. `raw` means that you declare no format.
+    - `schema`: the schema file: an `.avsc` file, a `.proto` file, a Protobuf descriptor set or, with `registry`, a JSON
+      Schema. An output that sets `registry` needs no schema file.
     - `message`: the name of the Protobuf message, if the file has several.
     - `registry`: whether records are in the wire format of Confluent's Schema Registry, with the id of their schema.
     """
@@ -91,16 +91,16 @@ class FormatSpec(Strict):
 class EndpointSpec(Extended):
     """The keys of every input and output.
 
-    - `topic`: the name of the topic on the cluster, which may contain `{prefix}` and `{group}`. By default the run
-      generates one, or takes the name of the table with `app.names = "fixed"`.
-    - `partitions`: its number of partitions (default: `workload.partitions`).
-    - `config`: its settings, such as `{ "cleanup.policy" = "compact" }`. Unless the cluster is aged, retention and
-      compaction are held off, since every record is judged.
-    - `jdbc`: the JDBC URL of a PostgreSQL database, for rows of a table in the place of a topic. `{env:NAME}` in the
-      URL, or in its place, is an environment variable, whose value is recorded nowhere; `{database}` is the database of
-      the run (`workload.database`). The name of the table is `{table:NAME}` in `[app]`.
-    - `key_format`: how keys are encoded.
-    - `value_format`: how values are encoded.
+    - `topic`: the name of the topic on the cluster, which may contain `{prefix}` and `{group}`. By default, the run
+      generates a name. With `app.names = "fixed"`, it uses the NAME of this table instead.
+    - `partitions`: the number of partitions of the topic (default: `workload.partitions`).
+    - `config`: settings of the topic, such as `{ "cleanup.policy" = "compact" }`. Unless the cluster is aged, retention
+      and compaction are suspended, because every record is judged.
+    - `jdbc`: the JDBC URL of a PostgreSQL database, if the records are rows of a table instead of a topic. Write
+      `{database}` for the run's own database (`workload.database`). `{env:NAME}` reads all or part of the URL from an
+      environment variable, whose value is never stored. Pass the table's name to the application as `{table:NAME}`.
+    - `key_format`: how the keys of the records are encoded.
+    - `value_format`: how the values of the records are encoded.
     """
 
     topic: Annotated[str, AfterValidator(_topic)] = ""

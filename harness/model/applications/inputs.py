@@ -26,28 +26,37 @@ Never = Literal["tombstone", "null-key", "poison", "aborted", "late-commit", "ne
 class LoadSpec(EndpointSpec):
     """A table `[inputs.NAME]` of a scenario with `[outputs]`, or the table `[load]` of its only input, `input`.
 
-    - `value`: what an input contains. `json` is an object with number, key, amount (an integer) and text, of
-      `record_bytes`. `FILE.py:NAME` is a function of the input's number and a `random.Random` of its own; it returns
-      key and value, and optionally a list of headers, each a name and bytes, and a timestamp in milliseconds. Any other
-      is a file of JSON lines, CSV or Parquet; the load ends where the file ends.
-    - `id`: what identifies an input, in the forms of `input` in `[outputs]`, except a header (default: its number).
-    - `aborted`: bait, as a share of the inputs: further inputs in transactions that the generator aborts, so that no
-      reader under `read_committed` sees them. Not with a file.
-    - `never`: what this input never has, so that a battery has no plan for it: `tombstone`, `null-key`, `poison`,
-      `aborted`, `late-commit`, `new-partition`. A scenario that asks for one of these itself is refused.
-    - `preload`: whether all of it is written before the application starts, as a table that a stream is joined with.
-    - `records`: with `preload`, the number of its inputs (default: all of a file).
-    - `records_per_s`: its rate (default: that of `[workload]`). The first input that is not preloaded has the rate and
-      the number of records of `[workload]`, and the others end when it ends.
-    - `rests`: with `final-per-key`, whether your own load rests after each fault, so that the state is compared before
-      later inputs overwrite a loss. `false` is faster, and suits a load that stops using its keys by itself.
-    - `offsets`: `none` if the application commits no offsets of this topic, as of a global table (default: `group`).
-    - `file`: whether the values are appended to a file, one a line, in the place of a topic. Its path is `{file:NAME}`
-      in `[app]`. With `jdbc` they are rows of a table with the columns number, key and value.
-    - `layout`: whether a file has `records`, with value, key, headers and timestamp, or only their `values`. By default
-      the first line of JSON decides, or whether there is a column `value`.
-    - `key_field`: the field of a file's values that is their key. Its case may differ, if only one field fits.
-    - `timestamp_field`: the field of a file's values that is their timestamp, in milliseconds or ISO 8601.
+    - `value`: where the input records come from. With `json`, each value is a generated object of `record_bytes` bytes
+      with the fields `number`, `key`, `amount` (an integer) and `text`. With `FILE.py:NAME`, your function is called
+      with the input's number and its own `random.Random`. It returns a key and a value, optionally followed by a list
+      of (name, bytes) headers and a timestamp in milliseconds. Anything else is the path of a JSON lines, CSV or
+      Parquet file, and the load ends where that file ends.
+    - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`, except a header. By
+      default, the id is the input's number.
+    - `aborted`: how many extra inputs to send in aborted transactions, as a fraction of all inputs. An application that
+      reads with `read_committed` never sees this bait. You cannot use this key if the load comes from a file.
+    - `never`: what can never happen to this input, so that a battery skips the plans that would test it: `tombstone`,
+      `null-key`, `poison`, `aborted`, `late-commit` or `new-partition`. A scenario that explicitly asks for one of
+      these is refused.
+    - `preload`: whether the whole input is written before the application starts, as you need for a table that a stream
+      is joined with.
+    - `records`: with `preload`, the number of records to write (default: all records of the file).
+    - `records_per_s`: the number of records a second for this input (default: the rate in `[workload]`). The first
+      input that is not preloaded always takes its rate and its number of records from `[workload]`, and the other
+      inputs end when it ends.
+    - `rests`: with `final-per-key`, whether your own load pauses after each fault, so that the state is compared before
+      later inputs can overwrite a loss. `false` is faster, and is enough if your load stops using old keys by itself.
+    - `offsets`: set this to `none` if the application commits no offsets for this topic, as with a global table
+      (default: `group`).
+    - `file`: whether the input is a file instead of a topic. The values are appended to it, one on each line, and
+      `{file:NAME}` gives the application its path. If you set `jdbc` instead, the input is a table with the columns
+      `number`, `key` and `value`.
+    - `layout`: whether a load file contains whole `records` (value, key, headers and timestamp) or only their `values`.
+      By default, onceproof decides by the first JSON line, or by whether the file has a column `value`.
+    - `key_field`: the field to use as the record key, if the load file has only values. Its case need not match, as
+      long as only one field fits.
+    - `timestamp_field`: the field to use as the record timestamp, if the load file has only values. It must be in
+      milliseconds or ISO 8601.
     """
 
     value: Text = "json"

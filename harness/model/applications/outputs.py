@@ -56,29 +56,36 @@ class OutputSpec(EndpointSpec):
     A row of a table or file is compared as if it were the value of a record, with a JSON field for each column; its
     column `key`, if it has one, is the key. So is the body of a call.
 
-    - `store`: in the place of a topic, a store by its registered name or as `FILE.py:NAME`; or a table with that `name`
-      and the store's keys. `{store:NAME}` in `[app]` says where it is. `jdbc`, `service` and `file` are short forms.
+    - `store`: the store that holds this output, if it is not a topic. Give a registered name or `FILE.py:NAME`, or a
+      table with that `name` and the store's settings. `{store:NAME}` gives the application its location. The keys
+      `jdbc`, `service` and `file` are short forms for three stores.
     - `table`: with `jdbc = "{database}"`, the fixed name under which the application or its migrations create the
-      table, such as `invoices` or `billing.invoices`. By default the run generates one; with `app.names = "fixed"` it
-      takes the name of the output, unless the application asks for `{table:NAME}`.
-    - `service`: in the place of a topic, an HTTP service that the run provides: `true`, or a table that says how it
-      answers. Its URL is `{service:NAME}` in `[app]`, and each call that takes effect is an output.
-    - `file`: in the place of a topic, the files in a folder: `jsonl` or `true` for JSON lines, `avro` or `parquet`. The
-      folder is `{file:NAME}` in `[app]`, and each line or row of its committed files is an output.
-    - `input`: the id of the input that an output comes from: `key`, `value`, `json: $.PATH` (a field of the value, in
-      any format), `key: $.PATH`, `header: NAME`, or `sql: EXPRESSION` over the bytes `key` and `value`; of a call
-      also `path: REGEX` or `query: NAME`. Without it, outputs are not compared with inputs (level 0).
-    - `from_inputs`: the inputs whose records have outputs here (default: the first one that is not preloaded).
-    - `each`: how many outputs an input has on this topic, such as `1`, `3` or `0..1`; a model that is compared with
-      each output says it itself. With `final-per-key` the default is `0..1`, since a later input replaces a row.
-    - `instead_of`: another output. Each input has its outputs either there or here, as with a dead-letter topic.
-    - `order`: whether the outputs of one input partition are in its order, in each output partition (`per-partition`),
-      or in any (`none`). The default is `none` with `final-per-key`, with a join of two streams and with a window.
-    - `partition`: whether an output is in the partition with the number of its input's (`input`), or in any (`any`).
-    - `columns`: where an output has the columns of the model, in the forms of `input`. Without an entry, `key` and
-      `value` are the output's own, and any other column is a field of its value.
-    - `internal`: whether only the log of the topic is judged, and its records are compared with nothing, as between two
-      stages.
+      table, such as `invoices` or `billing.invoices`. By default, the run generates a name. With `app.names = "fixed"`
+      it uses the name of the output, unless the application uses `{table:NAME}`.
+    - `service`: makes this output an HTTP endpoint that the run provides. Write `true`, or a table that says how the
+      endpoint responds. `{service:NAME}` gives the application its URL, and each call that takes effect counts as an
+      output.
+    - `file`: makes this output a folder of files: `jsonl` (or `true`) for JSON lines, `avro` or `parquet`.
+      `{file:NAME}` gives the application the folder, and each line or row of a committed file counts as an output.
+    - `input`: where an output has the id of the input that it came from. Write `key`, `value`, `json: $.PATH` (a field
+      of the value, in any format), `key: $.PATH`, `header: NAME`, or `sql: EXPRESSION` over the bytes `key` and
+      `value`. For an HTTP call, you can also write `path: REGEX` or `query: NAME`. Without this key, outputs are not
+      compared with inputs (level 0).
+    - `from_inputs`: the inputs whose records should have outputs here (default: the first input that is not preloaded).
+    - `each`: how many outputs each input has here, such as `1`, `3` or `0..1`. You do not need this key if a model with
+      `compare = "each"` gives the outputs. With `final-per-key`, the default is `0..1`, because a later input replaces
+      a row.
+    - `instead_of`: the name of another output to which this one is the alternative. Each input must reach exactly one
+      of the two, as with a dead-letter topic.
+    - `order`: whether the outputs from one input partition must keep their order within each output partition
+      (`per-partition`), or may come in any order (`none`). The default is `none` with `final-per-key`, with a join of
+      two streams, and with a window.
+    - `partition`: whether an output must go to the same partition number as its input (`input`), or may go to `any`
+      partition.
+    - `columns`: where an output has each column of the model, written in the same forms as `input`. By default, the
+      columns `key` and `value` are the output's key and value, and any other column is a field of its value.
+    - `internal`: whether this is an internal topic, such as one between two stages. Its transactions are checked, but
+      its records are not compared with the inputs.
     """
 
     input: Selects = ""
@@ -215,23 +222,25 @@ class WindowSpec(Strict):
 class ModelSpec(Extended):
     """The table `[model]` of a scenario: what is right, as Spark SQL over the inputs, or as a run without faults.
 
-    - `sql`: a query on the views of the inputs. Each has the name of its table, with `_` for `.` and `-`, and `inputs`
-      is the first one that is not preloaded. A view has number, partition, offset, key and value; timestamp, if the
-      query names it; and, of a JSON load, amount and text.
-      With `compare = "each"` the query returns `number`, and one row for each output of
-      that input; with the others it returns `key`, or for a table the key as its first column. All further columns are
-      compared with the outputs, by their types; `topic` names the output if there are several.
-    - `reference`: `fault-free` in the place of `sql`: the application is run twice more on the same load, without
-      faults, and what is the same in both runs is the model.
+    - `sql`: a Spark SQL query that says what the outputs must contain. Each input is a view with the NAME of its table,
+      in which `.` and `-` become `_`. The view `inputs` is the first input that is not preloaded. A view has the
+      columns `number`, `partition`, `offset`, `key` and `value`. It also has `timestamp` if the query uses it, and
+      `amount` and `text` for a generated JSON load. With `compare = "each"`, the query returns one row for each output,
+      with the `number` of its input. Otherwise it returns `key` or, for a table, the key as its first column. All
+      further columns are compared with the outputs according to their types. If there are several outputs, a column
+      `topic` says which one a row is for.
+    - `reference`: write `fault-free` to use reference runs instead of `sql`. The application is run twice more on the
+      same load without faults, and whatever is the same in both runs becomes the model.
     - `ignore`: with `reference`, further fields that are not compared, such as `value.processed_at`.
-    - `compare`: `each`, the outputs of each input; `final-per-key`, the last output of each key; or `steps`, all
-      outputs of each key, in the order of its rows by `number`.
-    - `tolerance`: by how much a number that is no integer may differ from the model's.
-    - `window`: the size and the grace of its windows, or of its join. One that is still open when the load ends needs
-      no output.
-    - `once`: with `final-per-key`, whether each key is written once, as a window is when it closes.
-    - `deleted`: with `final-per-key`, a boolean column of the query. Where it is true, the last input of the key is a
-      delete, and the key must have no output. The column is not compared.
+    - `compare`: what is compared with the model. `each` compares the outputs of each input, and `final-per-key` the
+      last output of each key. `steps` compares all outputs of each key, in the order of the model's column `number`.
+    - `tolerance`: by how much a number that is not an integer may differ from the model's.
+    - `window`: the size and the grace period of the application's windows or of its join. A window that is still open
+      when the load ends needs no output.
+    - `once`: with `final-per-key`, whether each key must be written only once, as a window's result is when the window
+      closes.
+    - `deleted`: with `final-per-key`, the name of a boolean column of the query that marks deleted keys. Where it is
+      true, the key must have no output. The column itself is not compared.
     """
 
     sql: Text | None = None

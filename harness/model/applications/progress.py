@@ -46,9 +46,10 @@ def ready(text: str) -> tuple[Literal["group", "reading", "log", "tcp"], str]:
 class DoneSpec(Strict):
     """The table `[done]` of a scenario with `[outputs]`: what shows that every input has been processed.
 
-    - `by`: `group`, the group has committed the offset after every input; `sentinel`, the outputs that the last inputs
-      of each partition need are there; or `quiet: 10s`, no output has been written for so many seconds. Without
-      offsets the default is `sentinel`, and `quiet: 10s` if the description does not say which outputs these are.
+    - `by`: how onceproof knows that the application has processed every input. With `group`, its group must have
+      committed past the last input. With `sentinel`, the last inputs of each partition must have their outputs. With
+      `quiet: 10s`, it must have written no output for that many seconds. For an application that commits no offsets,
+      the default is `sentinel`, or `quiet: 10s` if the description does not say which outputs an input has.
     """
 
     by: Annotated[str, Field(max_length=20)] = "group"

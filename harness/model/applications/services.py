@@ -98,20 +98,22 @@ def wrong_url(url: str) -> str:
 class ServiceSpec(StoreSpec, Extended):
     """The key `service` of an output: `true`, or a table with these keys.
 
-    - `status`: the status of every answer.
-    - `body`: the body of every answer.
-    - `content_type`: its media type.
-    - `upstream`: the URL of a test server of yours, which gets the calls and gives the answers. A call then takes
-      effect if that answers with a status of 200 to 299, or 303. `{env:NAME}` in the URL, or in its place, is an
-      environment variable, whose value is recorded nowhere.
-    - `idempotency_key`: where a call has a key that makes its repeats one effect: `header: NAME`, `query: NAME`,
-      `path: REGEX` or `json: $.FIELD`. A repeat gets the first answer again.
-    - `reused_key`: whether a call with a known idempotency key and another method, path or body is a `repeat` too, or
-      the service is to `refuse` it with 422.
-    - `methods`: the methods whose calls take effect. Others are answered, and are no outputs.
-    - `records`: the outputs in a body: the items of an `array`, the values of `ndjson`, the `lines` of a text, the
-      items of the array in a field (`json: $.FIELD`), the documents of `elasticsearch`, or `one`, whatever the body
-      has. By default it is one, and a loss is `unknown` if a body seems to have more.
+    - `status`: the HTTP status of every response.
+    - `body`: the body of every response.
+    - `content_type`: the media type of that body.
+    - `upstream`: the URL of your own test server, to which the calls are passed on. A call then takes effect if that
+      server responds with a status from 200 to 299, or 303. `{env:NAME}` reads all or part of the URL from an
+      environment variable, whose value is never stored.
+    - `idempotency_key`: where a call has its idempotency key: `header: NAME`, `query: NAME`, `path: REGEX` or `json:
+      $.FIELD`. Calls with the same key take effect only once, and a repeated call gets the first response again.
+    - `reused_key`: what happens to a call that reuses an idempotency key with another method, path or body. With
+      `repeat` it counts as a repeat, and with `refuse` the endpoint responds with 422.
+    - `methods`: the HTTP methods whose calls take effect. Calls with other methods are answered, but do not count as
+      outputs.
+    - `records`: how to split a request body into outputs. They can be the items of an `array`, the values of `ndjson`,
+      the `lines` of a text, the items of an array in a field (`json: $.FIELD`), or the documents of an `elasticsearch`
+      request. With `one`, each body is one output. That is also the default, but then a loss is `unknown` if a body
+      seems to hold several records.
     """
 
     status: Annotated[int, Field(ge=200, le=299)] = 200

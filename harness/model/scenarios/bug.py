@@ -30,10 +30,11 @@ TransactionVersion = Annotated[int, Field(ge=0, le=2)]
 class FixedSpec(Strict):
     """A table `[[bug.fixed]]`: versions in which the bug is fixed. Keys that are not set match everything.
 
-    - `kafka`: Kafka versions, as a version specifier such as `>=4.2.0`.
-    - `client`: the client library, `librdkafka` or `java`.
-    - `client_version`: versions of the client library, as a version specifier.
-    - `transaction_version`: values of `transaction.version` in force, the lower of the client's and the brokers'.
+    - `kafka`: the Kafka versions that have the fix, as a version specifier such as `>=4.2.0`.
+    - `client`: the client library that has the fix, `librdkafka` or `java`.
+    - `client_version`: the versions of the client library that have the fix, as a version specifier.
+    - `transaction_version`: the values of `transaction.version` with which the bug does not occur. The value that
+      counts is the lower of the client's and the brokers'.
     """
 
     kafka: str = ""
@@ -73,10 +74,10 @@ class FixedSpec(Strict):
 class BugSpec(Strict):
     """The table `[bug]` of a scenario: the bug that it reproduces.
 
-    - `issue`: the issue of the bug, such as `KAFKA-17754`.
-    - `transaction_version`: values of `transaction.version` in force under which the scenario's faults can take effect.
-      A matrix skips other combinations. An empty list means all values.
-    - `fixed`: the versions in which the bug is fixed; one matching table is enough.
+    - `issue`: the id of the bug in its issue tracker, such as `KAFKA-17754`.
+    - `transaction_version`: the values of `transaction.version` under which the scenario's faults can take effect. A
+      matrix skips other combinations. An empty list means all values.
+    - `fixed`: the versions in which the bug is fixed. It counts as fixed if any one of these tables matches.
     """
 
     issue: Annotated[str, Field(min_length=1)]
@@ -93,7 +94,7 @@ class ClientErrorSpec(Strict):
     """The key `client_error` of `[expect]`: an error that a worker's client must have reported.
 
     - `call`: the client call that failed, such as `commit` or `abort`.
-    - `code`: the client's own name of the error, such as `INVALID_TXN_STATE`.
+    - `code`: the client's own name for the error, such as `INVALID_TXN_STATE`.
     - `fatal`: whether the error was fatal for the producer.
     """
 

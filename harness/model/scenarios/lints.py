@@ -29,8 +29,8 @@ _REASON_MAX = 500
 class LintsSpec(Strict):
     """The table `[lints]` of a scenario.
 
-    - `waive`: the lints that are accepted, each with the reason: `acks = "the topic has metrics only"`. A waived lint
-      is still shown, with its reason, and fails no command.
+    - `waive`: the lints that you accept, each with your reason, as in `acks = "the topic has metrics only"`. A waived
+      lint is still shown with its reason, but does not make a command fail.
     """
 
     waive: dict[str, str] = Field(default={})

@@ -83,15 +83,16 @@ FindingClass = Literal[
 class Expect(Strict):
     """The table `[expect]` of a scenario: the expected result of a run.
 
-    - `verdict`: the expected verdict (default: `invalid` if `findings` is set, otherwise `valid`). `stalled` means
-      `unknown`, because the pipeline does not come to rest after all faults are healed.
-    - `findings`: the exact set of anomaly classes; the expectation fails if a class is missing or additional.
-    - `client_error`: an error that a worker's client must have reported. It concerns liveness and does not change the
-      verdict.
-    - `open_transactions_at_fault`: the minimum number of transactions that are open when each fault is injected;
-      otherwise the run is vacuous.
-    - `commit_under_fault`: whether a transaction must be committed while a fault of at least three seconds lasts; set
-      it to false if the cluster cannot commit during the fault.
+    - `verdict`: the expected verdict (default: `invalid` if `findings` is set, otherwise `valid`). `stalled` expects
+      the verdict `unknown`, because the pipeline does not finish its work after all faults have ended.
+    - `findings`: the exact set of classes that the findings must have. The expectation fails if a class is missing or
+      if there is another one.
+    - `client_error`: an error that a worker's client must report. Such an error shows that the client could not
+      continue, and does not change the verdict.
+    - `open_transactions_at_fault`: how many transactions must at least be open when each fault is injected. With fewer,
+      the run is vacuous.
+    - `commit_under_fault`: whether a transaction must be committed during each fault that lasts three seconds or more.
+      Set it to false if the cluster cannot commit during the fault.
     """
 
     verdict: Literal["valid", "invalid", "stalled"] | None = None
@@ -115,10 +116,10 @@ class Expect(Strict):
 class CollectSpec(Strict):
     """The table `[collect]` of a scenario: data that is collected in addition.
 
-    - `read_uncommitted`: whether the outputs are read a second time under `read_uncommitted`. The records that a
-      `read_committed` reader does not see must then be as many as the log shows as aborted.
-    - `requests`: whether the requests of the workers' clients are recorded, and what is unsafe in them is reported
-      as lints. The workers' connections then lead through the request proxy.
+    - `read_uncommitted`: whether the outputs are read a second time with `read_uncommitted`. The number of extra
+      records that this shows must then equal the number of aborted records in the log.
+    - `requests`: whether the requests of the workers' clients are recorded, so that unsafe ones can be reported as
+      lints. The workers then connect through onceproof's request proxy.
     """
 
     read_uncommitted: bool = False
@@ -128,25 +129,26 @@ class CollectSpec(Strict):
 class Scenario(Strict):
     """The top level of a scenario file.
 
-    - `name`: the name of the scenario; the run's folder, topics and transactional ids derive from it.
-    - `about`: a description of one or two sentences, which the report prints.
+    - `name`: the name of the scenario. The names of the run's folder, topics and transactional ids are derived from it.
+    - `about`: one or two sentences about the scenario, which the report prints.
     - `cluster`: the cluster that the run needs.
-    - `workload`: the pipeline that runs on the cluster, its load and its clients.
-    - `app`: an application that runs in place of onceproof's own workers; the workload says what it must do, or
-      `outputs`.
-    - `done`: what shows that an application has processed every input.
-    - `load`: the only input of an application that `outputs` describes.
-    - `inputs`: its inputs, if it has several, or a name of its own for one.
-    - `outputs`: the topics that the application writes, and which input each output comes from.
+    - `workload`: the pipeline that runs on the cluster, with its load and its clients.
+    - `app`: your own application, which runs instead of onceproof's built-in workers. Either `outputs` or the
+      workload's name says what it must do.
+    - `done`: how onceproof knows that the application has processed every input.
+    - `load`: the input of an application that has only one. Use it together with `outputs`.
+    - `inputs`: the inputs of an application, by name. Use it instead of `load` if there are several, or to give one a
+      name.
+    - `outputs`: the topics or stores that the application writes, and how to tell which input each output came from.
     - `model`: what the outputs must contain.
-    - `client`: the table `[client.config]`, configuration of the Kafka clients of the workers, the generator and the
-      observers, by the clients' own names. It overrides the harness's settings, except addresses and names. What is
-      written or printed has the names, and the values only of settings that are known to contain no secret.
-    - `faults`: the faults, in the order of their numbers.
-    - `checks`: additional checks, as registered names or `FILE.py:NAME`; they run after the registered ones.
-    - `random`: faults drawn from the seed, in addition to `faults`.
-    - `collect`: data that is collected in addition.
-    - `lints`: the lints that are accepted.
+    - `client`: the table `[client.config]`, which configures the Kafka clients of the workers, the load generator and
+      the observers, with the clients' own setting names. It overrides onceproof's settings, except addresses and names.
+      onceproof stores or prints the value of a setting only if it is known not to be a secret.
+    - `faults`: the faults to inject. They are numbered from 0, in the order in which you list them.
+    - `checks`: additional checks, as registered names or `FILE.py:NAME`. They run after the standard checks.
+    - `random`: random faults that the seed chooses, in addition to `faults`.
+    - `collect`: additional data to collect during the run.
+    - `lints`: the lints that you accept.
     - `expect`: the expected result.
     - `bug`: the published bug that the scenario reproduces.
     """

@@ -58,11 +58,11 @@ def url_of(text: str) -> str:
 class S3Keys(StoreSpec):
     """The keys that say how S3 is asked. Each may be `{env:NAME}`. No credentials are looked for elsewhere.
 
-    - `endpoint`: the URL of the server (default: what a catalog says, or else that of AWS).
+    - `endpoint`: the URL of the S3 server (default: the one that the catalog names, or else AWS).
     - `region`: the bucket's region.
-    - `access_key`: the id of the key; without it, requests are anonymous.
-    - `secret_key`: its secret, as `{env:NAME}`.
-    - `session_token`: the token of a temporary key, as `{env:NAME}`.
+    - `access_key`: the S3 access key id. Without it, requests are anonymous.
+    - `secret_key`: the S3 secret key, as `{env:NAME}`.
+    - `session_token`: the session token of a temporary S3 key, as `{env:NAME}`.
     """
 
     endpoint: Url = ""
@@ -89,11 +89,11 @@ class S3Keys(StoreSpec):
 class S3ServerSpec(S3Keys):
     """The table `[app.s3]`: a test server in the place of the run's own, or else names for the run's own.
 
-    - `endpoint`: the URL of a test server, or `{env:NAME}`. It must take requests whose `Host` is 127.0.0.1. A run
-      writes below `{s3_prefix}`, and removes only that.
-    - `bucket`: the name of the bucket, which exists on a test server.
-    - `access_key`: the id of the key.
-    - `secret_key`: its secret; for a test server as `{env:NAME}`.
+    - `endpoint`: the URL of your S3 test server, or `{env:NAME}`. The server must accept requests whose `Host` header
+      is 127.0.0.1. A run writes only below `{s3_prefix}`, and removes only what is there.
+    - `bucket`: the name of the bucket. On your own test server, it must already exist.
+    - `access_key`: the S3 access key id.
+    - `secret_key`: the S3 secret key. For your own test server, give it as `{env:NAME}`.
     """
 
     bucket: Annotated[str, Field(pattern=f"^{BUCKET}$")] = OWN_BUCKET
@@ -121,9 +121,9 @@ class CatalogSpec(Strict):
 
     A run makes a namespace of its own, and drops only that.
 
-    - `uri`: its URL, or `{env:NAME}`.
+    - `uri`: the URL of the catalog, or `{env:NAME}`.
     - `warehouse`: the name of the warehouse, if the catalog asks for one.
-    - `token`: the bearer token of onceproof's own requests, as `{env:NAME}`.
+    - `token`: the bearer token for onceproof's own requests to the catalog, as `{env:NAME}`.
     """
 
     uri: Annotated[Url, Field(min_length=1)]

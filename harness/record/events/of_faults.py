@@ -10,7 +10,8 @@ from onceproof.harness.record.events.base import FailureEvent, FaultEvent, Scala
 class FaultBegins(FaultEvent):
     """A fault is about to be injected.
 
-    `open_transactions` has the transactional ids with an open transaction, or None if the cluster did not answer.
+    `open_transactions` lists the transactional ids that have an open transaction. It is null if the cluster did not
+    answer.
     """
 
     kind: ClassVar = "fault-begins"
@@ -19,11 +20,13 @@ class FaultBegins(FaultEvent):
 
 
 class FaultTarget(FaultEvent):
-    """The target of a fault: the role that the scenario names, and the node or worker that has the role.
+    """The target of a fault was chosen. The event has the role that the scenario names, and the node or worker that has
+    that role.
 
-    Single faults set the other keys: the worker's `incarnation`; the broken `links`; the affected `partitions`; the
-    `api` of requests; the worker that replaces the target (`by`), with its incarnation before (`successor_after`); the
-    `transactional_id`; the level of a feature before the fault (`before`) and the requested one (`level`).
+    Only some faults set the other keys. `incarnation` counts the worker's starts, `links` are the broken links,
+    `partitions` the affected partitions, and `api` the API of the affected requests. `by` is the worker that replaces
+    the target, and `successor_after` that worker's incarnation before the replacement. `before` is the level of a
+    feature before the fault, and `level` the requested level.
     """
 
     kind: ClassVar = "fault-target"
@@ -79,12 +82,13 @@ class NoCommitUnderFault(FaultEvent):
 
 
 class FaultOutcome(FaultEvent):
-    """How the workers came through a fault that waits for their recovery.
+    """Says how the workers recovered from a fault that waits for their recovery.
 
-    `says` is the fault in words. `missing` is why it did not fire; None if it did. `errors` are the codes with which
-    the requests that it took were answered. `crashes` counts the processes that ended by themselves. `recovery_s` is
-    the time from its first effect until all had committed again; None if they did not, or if that was not waited for.
-    `reason` says where they hung; empty if they did not.
+    `says` describes the fault. `missing` says why the fault did not take effect, and is null if it did. `errors` are
+    the error codes with which the affected requests were answered. `crashes` counts the processes that ended by
+    themselves. `recovery_s` is the time from the fault's first effect until all workers had committed again; it is null
+    if they did not, or if the run did not wait for that. `reason` says where the workers hung, and is empty if they did
+    not.
     """
 
     kind: ClassVar = "fault-outcome"
@@ -105,16 +109,16 @@ class FaultOutcome(FaultEvent):
 
 
 class KillAimed(FaultEvent):
-    """A kill was to come between a write and what covers it. `missed` is why it may not have; empty if it did."""
+    """A kill was aimed between a write and the commit that covers it. `missed` says why it may have missed that moment."""
 
     kind: ClassVar = "kill-aimed"
     missed: str
 
 
 class OutputsDisturbed(FaultEvent):
-    """The writes to these `outputs` have failed or were held, as `mode` says, from `since` until now.
+    """The writes to these `outputs` failed or were held, as `mode` says, from `since` until now.
 
-    `reached` is when the first write was seen to meet that; None if none did.
+    `reached` is the time at which the first write was affected, or null if none was.
     """
 
     kind: ClassVar = "outputs-disturbed"
@@ -125,10 +129,10 @@ class OutputsDisturbed(FaultEvent):
 
 
 class FaultWitnessed(FaultEvent):
-    """What a fault by file says about its own effect, at the end of the run.
+    """At the end of the run, a fault that was loaded from a file reports whether it took effect.
 
-    `missing` is the effect that the history does not show, in words, or None. `self_timed` is whether the fault decides
-    itself when it ends. The code of the file is not needed to judge the run again.
+    `missing` describes the effect that the history does not show, and is null if nothing is missing. `self_timed` says
+    whether the fault ends by itself. Thanks to this event, the run can be judged again without the fault's code.
     """
 
     kind: ClassVar = "fault-witnessed"
@@ -137,7 +141,7 @@ class FaultWitnessed(FaultEvent):
 
 
 class Noted(FaultEvent):
-    """An observation of a fault that has no event of its own: `what` names it, and `data` has its values."""
+    """A fault made an observation for which there is no special event. `what` names it, and `data` has its values."""
 
     kind: ClassVar = "noted"
     what: str
@@ -148,7 +152,9 @@ TOO_FEW_BROKERS = "too-few-brokers"  # what is noted when a fault leaves too few
 
 
 class NodeState(FaultEvent):
-    """A fault acted on a node. `before` and `state` are its states, as the runtime reports them."""
+    """A fault acted on a node. `before` and `state` are the node's states before and after, as the runtime reports
+    them.
+    """
 
     kind: ClassVar = "node-state"
     node: str
@@ -171,9 +177,10 @@ class Unflushed(BaseModel):
 
 
 class PowerLost(FaultEvent):
-    """Brokers lost what they had not flushed.
+    """Brokers lost the data that they had not flushed.
 
-    Kafka promises nothing of the partitions in `unprotected`. `eligible_leaders` says whether KIP-966 was in force.
+    For the partitions in `unprotected`, Kafka makes no promise of durability. `eligible_leaders` says whether KIP-966
+    was in force.
     """
 
     kind: ClassVar = "power-lost"
@@ -193,7 +200,9 @@ class NodeReplaced(FaultEvent):
 
 
 class LinksBroken(FaultEvent):
-    """A fault broke links: of the `of` target links, `already` were broken before the fault and `broken` after it."""
+    """A fault broke links. `of` counts the links that it aimed at, `already` those that were broken before, and
+    `broken` those that were broken afterwards.
+    """
 
     kind: ClassVar = "links-broken"
     broken: int
@@ -208,7 +217,7 @@ class ToxiproxyRestarted(FaultEvent):
 
 
 class Prepared(FaultEvent):
-    """A coordinator decided to commit or abort a transaction (`state`), but could not write its markers."""
+    """A coordinator logged PrepareCommit or PrepareAbort (`state`), but could not write the transaction's markers."""
 
     kind: ClassVar = "prepared"
     state: str
@@ -239,10 +248,10 @@ class NotInitialised(FaultEvent):
 
 
 class ZombieLate(FaultEvent):
-    """A stopped worker was taken for dead.
+    """A paused worker was given up by its group or its coordinator.
 
-    `successor` is the worker that has committed in its place, and `state` the state of its transaction; each is set
-    only if the scenario requires it.
+    `successor` is the worker that committed in its place, and `state` is the state of its transaction. Each of them is
+    set only if the scenario requires it.
     """
 
     kind: ClassVar = "zombie-late"
@@ -266,7 +275,7 @@ class DeletedTo(BaseModel):
 
 
 class RecordsDeleted(FaultEvent):
-    """Records of a topic were deleted; `topic` is the workload's own name of the topic."""
+    """Records of a topic were deleted. `topic` is the name that the scenario uses for the topic."""
 
     kind: ClassVar = "records-deleted"
     to: str
@@ -275,7 +284,7 @@ class RecordsDeleted(FaultEvent):
 
 
 class PartitionsAdded(FaultEvent):
-    """An input topic has got these partitions; `topic` is the scenario's name of it."""
+    """These partitions were added to an input topic. `topic` is the name that the scenario uses for the topic."""
 
     kind: ClassVar = "partitions-added"
     topic: str
@@ -283,10 +292,10 @@ class PartitionsAdded(FaultEvent):
 
 
 class TopicRecreated(FaultEvent):
-    """An input topic was deleted and has been created again; `topic` is the scenario's name of it.
+    """An input topic was deleted and created again. `topic` is the name that the scenario uses for the topic.
 
-    `ends` has the end offset of each old partition. The new topic gets the inputs from `first_number` on, and its
-    commits are in the group's partition of `__consumer_offsets` from the offset `commits_from` on.
+    `ends` has the end offset of each old partition. The new topic receives the inputs from `first_number` on. Its
+    commits begin at the offset `commits_from` in the group's partition of `__consumer_offsets`.
     """
 
     kind: ClassVar = "topic-recreated"
@@ -307,7 +316,9 @@ class WorkerSentAway(FaultEvent):
 
 
 class Deployed(FaultEvent):
-    """The incarnations of a worker after `incarnation` run the `next` version of the application, or the `first`."""
+    """A worker was redeployed. Its processes after `incarnation` run the `next` or the `first` version of the
+    application.
+    """
 
     kind: ClassVar = "deployed"
     role: str
@@ -316,9 +327,9 @@ class Deployed(FaultEvent):
 
 
 class Expired(FaultEvent):
-    """What the brokers knew of a producer has expired: its transaction, transactional id or producer id.
+    """A producer's transaction, transactional id or producer id has expired on the brokers.
 
-    `after_s` is the time in seconds since its worker began to wait for that.
+    `after_s` is how many seconds its worker had waited for that.
     """
 
     kind: ClassVar = "expired"
@@ -327,10 +338,10 @@ class Expired(FaultEvent):
 
 
 class Reassigned(FaultEvent):
-    """The replicas of a topic were reassigned: one was `taken` from each partition, or `added` to it again.
+    """The replicas of a topic were reassigned: one replica was `taken` from each partition, or `added` to it again.
 
-    `replicas` is the smallest number of replicas that a partition has now, and `leaders_moved` the number of partitions
-    with another leader than before the fault.
+    `replicas` is the smallest number of replicas that any partition now has. `leaders_moved` is the number of
+    partitions whose leader differs from before the fault.
     """
 
     kind: ClassVar = "reassigned"
@@ -340,10 +351,11 @@ class Reassigned(FaultEvent):
 
 
 class OutOfSync(FaultEvent):
-    """A partition has one live replica: when it was `alone`, and `before-the-others` are started.
+    """A partition has only one live replica. This is recorded when the replica is first `alone`, and again
+    `before-the-others` are started.
 
-    `broker` has that replica, `isr` was in sync before the others were killed, and `leader` leads the partition now; it
-    is None if nobody does, and another broker's number if the controller does not know yet that it is dead.
+    `broker` holds that replica, and `isr` is the ISR before the other brokers were killed. `leader` is the current
+    leader, or null if there is none. It can be a dead broker if the controller has not noticed the death yet.
     """
 
     kind: ClassVar = "out-of-sync"

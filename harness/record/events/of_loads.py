@@ -6,9 +6,9 @@ from onceproof.harness.record.events.base import FaultEvent, ProcessEvent, Range
 
 
 class OddRecordsSent(ProcessEvent):
-    """The brokers have acknowledged the odd records of a fault; `places` has the partition and offset of each.
+    """The brokers acknowledged the records of the fault `odd-records`. `places` has the partition and offset of each.
 
-    `topic` is the scenario's name of the input.
+    `topic` is the name that the scenario uses for the input.
     """
 
     kind: ClassVar = "odd-records-sent"
@@ -19,7 +19,9 @@ class OddRecordsSent(ProcessEvent):
 
 
 class HeldRowsCommitted(ProcessEvent):
-    """The generator has committed the rows that it held back for a fault; `offsets` is empty if none was overtaken."""
+    """The load generator committed the rows that it had held back for a fault. `offsets` is empty if no later row
+    overtook them.
+    """
 
     kind: ClassVar = "held-rows-committed"
     fault: str
@@ -27,9 +29,10 @@ class HeldRowsCommitted(ProcessEvent):
 
 
 class KeysRetired(ProcessEvent):
-    """The generated load of a source had no further input for these keys; each is there with the first such number.
+    """The generated load stopped using these keys. Each key is listed with the input number from which on it is not
+    used.
 
-    `topic` is the scenario's name of the input, and a key is known by its index.
+    `topic` is the name that the scenario uses for the input, and each key is given by its index.
     """
 
     kind: ClassVar = "keys-retired"
@@ -38,9 +41,9 @@ class KeysRetired(ProcessEvent):
 
 
 class LoadRested(FaultEvent):
-    """The load has rested after a fault, and the outputs of that moment are in the file `ledger/rested-NTH.parquet`.
+    """The load was paused after a fault, and the outputs at that moment were saved in `ledger/rested-NTH.parquet`.
 
-    `next` has the number of the next input of each source that is not preloaded.
+    `next` has the number of the next record of each input that is not preloaded.
     """
 
     kind: ClassVar = "load-rested"
@@ -54,9 +57,9 @@ class LoadRested(FaultEvent):
 
 
 class RowsCommittedLate(FaultEvent):
-    """Rows of a table were committed after rows with higher numbers; findings name them by these `offsets`.
+    """Rows of a table were committed after rows with higher numbers. Findings refer to them by these `offsets`.
 
-    `source` is the scenario's name of that input.
+    `source` is the name that the scenario uses for that input.
     """
 
     kind: ClassVar = "rows-committed-late"

@@ -35,7 +35,9 @@ class Ready(ProcessEvent):
 
 
 class Spawned(ProcessEvent):
-    """An instance of an application was started: the number of its process group, or the name of its container."""
+    """An instance of an application was started. The event has the id of its process group, or the name of its
+    container.
+    """
 
     kind: ClassVar = "spawned"
     group: int = 0
@@ -43,7 +45,7 @@ class Spawned(ProcessEvent):
 
 
 class AtPhase(WorkerEvent):
-    """A worker waits at a phase of transaction `transaction`, as planned for a fault."""
+    """A worker is waiting at a phase of the transaction `transaction`, so that a fault can be injected there."""
 
     kind: ClassVar = "at-phase"
     phase: str
@@ -97,9 +99,9 @@ class OfTransaction(WorkerEvent):
 class Invoked(OfTransaction):
     """A worker is about to commit a transaction.
 
-    `outputs` maps each `topic/partition` to its number of records and their first and last offset as acknowledged; the
-    offsets are -1 if an acknowledgement had no offset. `sent` is when an application sent its offsets; null if it sent
-    none, and for onceproof's own workers, which begin a transaction after they have read its inputs.
+    `outputs` maps each `topic/partition` to the number of records and to their first and last acknowledged offsets. The
+    offsets are -1 if an acknowledgement had none. `sent` is the time at which an application sent its offsets. It is
+    null if the application sent none, and for onceproof's built-in workers.
     """
 
     kind: ClassVar = "invoke"
@@ -152,7 +154,7 @@ class Died(ClientError):
 
 
 class Sent(ProcessEvent):
-    """The generator has sent `records` inputs so far, of which `acknowledged` were acknowledged."""
+    """The load generator has sent `records` inputs so far, of which `acknowledged` were acknowledged."""
 
     kind: ClassVar = "sent"
     records: int
@@ -160,7 +162,7 @@ class Sent(ProcessEvent):
 
 
 class LoadHeld(ProcessEvent):
-    """The generator waits for a fault. `next` has the number of the next input of each source."""
+    """The load generator is waiting for a fault. `next` has the number of the next record of each input."""
 
     kind: ClassVar = "load-held"
     fault: str
@@ -175,9 +177,9 @@ class Filled(ProcessEvent):
 
 
 class Finished(ProcessEvent):
-    """A generator, filler or observer has finished; an observer reports its topic.
+    """The load generator, a benchmark's producer or an observer has finished. An observer also reports its topic.
 
-    `bait` is how many inputs a generator has aborted on purpose; None if it was not asked to.
+    `bait` is the number of inputs that the generator aborted on purpose, or null if it was not asked to abort any.
     """
 
     kind: ClassVar = "finished"

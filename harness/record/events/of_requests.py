@@ -16,7 +16,9 @@ class RequestEvent(FaultEvent):
 
 
 class RequestMatched(RequestEvent):
-    """A request matched a rule. `key` is its API key, `size` its size in bytes, and `producers` its producer ids."""
+    """A request matched the rule of a fault. `key` is its API key, `size` its size in bytes, and `producers` its
+    producer ids.
+    """
 
     kind: ClassVar = "request-matched"
     action: str
@@ -36,7 +38,7 @@ class RequestDelivered(RequestEvent):
 class RequestAnswered(RequestEvent):
     """The response to a matched request was passed on to the client.
 
-    `errors` are the error codes in the response to a request that was held, without 0, or the one that was injected.
+    `errors` has the error codes other than 0 in the response to a held request, or the error code that was injected.
     """
 
     kind: ClassVar = "request-answered"

@@ -18,10 +18,11 @@ class StoreCommitEvent(Event):
 
 
 class StoreCommitSent(StoreCommitEvent):
-    """A request that commits rows has arrived. `id`, `writer` and `batch` are as in the store's own history.
+    """An instance sent a request that commits rows to a store. `id`, `writer` and `batch` are as in the store's commit
+    log.
 
-    `files` are the data files that it adds, if the request names them, and `records` their rows, if it counts them.
-    `digest` tells whether two requests have the same content.
+    `files` are the data files that the commit adds, and `records` is their number of rows, if the request has that
+    information. `digest` tells whether two requests have the same content.
     """
 
     kind: ClassVar = "store-commit-sent"
@@ -35,7 +36,7 @@ class StoreCommitSent(StoreCommitEvent):
 
 
 class StoreCommitDelivered(StoreCommitEvent):
-    """The server has answered a commit with `status`. `fault` is the id of the fault that had taken it, if one had."""
+    """The store answered a commit with `status`. If a fault affected that commit, `fault` is its id."""
 
     kind: ClassVar = "store-commit-delivered"
     status: int
@@ -48,7 +49,7 @@ class StoreCommitDelivered(StoreCommitEvent):
 
 
 class StoreCommitAnswered(StoreCommitEvent):
-    """The instance was sent the answer `status`; None if its connection ended without one."""
+    """The instance received the response to a commit. `status` is null if its connection ended without a response."""
 
     kind: ClassVar = "store-commit-answered"
     status: int | None
@@ -56,9 +57,9 @@ class StoreCommitAnswered(StoreCommitEvent):
 
 
 class ObjectChanged(Event):
-    """The worker `source` has overwritten or `deleted` an object of S3 that an instance had written, without a commit.
+    """Outside any commit, the worker `source` overwrote or `deleted` an S3 object that an instance had written.
 
-    `path` is BUCKET/KEY.
+    `path` has the form BUCKET/KEY.
     """
 
     kind: ClassVar = "object-changed"
@@ -68,7 +69,7 @@ class ObjectChanged(Event):
 
 
 class OutputMaintained(FaultEvent):
-    """A fault has changed an `output` as another client of its store: by a `compaction`, or an `expiry` of versions."""
+    """A fault acted as another client of an `output`, and ran a `compaction` or an `expiry` of old versions."""
 
     kind: ClassVar = "output-maintained"
     output: str

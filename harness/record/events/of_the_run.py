@@ -8,7 +8,7 @@ from onceproof.harness.record.events.base import Event, FailureEvent
 
 
 class HistoryBegins(Event):
-    """The header of a history, its first line. `wall` is the wall-clock time of `at` in ISO 8601."""
+    """The first line of a history. `wall` is the wall-clock time that corresponds to `at`, in ISO 8601."""
 
     kind: ClassVar = "history"
     schema_version: int
@@ -16,7 +16,7 @@ class HistoryBegins(Event):
 
 
 class RunDescribed(Event):
-    """The run's description: the command that repeats it, versions, and the names of its topics and group."""
+    """Records the command that repeats the run, the versions, and the names of the run's topics and group."""
 
     kind: ClassVar = "run"
     command: str
@@ -25,7 +25,7 @@ class RunDescribed(Event):
 
 
 class Stalled(FailureEvent):
-    """The run did not come to rest: a wait reached its deadline, as `reason` says."""
+    """The pipeline did not finish its work: a wait reached its deadline, as `reason` says."""
 
     kind: ClassVar = "stalled"
 
@@ -41,9 +41,10 @@ class Behind(BaseModel):
 
 
 class Quiesced(Event):
-    """The run came to rest, except for the partitions in `lso_behind`.
+    """The pipeline became idle. `lso_behind` lists the partitions whose last stable offset is still behind.
 
-    On an existing cluster, `ended` says that the coordinators have confirmed the end of all the workers' transactions.
+    On an existing cluster, `ended` says that the coordinators have confirmed that all transactions of the workers have
+    ended.
     """
 
     kind: ClassVar = "quiesced"
@@ -52,7 +53,7 @@ class Quiesced(Event):
 
 
 class HarnessFailed(FailureEvent):
-    """The harness failed; the verdict is `unknown: harness-error`."""
+    """onceproof itself failed, so the verdict is `unknown: harness-error`."""
 
     kind: ClassVar = "harness-error"
 
@@ -85,10 +86,10 @@ class NotTidied(Event):
 
 
 class ClusterSample(Event):
-    """Offsets summed over all partitions, once per second.
+    """A sample of the offsets, summed over all partitions. It is taken once a second.
 
-    `behind` has how far the last stable offset of each output partition (`topic/partition`) is behind its high
-    watermark; partitions where they are equal are left out.
+    `behind` says how far the last stable offset of each output partition (`topic/partition`) is behind its high
+    watermark. Partitions that are not behind are left out.
     """
 
     kind: ClassVar = "sample"
@@ -100,7 +101,7 @@ class ClusterSample(Event):
 
 
 class Aged(Event):
-    """A `part` of the ageing has got further with its `subject`, such as a topic."""
+    """One `part` of the cluster's ageing, such as compaction, made progress on its `subject`, such as a topic."""
 
     kind: ClassVar = "aged"
     part: Literal[
@@ -111,9 +112,10 @@ class Aged(Event):
 
 
 class DeletedEarly(Event):
-    """The log start of a tiered partition has advanced to `start`, and both tiers have only `stored_bytes` left.
+    """The log start offset of a tiered partition advanced to `start`, leaving only `stored_bytes` in both tiers
+    together.
 
-    With `retention_bytes`, the offsets from `first` on had to stay.
+    To honour `retention_bytes`, the broker should have kept the offsets from `first` on.
     """
 
     kind: ClassVar = "deleted-early"
@@ -126,17 +128,18 @@ class DeletedEarly(Event):
 
 
 class AgeingAwaited(Event):
-    """The load has gone on until the cluster had aged, except for what is `unseen`."""
+    """The run kept up its load until the cluster had aged. `unseen` lists the kinds of ageing that were not seen."""
 
     kind: ClassVar = "ageing-awaited"
     unseen: list[str]
 
 
 class ReplicasChanged(Event):
-    """A partition has another leader or in-sync replicas (node ids) than in the sample before, or is seen first.
+    """A partition's leader or ISR (as node ids) has changed since the last sample, or the partition was sampled for the
+    first time.
 
-    `topic` is the workload's own name, or that of an internal topic, whose leaders are the coordinators. `leader` is
-    None while there is none.
+    `topic` is the name that the scenario uses, or the name of an internal topic, whose leaders are the coordinators.
+    `leader` is null while the partition has no leader.
     """
 
     kind: ClassVar = "replicas"
@@ -147,7 +150,9 @@ class ReplicasChanged(Event):
 
 
 class ShareGroupDescribed(Event):
-    """The settings of a share group, when the load began or ended. `delivery_limit` is 0 if none was told."""
+    """The settings of a share group at the start or the end of the load. `delivery_limit` is 0 if the broker reported
+    none.
+    """
 
     kind: ClassVar = "share-group-described"
     group: str
@@ -157,9 +162,9 @@ class ShareGroupDescribed(Event):
 
 
 class EventTimeAdvanced(Event):
-    """The last inputs were sent again with a later timestamp, as the numbers from `first_number` on.
+    """To close open windows, the last inputs were sent again with a later timestamp, numbered from `first_number` on.
 
-    `ends` has the end of each partition of the outputs before that, by `topic/partition`.
+    `ends` has the end offset of each output partition before that, by `topic/partition`.
     """
 
     kind: ClassVar = "event-time-advanced"

@@ -46,12 +46,13 @@ Words = Annotated[Command, BeforeValidator(_words)]
 class CommandSpec(ExportSpec):
     """The keys of the store `command`, in addition to `timeout_s` and `output_mb`.
 
-    - `command`: the program and its arguments, as a list, or as a text that is split like a shell's; no shell runs it.
-      It may have `{env:NAME}`, `{python}` and `{store:NAME}`. In a run it may also have `{prefix}`, `{group}`,
-      `{topic:NAME}`, `{table:NAME}`, `{database}`, `{database_port}`, `{build}` and `{classpath}`; with `{state}` or
-      `{instance}` it is run for each instance.
-    - `prepare`: a command that a run executes before the instances start, to make or empty the store.
-    - `after_stop`: whether the store can be read only when the instances have stopped, as an embedded database.
+    - `command`: the program that prints the rows, with its arguments. Give a list, or a string that is split as a shell
+      would split it; no shell runs it. You can use the placeholders `{env:NAME}`, `{python}` and `{store:NAME}`. In a
+      run, you can also use `{prefix}`, `{group}`, `{topic:NAME}`, `{table:NAME}`, `{database}`, `{database_port}`,
+      `{build}` and `{classpath}`. If you use `{state}` or `{instance}`, the command is run once for each instance.
+    - `prepare`: a command that creates or empties the store. A run executes it before the instances start.
+    - `after_stop`: whether the store can be read only after the instances have stopped, as is the case with an embedded
+      database.
     """
 
     command: Words

@@ -47,15 +47,18 @@ Text = Annotated[str, Field(max_length=4_000, pattern=r"^[^\x00]*$")]
 class JdbcSpec(ExportSpec):
     """The keys of the store `jdbc`, in addition to `timeout_s` and `output_mb`.
 
-    - `url`: the JDBC URL. `{env:NAME}` in it, or in its place, is an environment variable, which is recorded nowhere.
-    - `driver`: the driver, as `GROUP:NAME:VERSION` of Maven Central or as the path of a jar; or a list of these.
-    - `driver_class`: its class, if the jar does not declare one.
-    - `user`: the user, unless the URL has it.
+    - `url`: the JDBC URL. `{env:NAME}` reads all or part of it from an environment variable, whose value is never
+      stored.
+    - `driver`: the JDBC driver, as `GROUP:NAME:VERSION` on Maven Central or as the path of a jar. You can also give a
+      list of these.
+    - `driver_class`: the class name of the driver, if its jar does not declare one.
+    - `user`: the database user, unless the URL names it.
     - `password`: the password, as `{env:NAME}`.
-    - `table`: the name of the table, which may be `schema.table`. By default a run generates one, which is
-      `{table:NAME}` in `[app]`, and `reconcile` takes the name of the output.
-    - `query`: the statement that reads the rows, in which `{table}` is the quoted name (default: all of the table).
-    - `prepare`: statements that a run executes before the instances start, to make or empty `{table}`.
+    - `table`: the name of the table, which may be `schema.table`. By default, a run generates a name and gives it to
+      the application as `{table:NAME}`, and `reconcile` uses the name of the output.
+    - `query`: the SQL statement that reads the rows, in which `{table}` is the quoted name of the table. By default,
+      the whole table is read.
+    - `prepare`: SQL statements that create or empty `{table}`. A run executes them before the instances start.
     """
 
     url: Text

@@ -26,8 +26,8 @@ Lines = Iterator[tuple[bytes, dict[str, Any]]]
 class ExportSpec(StoreSpec):
     """The limits of one reading. Beyond them the verdict is `unknown`.
 
-    - `timeout_s`: how long it may take.
-    - `output_mb`: how large its rows may be as JSON, in MiB. They are kept in a temporary file.
+    - `timeout_s`: how many seconds reading the rows may take.
+    - `output_mb`: the largest total size of the rows as JSON, in MiB. The rows are kept in a temporary file.
     """
 
     timeout_s: Annotated[float, Field(gt=0, le=86_400, strict=False)] = 300.0

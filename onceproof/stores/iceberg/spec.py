@@ -18,19 +18,23 @@ _Text = Annotated[str, Field(max_length=1_000)]
 class IcebergSpec(TableSpec):
     """The keys of the store `iceberg`, in addition to those of `TableSpec`, whose `path` may also be a metadata file.
 
-    - `catalog`: instead of `path`. In a run, `rest` for its REST catalog; for `reconcile`, the URL of one, which may
-      supply the endpoint, the region and the keys of S3.
-    - `table`: the table in that catalog, with its namespace: `shop.orders`. A run makes the namespace.
-    - `branch`: the branch that is read (default: `main`, where a missing row is undecided while another is ahead).
+    - `catalog`: the REST catalog that has the table, as an alternative to `path`. In a run, write `rest` for the run's
+      own catalog. For `reconcile`, give the catalog's URL; the catalog may then supply the endpoint, the region and the
+      keys for S3.
+    - `table`: the name of the table in that catalog, with its namespace, such as `shop.orders`. A run creates the
+      namespace.
+    - `branch`: the branch to read (default: `main`). By default, a missing row is undecided as long as another branch
+      is ahead of `main`.
     - `warehouse`: for `reconcile`, the name of the warehouse, if the catalog asks for one.
     - `token`: for `reconcile`, the catalog's bearer token, as `{env:NAME}`.
-    - `credential`: instead of `token`, `CLIENT_ID:SECRET` of OAuth's client credentials, as `{env:NAME}`.
-    - `oauth_server`: the URL that gives tokens for `credential` (default: `/v1/oauth/tokens` of the catalog).
-    - `scope`: the scope of these tokens (default: `catalog`).
-    - `signing_name`: for `reconcile`, the service for which requests to the catalog are signed by SigV4, such as
-      `glue` or `s3tables`, with `region`, `access_key` and `secret_key`.
-    - `accept_newest_metadata`: whether the newest metadata file in a folder is taken as committed, although no catalog
-      has said so.
+    - `credential`: OAuth client credentials in the form `CLIENT_ID:SECRET`, given as `{env:NAME}`. Use this key instead
+      of `token`.
+    - `oauth_server`: the URL that issues tokens for `credential` (default: `/v1/oauth/tokens` of the catalog).
+    - `scope`: the OAuth scope of those tokens (default: `catalog`).
+    - `signing_name`: for `reconcile`, the AWS service name with which requests to the catalog are signed (SigV4), such
+      as `glue` or `s3tables`. The signature uses `region`, `access_key` and `secret_key`.
+    - `accept_newest_metadata`: whether to treat the newest metadata file in the folder as committed, although no
+      catalog has confirmed that.
     """
 
     catalog: _Text = ""

@@ -18,16 +18,16 @@ Version = Annotated[str, Field(pattern=f"^{versions.VERSION}$")]
 
 
 class HuntRun(documents.Model):
-    """One run of the search.
+    """One run of a hunt.
 
     - `seed`: its seed.
-    - `ingredients`: what was drawn for it.
-    - `headline`: its verdict in one line.
-    - `verdict`: its verdict in one word.
-    - `signatures`: the results that it has shown.
-    - `novel`: the ingredients that led to a combination that no earlier run had.
-    - `transactions`: how many transactions its workers began before its last fault was healed.
-    - `folder`: the name of its folder; empty if that was removed.
+    - `ingredients`: the settings and faults that were chosen at random for the run.
+    - `headline`: the run's verdict in one line.
+    - `verdict`: the run's verdict in one word.
+    - `signatures`: the signatures of the results that the run has shown.
+    - `novel`: the ingredients that led to a combination that no earlier run had covered.
+    - `transactions`: how many transactions the workers began before the last fault was healed.
+    - `folder`: the name of the run's folder. It is empty if the folder was removed.
     """
 
     seed: int
@@ -41,13 +41,14 @@ class HuntRun(documents.Model):
 
 
 class Triage(documents.Model):
-    """What repeating a new result has shown.
+    """What the hunt learnt by repeating a new result.
 
-    - `repeats`: how often the plan of its run shows it again.
-    - `shrinking`: how far that plan was shrunk.
-    - `scenario`: the file of the smallest plan, in the hunt's folder; empty if it did not repeat.
-    - `age`: whether the previous release has it too.
-    - `previous`: the runs on the previous release, in words.
+    - `repeats`: how often the result came again when its run was repeated.
+    - `shrinking`: how far the faults of that run could be reduced.
+    - `scenario`: the file of the smallest failing scenario, in the hunt's folder. It is empty if the result did not
+      come again.
+    - `age`: whether the previous Kafka release shows the result too.
+    - `previous`: how the runs on the previous release went, in words.
     """
 
     repeats: str
@@ -58,18 +59,20 @@ class Triage(documents.Model):
 
 
 class HuntResult(documents.Model):
-    """All that has one signature.
+    """One distinct problem that a hunt has seen, in one run or in several.
 
-    - `signature`: the name of a known bug or limit, the class of a finding, or the codes of another symptom.
-    - `kind`: what it is. `undecided` is a run that onceproof could not judge.
-    - `says`: the symptom in its example.
-    - `symptoms`: the signatures of all that belongs to it there, such as an exception, a client's error and a stall.
-    - `minutes`: how long the search had taken when it was first seen.
-    - `runs`: how many runs of the search have shown it.
-    - `folder`: the name of the folder of its example, which is the run with the fewest faults.
-    - `faults`: the number of these faults.
-    - `command`: the command that repeats that run.
-    - `triage`: null unless it is new, and was repeated.
+    - `signature`: what identifies the problem: the name of a known bug or limit, the class of a finding, or the codes
+      of another symptom.
+    - `kind`: the kind of result. `undecided` stands for a run that onceproof could not judge.
+    - `says`: the symptom, as the example run shows it.
+    - `symptoms`: the signatures of all symptoms that belong to the problem in that run, such as an exception, a
+      client's error and a stall.
+    - `minutes`: how long the hunt had been running when it first saw the problem.
+    - `runs`: how many runs of the hunt have shown the problem.
+    - `folder`: the folder of the example run, which is the run with the fewest faults.
+    - `faults`: the number of faults in the example run.
+    - `command`: the command that repeats the example run.
+    - `triage`: what repeating the problem has shown. It is null unless the problem is new and was repeated.
     """
 
     signature: str
@@ -85,12 +88,12 @@ class HuntResult(documents.Model):
 
 
 class ExistingTarget(documents.Model):
-    """The existing cluster of a hunt.
+    """The existing cluster that a hunt tests.
 
-    - `bootstrap`: its address.
-    - `brokers`: the number of its brokers.
-    - `features`: its feature levels.
-    - `left_out`: what a hunt cannot draw there, and why.
+    - `bootstrap`: the address of the cluster.
+    - `brokers`: the number of brokers in the cluster.
+    - `features`: the feature levels of the cluster.
+    - `left_out`: what a hunt cannot try on this cluster, and why.
     """
 
     bootstrap: str
@@ -103,16 +106,17 @@ class Hunt(documents.Model):
     """A hunt on one release, or on an existing cluster.
 
     - `schema_version`: the version of this document.
-    - `kafka`: the release.
-    - `previous`: the release before it.
+    - `kafka`: the Kafka release that is tested.
+    - `previous`: the Kafka release before the tested one.
     - `seed`: the seed of the first run.
     - `tiered`: whether every run has tiered storage.
-    - `seconds`: how long it has searched, without triage.
+    - `seconds`: how long the hunt has searched, not counting the time for repeating and shrinking results.
     - `runs`: its runs.
-    - `results`: what they have shown, by signature.
+    - `results`: the problems that the runs have shown, by signature.
     - `coverage`: how often each combination of path, API, delay, transaction state and answer was seen.
-    - `avoided`: ingredients that are no longer drawn together, since they lead to a known bug.
-    - `existing`: null unless it has `--cluster`; then `kafka` and `previous` are the release of the Java client.
+    - `avoided`: ingredients that are no longer chosen together, because they lead to a known bug.
+    - `existing`: the cluster of `--cluster`, or null. With such a cluster, `kafka` and `previous` are the release of
+      the Java client.
     """
 
     FILE = FILE

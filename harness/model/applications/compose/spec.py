@@ -14,13 +14,15 @@ File = Annotated[str, Field(min_length=1, max_length=4_000, pattern=r"^[^\x00]*$
 class ComposeSpec(Strict):
     """The table `[app.compose]`: each instance is a container of a service, among fresh copies of the other services.
 
-    - `file`: the Compose file, relative to `app.folder`; or a list of files, of which a later one overrides the others.
+    - `file`: the Compose file, relative to `app.folder`. You can give a list of files, in which later files override
+      earlier ones.
     - `service`: the service under test.
-    - `services`: the other services that start, with those on which they depend (default: all that use neither Kafka
-      nor the service under test, and those that it needs).
-    - `kafka`: the services that the run's cluster replaces (default: those with a broker's image or settings).
-    - `database`: the PostgreSQL service that is the run's `{database}` (default: the only one, or the one that the
-      service under test names).
+    - `services`: the other services to start, together with their dependencies. By default, these are the services that
+      the tested service needs, and all that use neither Kafka nor the tested service.
+    - `kafka`: the services that are replaced by the run's cluster (default: those that have a broker's image or
+      settings).
+    - `database`: the PostgreSQL service that becomes the run's `{database}` (default: the only one, or the one that the
+      tested service refers to).
     """
 
     file: Annotated[tuple[File, ...], Field(strict=False, min_length=1, max_length=20)]

@@ -20,23 +20,23 @@ SCHEMA_VERSION = 2
 
 @dataclass(frozen=True, kw_only=True)
 class Cell:
-    """One cell of a matrix and its result.
+    """One case of a matrix, with its result.
 
     - `scenario`: the name of the scenario.
     - `kafka`: the Kafka release.
     - `client`: the client of the workers.
     - `features`: the levels of the brokers' features, by name.
     - `group_protocol`: the protocol of the consumer group.
-    - `effective`: the transaction.version in force; null if the cell was not run.
-    - `result`: "proved", "refuted" or the verdict; or, if the cell was not run, the reason. It is empty if the
-      matrix did not get to the cell.
-    - `as_expected`: whether the result is the expected one; null if the cell was not run.
-    - `seed`: the seed of the run; null if the cell was not run.
-    - `expectation`: the comparison with the scenario's expectation, in words.
-    - `report`: the path of the report relative to the page; empty if the cell was not run.
-    - `status`: `skipped` if it cannot be run on this machine, `other-shard` if it is left to another shard, and
-      `not-run` if no shard ran it; otherwise empty.
-    - `shard`: that other shard, such as 2/4.
+    - `effective`: the `transaction.version` that was in force, or null if the case was not run.
+    - `result`: `proved`, `refuted` or the verdict. If the case could not be run, this is the reason. It is empty if the
+      matrix did not get to the case.
+    - `as_expected`: whether the result is the expected one, or null if the case was not run.
+    - `seed`: the seed of the run, or null if the case was not run.
+    - `expectation`: how the result compares with the scenario's expectation, in words.
+    - `report`: the path of the report, relative to the matrix's page. It is empty if the case was not run.
+    - `status`: `skipped` if the case cannot be run on this machine, `other-shard` if another shard runs it, and
+      `not-run` if no shard ran it. Otherwise it is empty.
+    - `shard`: the shard that runs the case instead, such as 2/4.
     - `schema_version`: the version of this document.
     """
 
