@@ -2,7 +2,7 @@
 
     [[faults]]
     name = "partition"
-    target = "worker-0"              # a worker's lane, a node by its number or role, "ring" or "minority"
+    target = "worker-0"              # a worker, a node by its number or role, "ring" or "minority"
     mode = "cut"
     links = "all"                    # of a node, default; or "nodes", "brokers", "controllers"
     direction = "both"               # of a node, default; or "out", "in"

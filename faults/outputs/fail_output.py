@@ -12,8 +12,8 @@
     refused       each write is refused: with MESSAGE_TOO_LARGE, an error of the database, or the status 500
     outage        no write succeeds: the partitions have no leader, the database cannot be reached, or calls are reset
     answer-lost   one write takes effect and its connection is closed; for a table, that is a commit in doubt
-    throttled     a service answers 429
-    slow          a call of a service takes effect, and is answered after lasts_s
+    throttled     an HTTP endpoint answers 429
+    slow          a call of an HTTP endpoint takes effect, and is answered after lasts_s
     items-refused every second document of a bulk call to Elasticsearch fails with 429, inside an answer 200
     killed        the run's PostgreSQL is killed, and started again after lasts_s
 

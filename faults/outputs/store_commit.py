@@ -10,12 +10,12 @@
 `action` is one of these:
 
     refuse         the commit is not delivered, and its instance gets the answer `end`, by default 503
-    lose-answer    it is delivered, and the connection is closed, or gets the answer `end`
-    kill-before    its instance is killed, and it is not delivered
-    kill-after     it is delivered, and its instance is killed before the answer
-    pause-before   its instance is stopped, and it is delivered when that goes on
-    pause-after    it is delivered, and its instance is stopped before the answer
-    hold           it is kept back while its instance is killed, or gets the answer `end`, and is delivered later
+    lose-answer    the commit is delivered, and the connection is closed, or gets the answer `end`
+    kill-before    its instance is killed, and the commit is not delivered
+    kill-after     the commit is delivered, and its instance is killed before the answer
+    pause-before   its instance is paused, and the commit is delivered when the instance resumes
+    pause-after    the commit is delivered, and its instance is paused before the answer
+    hold           the commit is held while its instance is killed, or gets the answer `end`, and is delivered later
 
 `deliver` says when a held commit reaches the store: `before-restart`, `before-successor` or `after-successor`. The
 successor is the next commit to the table, or the next write of the same object. `before-successor` is the hardest case:

@@ -84,7 +84,7 @@ class AnswerWithSpec(RecoverySpec):
             return f"partitions: one; allowed with {self.answer} to {self.api}: all"
         if self.requests != 1 and (self.state or self.effect == "late"):
             return f"requests: {self.requests}; allowed with a state or a late request: 1"
-        return "until_given_up: allowed with requests = 0" if self.until_given_up and self.requests else ""
+        return "until_given_up: allowed only with requests = 0" if self.until_given_up and self.requests else ""
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""

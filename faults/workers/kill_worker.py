@@ -5,8 +5,8 @@
     target = "worker-0"              # or "worker-random"
     when = { worker = 0, phase = "offsets-sent", count = 20 }
     after_s = 0                      # default; how long the worker stays at the phase before it is killed
-    for_good = false                 # default; true: no new incarnation is started
-    lasts_s = 1                      # time until the next incarnation is started
+    for_good = false                 # default; true: the worker is not restarted
+    lasts_s = 1                      # time until the worker is restarted
 
 What the worker leaves behind depends on the phase. At `polled` it leaves nothing, and at `after-commit` a committed
 transaction. From `begun` to `before-commit` it leaves an open transaction, which is aborted when the restarted worker

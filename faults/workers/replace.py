@@ -2,8 +2,8 @@
 
     [[faults]]
     name = "replace"
-    when = { worker = 0, phase = "before-commit", count = 12 }      # the worker that is stopped, and where
-    by = 0                           # its own next incarnation; or another worker, which gets its partitions too
+    when = { worker = 0, phase = "before-commit", count = 12 }      # the worker that is paused, and where
+    by = 0                           # its own new process; or another worker, which gets its partitions too
     fenced = "epoch"                 # or "never": its late commit must then have succeeded
 
 This fault is for pipelines whose partitions are assigned by configuration. No group generation protects them, so only

@@ -11,18 +11,17 @@ The worker is resumed when every time-out in `past` has taken effect. For `sessi
 its partitions to other workers. For `transaction`, it is when the coordinator has aborted its open transaction.
 `fenced` says what must then happen to the worker:
 
-    generation   past its session, offsets not yet sent: a successor has committed on its partitions, and its offsets
-                 are refused with an abortable error (KIP-447)
-    never        past its session, offsets sent: the successor must wait, since the pending offsets are unstable
-                 (KIP-447), and the zombie's commit succeeds; or stopped after its commit: it joins its group again;
-                 or stopped before its offsets are sent, by a client that sends no generation with them: its successor
-                 commits, and then the zombie commits the same inputs once more
-    either       the worker is fenced by generation or by epoch; for scenarios whose other faults may delay it past its
-                 transaction's time-out as well
-    any          as `either`, or the client itself aborts the transaction, because it has timed out there too
-    epoch        past its transaction's time-out, or past its session where a successor initialises the same
-                 transactional id: the producer epoch was raised, and its requests are refused with a fatal error
-                 (KIP-98)
+- `generation`: the worker's session has expired before it sent its offsets. A successor has committed on its
+  partitions, and the worker's offsets are refused with an abortable error (KIP-447).
+- `epoch`: the worker's transaction has timed out, or a successor has initialised the same transactional id. The
+  producer epoch was raised, so the worker's requests are refused with a fatal error (KIP-98).
+- `either`: the worker is fenced by generation or by epoch. Use this if other faults may delay the worker until its
+  transaction has timed out too.
+- `any`: this is like `either`, but the client may also abort the transaction itself, after its own time-out.
+- `never`: the worker is not fenced, which happens in three cases. If it had already sent its offsets, the successor
+  must wait for them (KIP-447), and the zombie's commit succeeds. If it had already committed, it just joins its group
+  again. If its client sends offsets without a generation, the successor commits, and then the zombie commits the same
+  inputs again.
 
 If anything else happens to the worker, the run is vacuous. If you do not set `fenced`, it is enough that the time-outs
 take effect. For an application, onceproof reads the time-outs from its requests, and adds `lasts_s` to them.

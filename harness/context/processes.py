@@ -125,7 +125,7 @@ class Processes:
     def rest_load(self, name: str) -> dict[str, int]:
         """Stop the load as `hold_load` does, with all of it in the ledger. It does not catch up afterwards."""
         self.children["generator"].send("hold", fault=name, rests=True)
-        return self.await_generator("the load to rest", LoadHeld, name).next
+        return self.await_generator("the load to pause", LoadHeld, name).next
 
     def hold_load(self, fault: str, partitions: Mapping[str, int]) -> dict[str, int]:
         """Stop the load until `resume_load`, and return the number of the next input of each source.

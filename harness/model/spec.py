@@ -154,7 +154,7 @@ class ClusterSpec(Extended):
                 "starts"
             )
         if self.command_config and not self.bootstrap:
-            raise ValueError("command_config: allowed with bootstrap")
+            raise ValueError("command_config: allowed only with bootstrap")
         if self.commands and not self.bootstrap:
             raise ValueError("commands: allowed only with bootstrap")
         if self.proof != "full" and not self.bootstrap:

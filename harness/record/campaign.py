@@ -200,7 +200,7 @@ class CampaignRecord(documents.Model):
     @property
     def unit(self) -> str:
         """What its cases are called."""
-        units = {"battery": "plan", "exploration": "cell", "matrix": "cell", "soak": "run", "hunt": "run"}
+        units = {"battery": "plan", "soak": "run", "hunt": "run"}
         return units.get(self.kind, "case")
 
     def conclude(self, result: Result | None = None, found: str = "") -> None:

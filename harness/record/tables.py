@@ -101,43 +101,48 @@ def _table(name: str, columns: str, added: str = "") -> Table:
     return Table(name, first | later, tuple(later))
 
 
-# The inputs that the generator sent. `offset` is null if the acknowledgement had no offset or, with `acknowledged`
-# false, if there was none, so that the input may or may not be in the log.
+# This table has the inputs that onceproof sent. `offset` is null if the acknowledgement had no offset. If
+# `acknowledged` is false, there was no acknowledgement, so the input may or may not be in the log.
 LEDGER = _table(
     "ledger", "number bigint, partition int, offset bigint, digest bigint, grouping bigint, acknowledged boolean"
 )
-# The inputs of an application that `[outputs]` describes, as the generator sent them.
+# This table has the inputs as onceproof sent them, for an application that is described with `[outputs]`.
 LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint")
-# The records of the input topic; read in mode `full` only. `grouping` is null if the pipeline has no aggregate.
+# This table has the records of the input topic, which is read only in the mode `full`. `grouping` is null if the
+# pipeline has no aggregate.
 INPUTS = _table("inputs", "partition int, offset bigint, number bigint, digest bigint, grouping bigint")
-# The output records that a read_committed reader sees after the run. `told_0` to `told_2` are the provenance header as
-# integers, `content` is the digest of the whole record if `digest` covers a part of it, and an aggregation has its
-# `total` and `grouping`. `without_id` is true if an application's output has no value where its input's id should be.
+# This table has the output records that a read_committed consumer sees after the run. `told_0` to `told_2` are the
+# numbers in the header that says where an output came from. `content` is the digest of the whole record, if `digest`
+# covers only a part of it. An aggregation also has `total` and `grouping`. `without_id` is true if an application's
+# output has no value where the id of its input should be.
 OUTPUTS = _table(
     "outputs",
     "topic string, partition int, offset bigint, number bigint, digest bigint, told_0 bigint, told_1 bigint, "
     "told_2 bigint, content bigint, total bigint, grouping bigint, without_id boolean",
 )
-# The content of the same records; only if they have a model or a format. `header` is the one that is read.
+# This table has the content of the output records, but only if they have a model or a format. `header` is the value of
+# the one header that the description refers to.
 CONTENTS = _table("contents", "topic string, partition int, offset bigint, key binary, value binary, header binary")
-# The last output of each key, and the rows of tables, while the load was paused after a fault (the event
-# `load-rested`).
+# This table has the last output of each key, and the rows of output tables, at the moments when the load was paused
+# after a fault (the event `load-rested`).
 RESTED = Table("rested", CONTENTS.columns)
-# The output records that the live observer read during the run; `at` is the time of reading.
+# This table has the output records that the live observer read during the run. `at` is the time at which it read them.
 OBSERVED = _table("observed", "topic string, partition int, offset bigint, number bigint, digest bigint, at double")
-# The reads under read_committed from chosen offsets of tiered partitions. Each went from `first` to before `reached`,
-# with Fetches of `fetch_bytes` from the leader `broker`, and got the records at `offsets`. No broker had an offset
-# below `local_start` on its disk when it began. If it was `refused`, the broker called `reached` out of range.
+# This table has the read_committed reads that began at chosen offsets of tiered partitions. Each read went from `first`
+# up to, but not including, `reached`. It fetched `fetch_bytes` at a time from the leader `broker`, and got the records
+# at `offsets`. When it began, no broker had an offset below `local_start` on its disk. If `refused` is true, the broker
+# answered that `reached` was out of range.
 READS = _table(
     "reads",
     "topic string, partition int, first bigint, reached bigint, local_start bigint, broker string, fetch_bytes int, "
     "refused boolean, at double, offsets array<bigint>, digests array<bigint>",
 )
-# The headers of the record batches of every replica, with their first and last offsets. `producer_id` is -1 without an
-# idempotent producer. `control` is "commit" or "abort" for a transaction marker, otherwise null. `fate` is "visible",
-# "aborted", "control" or "open", and `marker` the offset of the marker that decided it. `intact` says whether the bytes
-# have the header's CRC; it is null if they were not read. `timestamp_ms` is the highest timestamp of its records, and
-# `rewritten` says whether the cleaner has given it a delete horizon (KIP-534). An audit has no `marker` and no `fate`.
+# This table has the header of each record batch of every replica, with the batch's first and last offset. `producer_id`
+# is -1 if the producer is not idempotent. `control` is "commit" or "abort" for a transaction marker, and otherwise
+# null. `fate` is "visible", "aborted", "control" or "open", and `marker` is the offset of the marker that ended the
+# batch's transaction. `intact` says whether the batch matches its CRC, and is null if its bytes were not read.
+# `timestamp_ms` is the highest timestamp of its records. `rewritten` says whether the cleaner has given the batch a
+# delete horizon (KIP-534). In an audit, the table has neither `marker` nor `fate`.
 BATCHES = _table(
     "batches",
     "topic string, partition int, broker string, first bigint, last bigint, records int, producer_id bigint, "
@@ -145,9 +150,9 @@ BATCHES = _table(
     "marker bigint, intact boolean, fate string",
     added="timestamp_ms bigint, leader_epoch int, rewritten boolean",
 )
-# The offsets that the groups of the pipeline committed on the topics that they read, in the order of each group's
-# partition of `__consumer_offsets`, which is `log`. `offset` is the offset of the commit in that partition, `position`
-# the committed offset of the partition of `topic`, and `committed_ms` the broker's wall-clock time of the commit.
+# This table has the offsets that the pipeline's groups committed, in the order in which `__consumer_offsets` has them.
+# `log` and `offset` are the partition and the offset of the commit record in `__consumer_offsets`. `position` is the
+# offset that was committed for the partition of `topic`. `committed_ms` is the broker's wall-clock time of the commit.
 COMMITS = _table(
     "commits",
     "topic string, log int, offset bigint, partition int, position bigint, worker int, incarnation int, "
@@ -155,86 +160,90 @@ COMMITS = _table(
     "marker bigint, fate string",
     added="group_id string",
 )
-# The records of `__share_group_state` about the share groups of the run (`share_states.py`), with a row for each of
-# their batches, or one without `first`.
+# This table has the records of `__share_group_state` for the share groups of the run. Each state batch of a record is a
+# row. A record without batches has one row, in which `first` is null.
 SHARE_STATES = _table(
     "share_states",
     "group_id string, topic string, partition int, log int, offset bigint, timestamp_ms bigint, state_epoch int, "
     "leader_epoch int, start_offset bigint, first bigint, last bigint, state int, deliveries int",
 )
-# The records of `__transaction_state` about the transactional ids of the run, in the order of their partition, which is
-# `log`. `state` is as Kafka spells it (PrepareCommit, …) or "Tombstone"; `partitions` are the "topic/partition" of the
-# transaction, `version` is the transaction version of the client (KIP-890), and `broker` has the replica that was read.
+# This table has the records of `__transaction_state` for the transactional ids of the run, in the order of their
+# partition, which is `log`. `state` is Kafka's name for the state, such as PrepareCommit, or "Tombstone". `partitions`
+# lists each "topic/partition" of the transaction. `version` is the client's transaction version (KIP-890), and `broker`
+# is the broker whose replica was read.
 STATES = _table(
     "states",
     "log int, offset bigint, transactional_id string, producer_id bigint, producer_epoch smallint, state string, "
     "partitions array<string>, version smallint",
     added="timestamp_ms bigint, timeout_ms int, broker string",
 )
-# The batches that the replicas of the compacted partitions of an aged cluster have at rest, and those of the logs as
-# they were written (`snapshot.AS_WRITTEN`). `contents` has a hash of each value, which is null for a tombstone.
+# This table has the batches of the compacted partitions of an aged cluster, both as each replica has them at the end of
+# the run and as they were first written. `contents` has a hash of each value, which is null for a tombstone.
 AT_REST = _table(
     "at_rest",
     "topic string, partition int, broker string, first bigint, last bigint, records int, producer_id bigint, "
     "producer_epoch smallint, transactional boolean, control string, timestamp_ms bigint, intact boolean, "
     f"contents {_CONTENTS}",
 )
-# The keys and transactional batches (`kind`) on which the replicas of a compacted partition differ below the offset
-# `high`, with a row for each replica. `offset` is that of the batch, or of the newest record of the key that a replica
-# serves; `batch` is the first offset of its batch. From `transactional` to `incomplete`, the columns are null if the
-# replica lacks that batch. `certain` says that no offset is missing between the batch and its marker, and `incomplete`
-# that one is missing behind the batch. `served` is the offset of the replica's last committed record of the key.
+# This table has the keys and transactional batches (`kind`) on which the replicas of a compacted partition differ below
+# the offset `high`. It has a row for each replica. `offset` is the offset of the batch, or of the newest record of the
+# key that the replica serves, and `batch` is the first offset of that batch. The columns from `transactional` to
+# `incomplete` are null if the replica lacks the batch. `certain` says that no offset is missing between the batch and
+# its marker, and `incomplete` says that an offset is missing after the batch. `served` is the offset of the replica's
+# last committed record of the key.
 DIFFERENCES = _table(
     "differences",
     "topic string, partition int, high bigint, kind string, offset bigint, batch bigint, producer_id bigint, "
     "producer_epoch smallint, timestamp_ms bigint, broker string, transactional boolean, records int, fate string, "
     "marker bigint, certain boolean, incomplete boolean, served bigint, tombstone boolean",
 )
-# The entries of the replicas' `.txnindex` files (`transaction_index.py`).
+# This table has the entries of the replicas' `.txnindex` files.
 TRANSACTION_INDEX = _table(
     "transaction_index",
     "topic string, partition int, broker string, producer_id bigint, first bigint, marker bigint, found_from bigint",
 )
-# The batches that a read_committed consumer drops, by the Fetch responses of an existing cluster's leaders. The one
-# from the offset `fetched_from` lists a transaction of their producer from `aborted_from` on as aborted.
+# This table has the batches that a read_committed consumer would drop, according to the Fetch responses of an existing
+# cluster's leaders. The response for the offset `fetched_from` lists an aborted transaction of the batch's producer
+# that begins at `aborted_from`.
 DROPPED = _table(
     "dropped",
     "topic string, partition int, first bigint, last bigint, producer_id bigint, aborted_from bigint, "
     "fetched_from bigint",
 )
-# What an audit could not read of a segment: it ends in `rest` bytes that are no batch, or a record cannot be decoded.
-# `rest` is -1 for a replica whose broker stopped answering.
+# This table has what an audit could not read in a segment. Either the segment ends in `rest` bytes that do not form a
+# batch, or a record cannot be decoded. `rest` is -1 for a replica whose broker stopped answering.
 DAMAGE = _table("damage", "topic string, partition int, broker string, segment string, rest bigint, damage string")
-# The requests that the workers' clients sent, as the request proxy saw them. `at` and `answered` are the times of the
-# request and of its response, which is null if none came. `request` and `response` are JSON, by the names of Kafka's
-# message definitions; of a Produce, `batches` has the headers of the record batches in place of the records.
+# This table has the requests that the workers' clients sent, as onceproof's request proxy saw them. `at` is the time of
+# the request, and `answered` is the time of its response, or null if none came. `request` and `response` are JSON, with
+# the field names of Kafka's message definitions. For a Produce request, `batches` has the headers of the record batches
+# instead of the records.
 REQUESTS = _table(
     "requests",
     "at double, answered double, worker int, link string, connection int, correlation int, api int, version int, "
     "client string, request string, response string",
 )
-# The calls of the outputs that are services. `number` counts those of one output in the order of their arrival, and is
-# the `offset` of the row in `outputs` if the call took `effect`. `answered` and `status` are null if the client got no
-# answer. `disturbed` says what a fault did to the call, and `repeats` is the call that first had its idempotency key.
-# Where bodies are split, each record is a call, and `item` is its place in the body. Where they are not, `records` is
-# the number of inputs of which a body may have records.
+# This table has the calls to the outputs that are HTTP endpoints. `number` counts the calls to one output in the order
+# of their arrival. If a call took `effect`, its number is the `offset` of its row in `outputs`. `answered` and `status`
+# are null if the client got no response. `disturbed` says what a fault did to the call, and `repeats` is the first call
+# that had the same idempotency key. If bodies are split into records, each record is a row, and `item` is its position
+# in the body. If they are not split, `records` is the number of inputs whose records the body may contain.
 CALLS = _table(
     "calls",
     "output string, number bigint, worker int, at double, answered double, status int, effect boolean, "
     "disturbed string, method string, path string, repeats bigint, item int, records int",
 )
-# The histories of stores (`store_history.py`), each in its order. The first `entry` of an output is "complete" or
-# "expired", with the number of unread commits as `records`. Each "commit" is followed by the files that it has "added"
-# and "removed"; "damaged", "uncommitted", "unconfirmed" and "aside" come last. `found_bytes` is the size that a damaged
-# file has.
+# This table has the commit log of each store, in order. The first `entry` of an output is "complete" or "expired", and
+# its `records` is the number of commits that were not read. Each "commit" is followed by the files that it "added" and
+# "removed". The entries "damaged", "uncommitted", "unconfirmed" and "aside" come last. `found_bytes` is the actual size
+# of a damaged file.
 STORE_HISTORY = _table(
     "store_history",
     "output string, entry string, commit string, timestamp_ms bigint, operation string, writer string, batch string, "
     "rows_digest string, path string, size_bytes bigint, records bigint, found_bytes bigint",
 )
-# The rows of the data files that no commit names, by the numbers of their inputs.
+# This table has the rows of the data files that no commit refers to, each with the number of its input.
 UNCOMMITTED = _table("uncommitted", "output string, file string, number bigint")
-# The transactions of history.jsonl as Spark reads them, one row for each event `begin`, `invoke` and `outcome`.
+# This table has the transactions of history.jsonl, with one row for each event `begin`, `invoke` and `outcome`.
 TRANSACTIONS = _table(
     "transactions",
     "event string, source string, incarnation int, transaction bigint, type string, t double, "

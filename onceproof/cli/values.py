@@ -32,10 +32,10 @@ def between(low: int, high: int) -> Callable[[str], int]:
     return parse
 
 
-def add_spark_master(parser: argparse.ArgumentParser, what: str = "that collects and judges") -> None:
+def add_spark_master(parser: argparse.ArgumentParser, what: str = "that reads the results and judges them") -> None:
     """Add the option `--spark-master` to the parser of a command; `what` says what the command needs it for."""
     parser.add_argument(
-        "--spark-master", default="local[*]", metavar="URL", help=f"Spark master {what} (default: local[*])"
+        "--spark-master", default="local[*]", metavar="URL", help=f"the Spark master {what} (default: local[*])"
     )
 
 

@@ -87,4 +87,4 @@ def text(record: CampaignRecord, folder: Path, details: Iterable[str]) -> Iterat
     if own := _OWN.get(record.kind):
         yield f"{own.text}: {folder / own.target}"
     yield f"page: {folder / PAGE}"
-    yield record.headline + "; `--resume` goes on" * (not record.is_over)
+    yield record.headline + "; `--resume` continues it" * (not record.is_over)

@@ -202,7 +202,7 @@ def _requested(attempt: Attempt, start: float) -> StoreCommit:
 def _unseen(output: str, landed: Landed, start: float) -> StoreCommit:
     commit, at = landed.commit, landed.at - start
     content = _content(commit.batch, commit.records, [each.path for each in commit.added])
-    content += f", in the place of {counted(len(commit.removed), 'file')}" * bool(commit.removed)
+    content += f", instead of {counted(len(commit.removed), 'file')}" * bool(commit.removed)
     name = f"{'an' if commit.operation[0] in 'ao' else 'a'} {commit.operation.replace('other', 'other change')}"
     return StoreCommit(output=output, id=commit.id, name=name, content=content or "no file", sent=at, delivered=at)
 

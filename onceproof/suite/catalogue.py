@@ -63,7 +63,7 @@ def entries() -> list[Entry]:
     root = paths.scenarios_dir()
     for path in sorted(root.rglob("*.toml"), key=lambda path: (path.parent != root, path)):
         each = scenario.load(path)
-        faults = [fault.name for fault in each.faults] + (["drawn from the seed"] if each.random else [])
+        faults = [fault.name for fault in each.faults] + (["random faults"] if each.random else [])
         found.append(
             Entry(
                 folder=str(path.parent.relative_to(root)),

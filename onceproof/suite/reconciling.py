@@ -276,7 +276,7 @@ def prepared(
             "model by key"
         )
     if target[1] and not target[0]:
-        raise BadInput("reconcile: --output-command-config: allowed with --output-bootstrap")
+        raise BadInput("reconcile: --output-command-config: allowed only with --output-bootstrap")
     acceptable = *ACCEPTABLE, *OF_HISTORIES
     if unknown := [each for each in options.accept if each not in acceptable]:
         raise BadInput(f"reconcile: accept: {unknown[0]!r:.60}; allowed: {', '.join(acceptable)}")

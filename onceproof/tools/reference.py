@@ -332,8 +332,8 @@ def _arguments(actions: Iterable[argparse.Action]) -> str:
     for action in actions:
         if isinstance(action, argparse._HelpAction) or action.help == argparse.SUPPRESS:
             continue
-        says, _, told = (action.help or "").removesuffix(")").partition("(default: ")
-        default = told or ("" if action.nargs == 0 else _default(action.default).replace('"', ""))
+        says, _, told = (action.help or "").partition("(default: ")
+        default = told.removesuffix(")") or ("" if action.nargs == 0 else _default(action.default).replace('"', ""))
         name = action.option_strings[0] if action.option_strings else str(action.metavar or action.dest).upper()
         rows.append((f"`{name}`", _value(action), default, says.strip()))
     return _table(("argument", "value", "default", "meaning"), rows) if rows else ""

@@ -55,7 +55,7 @@ def test_each_output_fails_in_each_way_that_it_can(described):
 def test_what_the_description_excludes_is_listed_with_its_reason(described):
     _, loaded = described(load={"never": ["tombstone", "aborted"]})
     assert reasons(battery_plans.exclusion, loaded) == {
-        "answer-lost": 'mode: answer-lost; allowed with workload.database = "postgresql"',
+        "answer-lost": 'mode: answer-lost; allowed only with workload.database = "postgresql"',
         "aborted-inputs": '`never` of input has "aborted"',
         "tombstones": '`never` of input has "tombstone"',
     }
@@ -106,7 +106,7 @@ def test_a_plan_for_the_wrong_subject(described, name, says):
         ({"output": "row", "mode": "outage"}, "output: row; allowed: rows, Dead.v2, mails, parts"),
         ({"output": "parts", "mode": "outage"}, "output: parts: the writes to a file cannot be made to fail"),
         ({"output": "Dead.v2", "mode": "slow"}, "mode: slow; allowed for the topic Dead.v2: refused, outage, answer-"),
-        ({"mode": "killed"}, "mode: killed; allowed with workload.database"),
+        ({"mode": "killed"}, "mode: killed; allowed only with workload.database"),
     ],
 )
 def test_a_failure_that_an_output_cannot_have(described, keys, says):

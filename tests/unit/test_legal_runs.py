@@ -67,3 +67,5 @@ def test_what_is_legal_is_no_anomaly(
     results = judge(run.write(tmp_path / "run"))
     assert {each.cls for each in results.findings} == classes
     assert results.verdict == ("invalid" if classes else "valid"), results.reasons
+    for each in (each for each in results.findings if each.cls == "unprotected"):
+        assert each.says.startswith(f"offsets of {each.samples[0]['topic']} were committed outside")

@@ -154,11 +154,11 @@ def test_a_change_is_reported_although_its_shard_was_cut_short(night, capsys):
         assert main(["merge", "night", "--baseline=last.json", "--summary=summary.md"]) == 1
         changed, not_run, _, last = capsys.readouterr().out.splitlines()[1:]
         assert changed.startswith("changed: copy-ring ") and "→ invalid: lost" in changed
-        assert not_run.endswith("-shard-2-of-2 was cut short (1 cell)")
+        assert not_run.endswith("-shard-2-of-2 was cut short (1 case)")
         assert last == "1 result has changed, and 1 of 4 cases was not run"
         assert baseline() == ["valid", "valid", "invalid", "invalid"]
     page = Path("night/matrix.html").read_text().partition("</style>")[2]
-    order = ["<h1>1 result has changed", "What changed", "copy-ring", "What was not run", "copy-minority", "All cells"]
+    order = ["<h1>1 result has changed", "What changed", "copy-ring", "What was not run", "copy-minority", "All cases"]
     assert all(page.index(one) < page.index(other) for one, other in pairwise(order))
     [second] = Path("night").glob("*-shard-2-of-2")
     assert f'href="{second.name}/run/report.html"' in page
@@ -170,7 +170,7 @@ def test_a_change_is_reported_although_its_shard_was_cut_short(night, capsys):
 def test_a_missing_shard_is_no_success_and_its_change_is_found_later(night, capsys):
     night("night", "valid valid", "--shard=1/2")
     assert main(["merge", "night", "--baseline=last.json"]) == 3
-    assert "not run: shard 2/2 is missing (2 cells)" in capsys.readouterr().out
+    assert "not run: shard 2/2 is missing (2 cases)" in capsys.readouterr().out
     assert baseline() == ["valid", "valid", "valid", "invalid"]
     assert night("next", "valid valid valid valid", "--baseline=last.json") == 1
     assert "changed: copy-minority " in capsys.readouterr().out
@@ -188,13 +188,13 @@ def test_all_shards_together_are_the_whole_matrix(night, capsys):
 def test_an_interrupted_matrix_has_saved_its_baseline_and_resumes_with_the_old_one(night, capsys):
     assert night("night", "invalid stop", "--baseline=last.json") == 130
     assert capsys.readouterr().out.splitlines()[-1] == (
-        "FAILED: 1 result has changed, and 3 of 4 cases were not run; 0 cells passed, 1 failed, 3 not decided; "
+        "FAILED: 1 result has changed, and 3 of 4 cases were not run; 0 cases passed, 1 failed, 3 not decided; "
         "`--resume` goes on"
     )
     assert baseline() == ["invalid", "valid", "valid", "invalid"]
     [folder] = Path("night").iterdir()
     assert night("night", "valid valid invalid", "--baseline=last.json", f"--resume={folder}") == 1
-    assert capsys.readouterr().out.endswith("FAILED: 1 result has changed; 2 cells passed, 2 failed\n")
+    assert capsys.readouterr().out.endswith("FAILED: 1 result has changed; 2 cases passed, 2 failed\n")
 
 
 def leave(folder, *cells):

@@ -578,6 +578,24 @@ def test_the_last_request_and_its_answer(client):
     assert not client.tracker.last_requests.rebalancing
 
 
+def test_a_stall_names_the_request_that_never_came_or_was_never_answered(client):
+    def awaited():
+        return client.tracker.last_requests.awaited(0, client.now + 30).partition("its last request")[0]
+
+    client.produce(0)
+    assert awaited() == "it has sent no EndTxn yet; "
+    client.end()
+    assert awaited() == ""  # the last request says it all
+    client.produce(10)
+    assert awaited() == "it has sent no EndTxn for 31 s; "
+    client.end(error=None)
+    assert awaited() == ""
+    client.send(11, {}, {"errorCode": 0}, connection=2)
+    assert awaited() == "its EndTxn has had no answer for 31 s; "
+    client.close(client.now)  # nothing waits on a closed connection
+    assert awaited() == "it has sent no EndTxn for 31 s; "
+
+
 def test_the_errors_of_a_produce_are_remembered(client):
     client.produce(-1, error=10)
     assert client.tracker.last_requests.refused_at.keys() == {10}

@@ -87,8 +87,9 @@ def limits(name: str, history: StoreHistory) -> list[Limit]:
     """Return a note on the batches whose commits could not be compared, since their files were rewritten or removed."""
     unknown = [again for first, again in _same_batch(history) if not (first.rows_digest and again.rows_digest)]
     says = (
-        f"{counted(len(unknown), 'commit')} of {name} with the batch of an earlier one cannot be compared with that: "
-        "the files are no longer live, so only the comparison of rows with their inputs shows a repetition"
+        f"{counted(len(unknown), 'commit')} of {name} with the same batch id as an earlier commit cannot be compared "
+        "with that commit, since the files are no longer live; a repeat would show only in the comparison of rows "
+        "with their inputs"
     )
     return [Limit(says=says)] if unknown else []
 

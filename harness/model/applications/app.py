@@ -353,7 +353,7 @@ class AppSpec(Extended):
         if not re.fullmatch(
             r"|\{env:\w+\}|https?://([^@]+|([^@:]*:)?\{env:\w+\}@[^@]+|\{env:\w+\}:\{env:\w+\}@[^@]+)", url
         ):
-            raise ValueError("allowed: an http or https URL with {env:NAME} in the place of a password, or {env:NAME}")
+            raise ValueError("allowed: an http or https URL with {env:NAME} instead of a password, or {env:NAME}")
         return url
 
     @model_validator(mode="after")

@@ -197,7 +197,7 @@ class OutputSpec(EndpointSpec):
             return store.wrong_selector(text)
         part = services.part(text)
         if part and part.kind != "header":
-            return f"{text:.80}; allowed with service"
+            return f"{text:.80}; allowed only with service"
         allowed = f"allowed with {self.store_key}: json: $.PATH, key, value, sql: EXPRESSION"
         return f"{text:.80}; {allowed}" if part and not self.traits.log else ""
 

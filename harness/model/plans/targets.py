@@ -32,7 +32,7 @@ def wrong(fault: FaultSpec, work: WorkloadSpec, workload: Pipeline) -> str | Non
         if when.worker >= work.workers:
             return f"{key.removeprefix('/') or 'when'}.worker: {when.worker}; allowed: 0 to {work.workers - 1}"
     if work.database != POSTGRESQL and (key := getattr(fault, "needs_postgresql", lambda _: "")(workload)):
-        return f'{key}; allowed with workload.database = "{POSTGRESQL}"'
+        return f'{key}; allowed only with workload.database = "{POSTGRESQL}"'
     successor = getattr(fault, "by", 0)
     if successor >= work.workers:
         return f"by: {successor}; allowed: 0 to {work.workers - 1}"
@@ -44,7 +44,7 @@ def wrong(fault: FaultSpec, work: WorkloadSpec, workload: Pipeline) -> str | Non
 
 def _no_such(role: str, work: WorkloadSpec, workload: Pipeline) -> str | None:
     if role == "database" and work.database != POSTGRESQL:
-        return f'{role}; allowed with workload.database = "{POSTGRESQL}"'
+        return f'{role}; allowed only with workload.database = "{POSTGRESQL}"'
     worker, place = _WORKER.fullmatch(role), _OF_PARTITION.fullmatch(role)
     if worker and int(worker[1]) >= work.workers:
         return f"{role}; allowed: worker-0 to worker-{work.workers - 1}"

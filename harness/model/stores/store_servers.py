@@ -112,7 +112,7 @@ class S3ServerSpec(S3Keys):
                 "secret_key: a description is stored with its run, so it must not contain the key; allowed: {env:NAME}"
             )
         if self.session_token and not self.endpoint:
-            raise ValueError("session_token: allowed with endpoint")
+            raise ValueError("session_token: allowed only with endpoint")
         return self
 
 

@@ -109,7 +109,7 @@ class FaultOutcome(FaultEvent):
 
 
 class KillAimed(FaultEvent):
-    """A kill was aimed between a write and the commit that covers it. `missed` says why it may have missed that moment."""
+    """A kill was aimed between a write and the commit that covers it. `missed` says why it may have missed."""
 
     kind: ClassVar = "kill-aimed"
     missed: str

@@ -58,7 +58,7 @@ def add(subcommands: Any) -> None:
     battery.add_argument(
         "--runs", type=Path, default=Path("runs/battery"), help="where to put the runs' folders (default: runs/battery)"
     )
-    battery.add_argument("--resume", action="store_true", help="continue the interrupted battery in that folder")
+    battery.add_argument("--resume", action="store_true", help="continue the interrupted battery in the --runs folder")
     campaigns.add_options(battery, "the outcomes")
     battery.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
     battery.add_argument(

@@ -63,7 +63,7 @@ def run(options: argparse.Namespace) -> int:
     if getattr(options, "run", False):
         return _run_once(options)
     for name in (each for each in ("kafka", "keep") if getattr(options, each, None)):
-        raise BadInput(f"--{name}: allowed with --run")
+        raise BadInput(f"--{name}: allowed only with --run")
     loaded: list[tuple[Path, Scenario]] = []
     refused = False
     for path in options.scenarios:

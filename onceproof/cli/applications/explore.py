@@ -36,7 +36,9 @@ def add(subcommands: Any) -> None:
     explore.add_argument(
         "--first", action="store_true", help="stop at the first finding that is not a known gap in Kafka's protocol"
     )
-    explore.add_argument("--resume", action="store_true", help="continue the interrupted exploration in that folder")
+    explore.add_argument(
+        "--resume", action="store_true", help="continue the interrupted exploration in the --runs folder"
+    )
     explore.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
     explore.add_argument(
         "--seed",
@@ -47,7 +49,7 @@ def add(subcommands: Any) -> None:
     explore.add_argument(
         "--runs", type=Path, help="where to put the runs and the summary page (default: runs/explore/NAME)"
     )
-    campaigns.add_options(explore, "the cells")
+    campaigns.add_options(explore, "the cases")
     explore.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
     explore.add_argument(
         "--quiet", action="store_true", help="print a line for each run and finding, but not for each case"

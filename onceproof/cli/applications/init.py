@@ -68,7 +68,7 @@ _HELP = CommandHelp(
         "your Compose project": "--compose --service --beside",
         "samples in a file": "--sample --key-field --schema --message --no-registry",
         "samples in a topic": "--sample-topic --bootstrap --command-config --schema-registry",
-        "the trial": "--runtime --keep --quiet",
+        "the trial run": "--runtime --keep --quiet",
     },
 )
 

@@ -68,7 +68,7 @@ def add(init: argparse.ArgumentParser) -> None:
         "--beside",
         action="append",
         metavar="NAME",
-        help="of the other services, start only this one and the dependencies; may be repeated",
+        help="start only this other service, and those that it or the tested service depends on; may be repeated",
     )
     add_one(
         "--sample",
@@ -147,7 +147,7 @@ def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
 
     if not options.compose:
         if options.service or options.beside:
-            raise BadInput(f"--{'service' if options.service else 'beside'}: allowed with --compose FILE")
+            raise BadInput(f"--{'service' if options.service else 'beside'}: allowed only with --compose FILE")
         return None
     if options.program or options.port:
         raise BadInput(

@@ -39,7 +39,7 @@ _HELP = CommandHelp(
         "outputs in a table or in files": "--output-jdbc --output-store --output-key --output-time",
         "how records match": "--format --output-format --each --shape --content --output-content",
         "how far the pipeline has got": "--group --checkpoint --output-offsets --retry --unrelated",
-        "the window": "--since --until --wait --max-lag",
+        "the range to examine": "--since --until --wait --max-lag",
         "outputs that may be missing": "--began --retention-only --erased --erased-after --accept",
         "repeated passes": "--state --every --horizon --fail-on-open --prometheus --name",
         "output": "--runs --keep --json --no-payloads --quiet",

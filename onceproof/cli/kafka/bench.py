@@ -17,7 +17,7 @@ _CODECS = ["none", "gzip", "lz4", "snappy", "zstd"]
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     bench = subcommands.add_parser("bench", help="measure the speed of onceproof, or the cost of Kafka's transactions")
-    bench.add_argument("what", choices=list(_BENCHMARKS))
+    bench.add_argument("what", choices=list(_BENCHMARKS), help="the benchmark to run")
     bench.add_argument(
         "--records",
         type=values.records,

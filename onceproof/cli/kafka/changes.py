@@ -47,7 +47,7 @@ def lines(compared: Comparison) -> list[str]:
     """Return what has changed, what was not run, how much is unexpected, and the headline."""
     found = [change.line for change in compared.changes]
     found += [
-        f"{reason} ({len(cells)} {'cell' if len(cells) == 1 else 'cells'})"
+        f"{reason} ({len(cells)} {'case' if len(cells) == 1 else 'cases'})"
         for reason, cells in compared.not_run.items()
     ]
     return [*found, *filter(None, [baseline.unexpected(own(compared.now))]), compared.headline]

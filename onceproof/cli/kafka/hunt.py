@@ -39,7 +39,7 @@ def add_options(soak: argparse.ArgumentParser) -> None:
         "--minutes",
         type=values.positive,
         metavar="N",
-        help=f"with --hunt: search for so long, counting what is resumed (default: {_MINUTES})",
+        help=f"with --hunt: search for this many minutes, including the time before a --resume (default: {_MINUTES})",
     )
     soak.add_argument(
         "--triage-minutes",

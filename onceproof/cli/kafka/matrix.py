@@ -40,7 +40,11 @@ def add(subcommands: Any) -> None:
         help=f"each {values.KAFKA}",
     )
     matrix.add_argument(
-        "--client", type=values.listed(values.client), default=[], metavar="C,C", help="librdkafka, java==3.9.2, …"
+        "--client",
+        type=values.listed(values.client),
+        default=[],
+        metavar="C,C",
+        help="the client libraries, such as librdkafka,java==3.9.2",
     )
     matrix.add_argument(
         "--feature",
@@ -51,7 +55,11 @@ def add(subcommands: Any) -> None:
         help="the levels of a broker feature, such as transaction.version=1,2",
     )
     matrix.add_argument(
-        "--group-protocol", type=values.listed(values.protocol), default=[], metavar="P,P", help="classic, consumer"
+        "--group-protocol",
+        type=values.listed(values.protocol),
+        default=[],
+        metavar="P,P",
+        help="the group protocols: classic, consumer or both",
     )
     matrix.add_argument("--count", type=values.positive, default=1, metavar="N", help="run each case N times")
     matrix.add_argument(
@@ -60,7 +68,7 @@ def add(subcommands: Any) -> None:
         metavar="N",
         help="seed of the first run, incremented for each later run (default: random)",
     )
-    campaigns.add_options(matrix, "the cells")
+    campaigns.add_options(matrix, "the cases")
     changes.add_options(matrix)
     matrix.add_argument(
         "--shard",

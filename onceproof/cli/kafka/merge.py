@@ -16,7 +16,7 @@ def add(subcommands: Any) -> None:
         "folder", type=Path, help="the folder that contains the shards' folders; the summary page is written there"
     )
     changes.add_options(merge)
-    machine.add_options(merge, "the cells")
+    machine.add_options(merge, "the cases")
     merge.set_defaults(command=command)
 
 

@@ -23,7 +23,7 @@ def add(subcommands: Any) -> None:
         "--hours",
         type=values.hours,
         metavar="H",
-        help="run for so long, judge each run while the next one is executed, and stop at the first finding",
+        help="run for this many hours, judging each run during the next one, and stop at the first finding",
     )
     soak.add_argument(
         "--seed",
@@ -59,7 +59,7 @@ def command(options: argparse.Namespace) -> int:
     if getattr(options, "hunt", False):
         return hunt.command(options)
     if given := next((name for name in hunt.OPTIONS if getattr(options, name, None) is not None), None):
-        raise BadInput(f"--{given.replace('_', '-')}: allowed with --hunt")
+        raise BadInput(f"--{given.replace('_', '-')}: allowed only with --hunt")
     wanted = options.scenarios or [paths.scenarios_dir() / "soak"]
     loaded = [scenarios.with_random(scenario.load(file)) for path in wanted for file in scenarios.find(path)]
     before = totals.read(options.resume / "soak.json") if options.resume else None

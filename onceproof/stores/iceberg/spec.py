@@ -52,7 +52,7 @@ class IcebergSpec(TableSpec):
         """Return why neither `path` nor `catalog` names the table."""
         given = [key for key in _OF_CATALOGS if getattr(self, key)]
         if not self.catalog:
-            return f"{given[0]}: allowed with catalog" if given else super().wrong_path(run=run)
+            return f"{given[0]}: allowed only with catalog" if given else super().wrong_path(run=run)
         if run and self.catalog != REST:
             return "catalog: allowed in a run: rest; app.iceberg_catalog names a test catalog of your own"
         if not run and not (is_url(self.catalog) or databases.is_variable(self.catalog)):
@@ -61,7 +61,7 @@ class IcebergSpec(TableSpec):
             return "path: cannot be combined with catalog"
         if len(levels := self.table.split(".")) < 2 or not all(levels) or not self.table.isprintable():
             return "table: allowed: a name with its namespace, such as shop.orders"
-        return f"{given[0]}: allowed for reconcile" if run and given != ["table"] else self._wrong_login()
+        return f"{given[0]}: allowed only for reconcile" if run and given != ["table"] else self._wrong_login()
 
     def require(self) -> None:
         """Raise Unavailable if requests cannot be signed."""
@@ -72,5 +72,5 @@ class IcebergSpec(TableSpec):
         if self.token and self.credential:
             return "token: cannot be combined with credential"
         if not self.credential and (self.oauth_server or self.scope):
-            return f"{'oauth_server' if self.oauth_server else 'scope'}: allowed with credential"
-        return "signing_name: allowed with access_key" if self.signing_name and not self.access_key else ""
+            return f"{'oauth_server' if self.oauth_server else 'scope'}: allowed only with credential"
+        return "signing_name: allowed only with access_key" if self.signing_name and not self.access_key else ""

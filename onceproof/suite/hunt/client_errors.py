@@ -40,7 +40,7 @@ def _of_client(
         kind="client",
         code="client-error",
         signature=f"client-error: {what}",
-        says=f"{died.source} cannot go on at {at:.2f} s: {said}",
+        says=f"{died.source} cannot continue at {at:.2f} s: {said}",
         transactions=last,
         producers=run.producers_of(died.source, *last),
         first_at=min((each.begin for each in last), default=at),

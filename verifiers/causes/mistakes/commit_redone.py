@@ -24,7 +24,7 @@ def _surplus(run: Run, surplus: Surplus) -> Episode | None:
     if not answered:
         doubt = "it never received the response"
     elif done.offsets and not between and (done.aborts or done.initialised_at < again.at):
-        doubt = "it then asked for an abort" if done.aborts else "it then initialised its producer anew"
+        doubt = "it then asked for an abort" if done.aborts else "it then initialised its producer again"
     else:
         return None
     says = (

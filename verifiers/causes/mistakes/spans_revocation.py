@@ -62,9 +62,9 @@ def _read_anew(run: Run, surplus: Surplus, first: Batch, again: Batch) -> Episod
     if assigned_at is None or not any(assigned_at <= at < until for at in fetched):
         return None
     says = (
-        f"{first.process} kept a transaction open across a rebalance that assigned it {run.partition(partition)} anew "
-        f"at {run.time(assigned_at)}, read the same {inputs(surplus.inputs)} again, and committed the transaction at "
-        f"{run.time(transaction.ended_at)}."
+        f"{first.process} kept a transaction open across a rebalance that assigned it {run.partition(partition)} "
+        f"again at {run.time(assigned_at)}, read the same {inputs(surplus.inputs)} again, and committed the "
+        f"transaction at {run.time(transaction.ended_at)}."
     )
     return Episode(says, [first.process], [transaction.began_at, transaction.ended_at, again.at])
 

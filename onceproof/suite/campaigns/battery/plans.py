@@ -87,7 +87,7 @@ def exclusion(case: Case, loaded: Scenario) -> str:
     """Return why the description leaves a plan out; empty if it does not."""
     load = loaded.loads.get(case.subject, loaded.load)
     if (word := brings(case)) in load.never:
-        return f'`never` of {case.subject} has "{word}"'
+        return f'`never` of {case.subject} lists "{word}"'
     if _kind(case) == ABORTED:
         problem = load.model_copy(update={"aborted": _BAIT}).problem()
         return f"every plan has aborted records in {case.subject}" if load.aborted else problem

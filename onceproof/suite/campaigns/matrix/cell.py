@@ -101,7 +101,7 @@ def write_json(table: Sequence[Cell], path: Path) -> None:
 
 def read_json(path: Path) -> list[Cell]:
     """Return the cells that a matrix wrote as JSON. Raises BadInput when the file has other content."""
-    cells = documents.read_list(path, _CELLS, what="the cells of a matrix")
+    cells = documents.read_list(path, _CELLS, what="the cases of a matrix")
     for each in cells:
         documents.check_version(str(path), each.schema_version, [SCHEMA_VERSION])
     return [replace(each, status="skipped") if old_sentences.was_skipped(each.result) else each for each in cells]
