@@ -133,7 +133,7 @@ def test_a_kill_that_does_nothing_makes_the_run_vacuous(program, tmp_path):
         file = tmp_path / "copy.toml"
         unnamed = 'group_protocol = "consumer"\n'  # kfake describes such a group without the names of its topics
         file.write_text(COPY + unnamed + kfake.table(kill=["true"]) + fault("kill", "broker-3", 1))
-        with pytest.raises(onceproof.BadInput, match="allowed with --allow-commands"):
+        with pytest.raises(onceproof.BadInput, match="allowed only with --allow-commands"):
             onceproof.run_scenario(file, runs=tmp_path, allow_writes=True)
         results = onceproof.run_scenario(file, seed=1, runs=tmp_path, allow_writes=True, allow_commands=True).results
     assert results.headline.startswith("unknown: vacuous")

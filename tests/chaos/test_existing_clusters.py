@@ -339,7 +339,7 @@ def test_a_run_needs_the_flag_and_leaves_the_cluster_as_it_was(theirs, tmp_path,
     before = state(theirs)
     fault = '[[faults]]\nname = "drop-response"\ntarget = "worker-0"\napi = "EndTxn"\nat_s = 1\nlasts_s = 1\n'
     command = ["run", str(described(theirs, tmp_path, fault)), "--seed", "1", "--runs", str(tmp_path / "runs")]
-    assert main.main(command) == 2 and "allowed with --allow-writes" in capsys.readouterr().err
+    assert main.main(command) == 2 and "allowed only with --allow-writes" in capsys.readouterr().err
     assert main.main([*command, "--allow-writes"]) == 0
     until("the cluster to be as before", lambda: state(theirs) == before, deadline_s=10)
     assert with_passwords(tmp_path) == []
@@ -379,7 +379,7 @@ def test_a_battery_on_four_brokers_and_what_a_killed_one_leaves(tmp_path, tmp_pa
         assert main.main(["clean"]) == 0
         until("the cluster to be as before", lambda: state(cluster) == before, deadline_s=10)
         status, page = main.main(command), (tmp_path / "runs" / "battery.md").read_text()
-        assert status == 0 and "- roll-brokers: it acts on a node" in page, page
+        assert status == 0 and "- roll-brokers: it acts on a broker" in page, page
         until("the cluster to be as before", lambda: state(cluster) == before, deadline_s=10)
     assert with_passwords(tmp_path, paths.clusters_dir()) == []
 

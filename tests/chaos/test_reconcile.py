@@ -320,7 +320,7 @@ def test_a_lost_update_of_a_pipeline_that_changes_values(past):
     by = "--id", "key", "--content", "json: $.version", "--output-content", "json: $.v"
     assert past.reconcile(*by).lost == places([inputs[67], inputs[250]])
     assert past.reconcile(*by, "--shape", "last-per-key").lost == [inputs[250].place]
-    assert "--content says" in past.reconcile("--id", "key", "--shape", "last-per-key").reasons
+    assert "use --content to say" in past.reconcile("--id", "key", "--shape", "last-per-key").reasons
 
 
 @pytest.mark.parametrize("sides", [("inputs",), ("outputs",), ("inputs", "outputs")])

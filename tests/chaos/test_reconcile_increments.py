@@ -207,7 +207,7 @@ def test_a_state_that_does_not_fit_is_refused(past, capfd):
     file = past.folder / "state" / "state.json"
     stored = file.read_text()
     assert "another description" in refusal(*with_state(past, "--output-id", "key"))
-    assert "without --until" in refusal(*with_state(past, "--until", "1h"))
+    assert "cannot be combined with --until" in refusal(*with_state(past, "--until", "1h"))
     assert "contains other files" in refusal(*ID, "--state", str(past.folder / "state" / "parts"))
     file.write_text(json.dumps({**json.loads(stored), "schema_version": 99}))
     assert "too new" in refusal(*with_state(past))
@@ -229,7 +229,7 @@ def test_the_service_writes_metrics_and_holds_its_state(past, capfd):
     with subprocess.Popen([*_COMMAND, *arguments]) as service:
         try:
             until("a verdict", lambda: value("verdict", verdict="valid"), deadline_s=180)
-            assert main.main(past.arguments(*with_state(past))) == 2 and "uses it" in capfd.readouterr().err
+            assert main.main(past.arguments(*with_state(past))) == 2 and "is using it" in capfd.readouterr().err
             past.write(past.inputs, inputs[60:])
             past.write(past.outputs, copies(inputs[60:87], without=[3]))
             past.commit(inputs[60:87])

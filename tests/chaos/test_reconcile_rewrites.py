@@ -71,7 +71,7 @@ def test_an_output_that_is_made_anew_and_filled_again_lacks_only_what_was_skippe
     past.make_anew(past.outputs, 1)
     past.commit(inputs[:3])
     found = past.reconcile(*ID, *past.state)
-    assert (found.verdict, found.inputs) == ("valid", {"in-flight": 82}) and "made anew" in found.notes
+    assert (found.verdict, found.inputs) == ("valid", {"in-flight": 82}) and "created again" in found.notes
     past.write(past.outputs, [it.output(partition=0) for it in (*inputs[3:50], *inputs[51:], *more)])
     past.commit([*inputs, *more])
     assert past.reconcile(*ID, *past.state).items == {"lost": (1, 1, 0, 0)} and past.exported() == ["p50"]
@@ -86,7 +86,7 @@ def test_an_input_that_is_made_anew_is_read_from_its_beginning(past):
     new = [replace(each, partition=0) for each in inputs[30:]]
     past.processed(new, copies(inputs[30:], without=[0]))
     found = past.reconcile(*options)
-    assert found.lost == [new[0].place] and "made anew" in found.reasons
+    assert found.lost == [new[0].place] and "created again" in found.reasons
     assert past.acknowledge() == 0 and past.reconcile(*options).verdict == "valid"
 
 

@@ -79,7 +79,7 @@ def test_an_error_that_implies_a_state_is_not_injected(api, answer, state):
         ({"api": "Produce", "answer": "TOPIC_AUTHORIZATION_FAILED", "partitions": "one"}, "partitions: one"),
         ({"api": "EndTxn", "answer": "NOT_COORDINATOR", "effect": "late"}, "effect: late"),
         ({"api": "EndTxn", "answer": "fenced", "requests": 2}, "requests: 2"),
-        ({"api": "EndTxn", "answer": "close", "until_given_up": True}, "allowed with requests = 0"),
+        ({"api": "EndTxn", "answer": "close", "until_given_up": True}, "allowed only with requests = 0"),
         ({"api": "EndTxn", "answer": "close", "target": "worker-2"}, "worker-0 to worker-1"),
     ],
 )

@@ -56,8 +56,8 @@ def test_what_the_description_excludes_is_listed_with_its_reason(described):
     _, loaded = described(load={"never": ["tombstone", "aborted"]})
     assert reasons(battery_plans.exclusion, loaded) == {
         "answer-lost": 'mode: answer-lost; allowed only with workload.database = "postgresql"',
-        "aborted-inputs": '`never` of input has "aborted"',
-        "tombstones": '`never` of input has "tombstone"',
+        "aborted-inputs": '`never` of input lists "aborted"',
+        "tombstones": '`never` of input lists "tombstone"',
     }
     assert {"poison", "null-keys", "add-partitions"} <= {*battery_plans.suited(loaded)}
 

@@ -337,7 +337,7 @@ def test_a_report_that_is_a_folder_is_refused(
 ) -> None:
     folder = broken(judged, tmp_path, Broken(name=name, change=no_file(name, "folder"), says="", sealed=False))
     status, told = ended(capsys, "report", folder)
-    assert (status, f"{folder / name}: a folder" in told) == (commands.BAD_INPUT, True), told
+    assert (status, f"{folder / name}: this is a folder" in told) == (commands.BAD_INPUT, True), told
 
 
 @pytest.mark.parametrize("kind", ["pipe", "link"])

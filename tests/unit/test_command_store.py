@@ -98,8 +98,12 @@ def described(keys, **tables):
 @pytest.mark.parametrize(
     ("keys", "tables", "says"),
     [
-        ({"command": "dump {bootstrap}"}, {}, "store.command: {bootstrap}: allowed here: {python}"),
-        ({"command": "dump {store:other}"}, {}, "outputs.rows.store: {store:other}: allowed"),
+        (
+            {"command": "dump {bootstrap}"},
+            {},
+            "store.command: {bootstrap}: unknown placeholder; allowed here: {python}",
+        ),
+        ({"command": "dump {store:other}"}, {}, "outputs.rows.store: {store:other}: unknown placeholder; allowed"),
         ({"command": "dump {classpath}"}, {}, "allowed only with a table"),
         ({"command": "dump 'open"}, {}, "No closing quotation"),
         ({"command": []}, {}, "store.command: empty"),

@@ -305,7 +305,7 @@ def test_a_project_needs_no_placeholder_to_find_the_brokers():
 @pytest.mark.parametrize(
     ("options", "says"),
     [
-        ("--service billing", "--service: allowed with --compose FILE"),
+        ("--service billing", "--service: allowed only with --compose FILE"),
         ("--compose compose.yaml", "--service: missing; allowed: billing, kafka, "),
         ("--compose compose.yaml --service billing --beside cache", "--beside: cache; allowed: billing, "),
         ("--compose compose.yaml --service billing -- java", "--compose: cannot be combined with a command"),

@@ -94,7 +94,10 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         {"outputs": {"enriched": {"input": "header: a", "columns": {"total": "header: b"}}}},
         "outputs.enriched: headers a, b; allowed: one header for each topic",
     ),
-    ({"app": {"command": ["x"], "env": {"OUT": "{topic:enrichd}"}}}, "app: {topic:enrichd}: allowed: {topic:input}, "),
+    (
+        {"app": {"command": ["x"], "env": {"OUT": "{topic:enrichd}"}}},
+        "app: {topic:enrichd}: unknown placeholder; allowed: {topic:input}, ",
+    ),
     ({"app": {"command": ["java", "-cp", "{classpath}"]}}, "{classpath}: allowed only with a table [app.java]"),
     ({"app": {"command": ["x"], "java": {"jars": ["kafka-streams"]}}}, "app.java.jars"),
     ({"app": {"command": ["x"], "position": "somewhere"}}, "app.position: "),
@@ -129,7 +132,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
             "outputs": {"rows": {"jdbc": "{env:DB}", "input": "key"}},
             "app": {"command": ["{table:row}"], "transactional": False, "position": "group"},
         },
-        "app: {table:row}: allowed: {topic:input}, {table:rows}",
+        "app: {table:row}: unknown placeholder; allowed: {topic:input}, {table:rows}",
     ),
     (
         {

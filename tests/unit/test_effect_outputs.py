@@ -72,7 +72,7 @@ def test_a_plan_has_the_keys_only_if_they_are_set_and_is_read_again(tmp_path):
         ({"service": True, "input": "path: (a)(b)"}, "input: 'path: (a)(b)': 2 groups"),
         ({"service": True, "input": "key: $.a"}, "input: key: $.a; allowed with service: json: $.a"),
         ({"service": True, "columns": {"a": "header: Cookie"}}, "columns.a: header: Cookie; allowed: a header without"),
-        ({"input": "query: id"}, "input: query: id; allowed with service"),
+        ({"input": "query: id"}, "input: query: id; allowed only with service"),
         ({"file": "csv"}, "file: must be 'jsonl', 'avro' or 'parquet'"),
         ({"file": True, "input": "header: a"}, "input: header: a; allowed with file: json"),
         ({"file": True, "value_format": "text"}, "value_format: allowed only for a topic, not for a file"),

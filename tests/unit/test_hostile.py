@@ -165,7 +165,11 @@ def _faults() -> Iterator[tuple[str, str, str]]:
             "allowed: no topic of this workload",
         ),
         ("no toxic", 'name = "degrade"\ntarget = "worker-0"\nat_s = 1', "faults[0].toxic: missing"),
-        ("unknown toxic", 'name = "degrade"\ntoxic = "acid"\ntarget = "worker-0"\nat_s = 1', "faults[0].toxic: Input "),
+        (
+            "unknown toxic",
+            'name = "degrade"\ntoxic = "acid"\ntarget = "worker-0"\nat_s = 1',
+            "faults[0].toxic: must be ",
+        ),
         ("unknown API", _REQUEST.replace("EndTxn", "EndTx"), "faults[0].api: must be 'Produce', "),
         ("too many requests", f"{_REQUEST}\nrequests = 1001", "faults[0].requests: must be less"),
         ("until another worker", f"{_REQUEST}\nuntil = {_WHEN[7:].replace('0', '3', 1)}", "until.worker: 3; allowed"),
@@ -176,7 +180,7 @@ def _faults() -> Iterator[tuple[str, str, str]]:
         ("zombie without a transaction", f'{_ZOMBIE}\npast = ["transaction"]', "past: no transaction is open at begun"),
         ("replaced by nobody", _REPLACE.replace("by = 1", "by = 3"), "faults[0].by: 3; allowed: 0 to 1"),
         ("replaced and fenced by luck", _REPLACE.replace('"epoch"', '"luck"'), "faults[0].fenced: must be "),
-        ("hijack of a role", 'name = "hijack"\ntarget = "worker-random"\nat_s = 1', "faults[0].target: must"),
+        ("hijack of a role", 'name = "hijack"\ntarget = "worker-random"\nat_s = 1', "faults[0].target: not a valid"),
         (
             "kill late",
             'name = "kill-worker"\ntarget = "worker-0"\nafter_s = 31\nat_s = 1',
@@ -184,7 +188,11 @@ def _faults() -> Iterator[tuple[str, str, str]]:
         ),
         ("rebalances too often", 'name = "rebalances"\nevery_s = 0.1\nat_s = 1', "every_s: must be greater"),
         ("upgrade to no release", 'name = "upgrade"\nto = "4.x"\nat_s = 1', "faults[0].to: not a valid value"),
-        ("feature of a strange name", 'name = "raise-feature"\nfeature = "A b"\nat_s = 1', "faults[0].feature: String"),
+        (
+            "feature of a strange name",
+            'name = "raise-feature"\nfeature = "A b"\nat_s = 1',
+            "faults[0].feature: not a valid value",
+        ),
         (
             "level of no integer",
             f'name = "raise-feature"\nfeature = "a"\nlevel = {HUGE}\nat_s = 1',
@@ -208,7 +216,7 @@ def _tables() -> Iterator[tuple[str, str, str]]:
         table("workloads", "a = 1"),
         "workloads: unknown key; did you mean workload?; allowed: about, app, bug, ",
     )
-    yield "a database for a copy", work('database = "postgresql"'), "workload.database: postgresql; allowed with"
+    yield "a database for a copy", work('database = "postgresql"'), "workload.database: postgresql; allowed only with"
     yield "no database", work('database = "mysql"'), "workload.database: not a valid value"
     yield "unknown key", work("record = 1"), "workload.record: unknown key; did you mean records?; allowed: "
     yield "a key with a line break", work('"a\\nb" = 1'), "workload.a\\nb: unknown key; allowed: "
@@ -281,7 +289,7 @@ def _tables() -> Iterator[tuple[str, str, str]]:
     yield "a bug without an issue", table("bug", 'issue = ""'), "bug.issue: must have at least 1 character"
     yield "fixed as a number", table("bug", 'issue = "K-1"\nfixed = 3'), "bug.fixed: must be a list"
     yield "fixed nowhere", table("bug", 'issue = "K-1"\nfixed = [{ kafka = "new" }]'), "expected a version specifier"
-    yield "fixed in no client", table("bug", 'issue = "K"\nfixed = [{ client = "go" }]'), "bug.fixed.0.client: Input sh"
+    yield "fixed in no client", table("bug", 'issue = "K"\nfixed = [{ client = "go" }]'), "bug.fixed.0.client: must be"
     yield "checks as a text", f'checks = "order"\n{GOOD}', "checks: must be a list"
     yield "checks as numbers", f"checks = [1]\n{GOOD}", "checks.0: must be a string"
     yield (
@@ -331,11 +339,15 @@ def _apps() -> Iterator[tuple[str, str, str]]:
         ),
         ("ready at no port", f'{_APP}\nready = "tcp: 70000"', "app.ready: 'tcp: 70000': allowed: "),
         ("ready by half an expression", f'{_APP}\nready = "log: ("', "app.ready: 'log: (': not a regular expression: "),
-        ("an unknown place", 'command = ["{boot}"]', "{boot}: allowed: {bootstrap}, {build}, {classpath}, "),
+        (
+            "an unknown place",
+            'command = ["{boot}"]',
+            "{boot}: unknown placeholder; allowed: {bootstrap}, {build}, {classpath}, ",
+        ),
         (
             "an unknown topic",
             'command = ["{topic:orders}"]',
-            "app: {topic:orders}: allowed: {topic:input}, {topic:output}",
+            "app: {topic:orders}: unknown placeholder; allowed: {topic:input}, {topic:output}",
         ),
         ("an impossible variable", f'{_APP}\nenv = {{ "A B" = "1" }}', "app.env.A B"),
         ("a list as a variable", f"{_APP}\nenv = {{ A = [1] }}", "app.env.A: must be a string"),
@@ -416,10 +428,10 @@ OPTIONS = [
     (["matrix", _SHIPPED, "--json", "/tmp"], "/tmp: cannot be written: "),
     (["matrix", _SHIPPED, "--json", "/dev/full/x.json"], "/dev/full: cannot be written: "),
     (["matrix", _SHIPPED, "--runs", "/dev/null/x"], "/dev/null/x: cannot be written: "),
-    (["matrix", _SHIPPED, "--against", "/none.json"], "/none.json: this is not a file of the cells of a matrix"),
-    (["matrix", _SHIPPED, "--against", "/dev/null"], "/dev/null: this is not a file of the cells of a matrix"),
+    (["matrix", _SHIPPED, "--against", "/none.json"], "/none.json: this is not a file of the cases of a matrix"),
+    (["matrix", _SHIPPED, "--against", "/dev/null"], "/dev/null: this is not a file of the cases of a matrix"),
     (["matrix", _SHIPPED, "--against", "/dev/zero"], "a matrix: not a file"),
-    (["matrix", _SHIPPED, "--baseline", "/dev/null"], "/dev/null: this is not a file of the cells of a matrix"),
+    (["matrix", _SHIPPED, "--baseline", "/dev/null"], "/dev/null: this is not a file of the cases of a matrix"),
     (["matrix", _SHIPPED, "--baseline", "/proc/none/last.json"], "/proc/none: cannot be written: "),
     (["matrix", _SHIPPED, "--baseline", "x.json", "--against", "x.json"], "not allowed with"),
     (["matrix", _SHIPPED, "--baseline", "x.json", "--shard", "1/2"], "--baseline: cannot be combined with --shard"),

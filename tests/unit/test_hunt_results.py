@@ -286,13 +286,13 @@ def test_only_something_new_fails_a_hunt(runs, capsys, name, status):
     shutil.rmtree(runs / name / "cluster")
     hunted(runs, name).write(runs)
     assert main(["soak", "--hunt", "--resume", str(runs), "--minutes", "1", "--triage-minutes", "0"]) == status
-    assert ("nothing new" in capsys.readouterr().out) == (not status)
+    assert ("nor a new one" in capsys.readouterr().out) == (not status)
 
 
 @pytest.mark.parametrize(
     ("words", "says"),
     [
-        (["--minutes", "3"], "--minutes: allowed with --hunt"),
+        (["--minutes", "3"], "--minutes: allowed only with --hunt"),
         (["--hunt", "--hours", "1"], "--hours: cannot be combined with --hunt"),
         (["--hunt", "--previous", "4.4.0"], "allowed: a published release before"),
         (["--hunt", "--resume", "none"], "hunt.json: no such file"),

@@ -181,10 +181,10 @@ def test_what_cannot_be_read_is_never_left_out(lake, damage):
         ({"catalog": "rest", "table": "a.b"}, False, "catalog: allowed for reconcile"),
         ({"catalog": "rest", "table": "orders"}, True, "table: allowed: a name with its namespace"),
         ({"catalog": "rest", "table": "a.b", "path": "s3"}, True, "path: cannot be combined with catalog"),
-        ({"catalog": "rest", "table": "a.b", "warehouse": "w"}, True, "warehouse: allowed for reconcile"),
-        ({"table": "a.b"}, True, "table: allowed with catalog"),
+        ({"catalog": "rest", "table": "a.b", "warehouse": "w"}, True, "warehouse: allowed only for reconcile"),
+        ({"table": "a.b"}, True, "table: allowed only with catalog"),
         ({"path": "gs://a/b"}, False, "path: a URL"),
-        ({"path": "s3", "endpoint": "http://127.0.0.1"}, True, "endpoint: allowed for reconcile"),
+        ({"path": "s3", "endpoint": "http://127.0.0.1"}, True, "endpoint: allowed only for reconcile"),
     ],
 )
 def test_keys_that_do_not_fit_are_refused(keys, run, says):

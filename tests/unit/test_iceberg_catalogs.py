@@ -236,11 +236,11 @@ def test_a_runs_client_heeds_the_separator_of_namespaces(lake):
     ("keys", "says"),
     [
         ({**OAUTH, "token": "{env:T}"}, "token: cannot be combined with credential"),
-        ({"scope": "a"}, "scope: allowed with credential"),
-        ({"oauth_server": "http://127.0.0.1"}, "oauth_server: allowed with credential"),
-        ({"signing_name": "glue"}, "signing_name: allowed with access_key"),
-        ({**OAUTH, "catalog": "rest"}, "credential: allowed for reconcile"),
-        ({**OAUTH, "catalog": ""}, "credential: allowed with catalog"),
+        ({"scope": "a"}, "scope: allowed only with credential"),
+        ({"oauth_server": "http://127.0.0.1"}, "oauth_server: allowed only with credential"),
+        ({"signing_name": "glue"}, "signing_name: allowed only with access_key"),
+        ({**OAUTH, "catalog": "rest"}, "credential: allowed only for reconcile"),
+        ({**OAUTH, "catalog": ""}, "credential: allowed only with catalog"),
     ],
 )
 def test_keys_that_do_not_fit_are_refused(keys, says):

@@ -31,7 +31,7 @@ KILL = '[[faults]]\nname = "kill-worker"\nat_s = 1\n'
     [
         (
             COPY + KILL + 'target = "worker-9"',
-            "faults[0].target: not a valid value (got 'worker-9'); allowed: worker-0 to worker-3, worker-random",
+            "faults[0].target: not a valid value; allowed: worker-0 to worker-3, worker-random (got 'worker-9')",
         ),
         (COPY + KILL, "faults[0].target: missing"),
         (COPY + "workers = 0", "workload.workers: must be greater than or equal to 1 (got 0)"),

@@ -84,14 +84,14 @@ def test_a_plan_without_commands_has_no_such_key_and_one_with_them_no_secret(tmp
     ("writes", "commands", "says"), [(True, False, "--allow-commands"), (False, True, "--allow-writes")]
 )
 def test_neither_consent_gives_the_other(writes, commands, says):
-    with consent.given(writes, commands=commands), pytest.raises(BadInput, match=f"allowed with {says}"):
+    with consent.given(writes, commands=commands), pytest.raises(BadInput, match=f"allowed only with {says}"):
         consent.check("127.0.0.1:1", commands=True)
 
 
 @pytest.mark.parametrize(
     ("options", "says"),
     [
-        (["--allow-writes"], "allowed with --allow-commands on the command line"),
+        (["--allow-writes"], "allowed only with --allow-commands on the command line"),
         (["--kafka", "4.3.1"], "--kafka: cannot be combined with --cluster"),
     ],
 )

@@ -167,7 +167,7 @@ def test_objects_in_the_place_of_no_output_are_not_lost(tmp_path):
     ("keys", "run", "says"),
     [
         ({"path": "s3://abc/d"}, True, "store.path: allowed only for reconcile"),
-        ({"endpoint": "http://127.0.0.1:1"}, True, "store.endpoint: allowed for reconcile"),
+        ({"endpoint": "http://127.0.0.1:1"}, True, "store.endpoint: allowed only for reconcile"),
         ({"prefix": "../a"}, True, "store.prefix: "),
         ({}, False, "store.path: missing"),
         ({"path": "/abc"}, False, "store.path: no URL of S3"),

@@ -142,7 +142,9 @@ def test_a_configuration_file_is_filled_for_each_instance(tmp_path):
     [_, path], _ = loaded.app.filled(run, 1, bootstrap="b:1", database="", state=tmp_path / "state" / "worker-1")
     assert (tmp_path / path).read_text() == "servers=b:1\nid=billing-1\nin=Customers_1\nhome=${HOME}\n"
     (tmp_path / "app.in").write_text("servers={bootstrp}")
-    with pytest.raises(BadInput, match=r"app\.files\.a\.properties: \{bootstrp\}: allowed: .*\{\{bootstrp\}\}"):
+    with pytest.raises(
+        BadInput, match=r"app\.files\.a\.properties: \{bootstrp\}: unknown placeholder; allowed: .*\{\{bootstrp\}\}"
+    ):
         shop({"folder": str(tmp_path), "files": {"a.properties": "app.in"}})
 
 
@@ -159,8 +161,7 @@ WRONG = [
     ),
     (
         {"app": {"guarantee": "at-least-once"}, "model": {"sql": "SELECT 1", "compare": "steps"}},
-        "model.compare: steps needs ordered outputs, and rows have no order; allowed with at-least-once: each, "
-        "final-per-key",
+        "model.compare: steps; allowed with at-least-once: each, final-per-key",
     ),
     ({"load": {"aborted": 0.1}}, "load: cannot be combined with [inputs.NAME]"),
     ({"inputs": {"joined": {}}}, "outputs.joined: an input has the same name"),
@@ -190,9 +191,12 @@ WRONG = [
     ({"outputs": {"joined": {"internal": True}}}, "outputs: all outputs are marked internal"),
     ({"model": {"sql": "SELECT 1", "reference": "fault-free"}}, "give exactly one of sql and reference"),
     ({"app": {"port": 9092, "image": "shop"}}, "workload.workers: 2; allowed with app.port in a container: 1"),
-    ({"app": {"group": "{instance}"}}, "group: {instance}: allowed: {prefix}"),
+    ({"app": {"group": "{instance}"}}, "group: {instance}: unknown placeholder; allowed: {prefix}"),
     ({"app": {"files": {"a": "no-such-template"}}}, "app.files.a: "),
-    ({"app": {"env": {"A": "{topic:orders}"}}}, "{topic:orders}: allowed: {topic:orders.v2}, {topic:customers}"),
+    (
+        {"app": {"env": {"A": "{topic:orders}"}}},
+        "{topic:orders}: unknown placeholder; allowed: {topic:orders.v2}, {topic:customers}",
+    ),
     ({"app": {"stages": {"a": {"reads": ["orders.v2"]}}}}, "no stage reads customers"),
     ({"app": {"stages": {"a": {"reads": ["orders.v2"]}, "b": {"reads": ["customers"]}}}}, "billing is named twice"),
     ({"faults": [{"name": "kill", "target": "leader:customers/2", "at_s": 1.0}]}, "allowed partitions: 0 to 1"),

@@ -218,7 +218,9 @@ def test_an_interrupted_battery_tells_what_it_has_found(paper, capsys, tmp_path)
     paper.bad, paper.finding, paper.placed, paper.ends_at_run = ["refuse-writes"], UNCAUSED, False, 2
     assert main(["battery", str(APP), f"--runs={tmp_path}", "--jobs=1", f"--summary={tmp_path / 'summary'}"]) == 130
     last = capsys.readouterr().out.splitlines()[-1]
-    assert last.startswith("FAILED: lost × 1 in a run with several cases; ") and last.endswith("`--resume` goes on")
+    assert last.startswith("FAILED: lost × 1 in a run with several cases; ") and last.endswith(
+        "`--resume` continues it"
+    )
     assert "| a run with several cases | invalid: lost |" in (tmp_path / "summary").read_text()
 
 

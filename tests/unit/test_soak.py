@@ -220,7 +220,7 @@ _CELL = {"scenario": "x", "kafka": "4.3.1", "client": "java", "features": {}, "g
 )
 def test_a_damaged_matrix_is_refused(tmp_path: Path, content: object, says: str) -> None:
     (tmp_path / "matrix.json").write_text(json.dumps(content))
-    with pytest.raises(BadInput, match=re.escape(f"this is not a file of the cells of a matrix: {says}")):
+    with pytest.raises(BadInput, match=re.escape(f"this is not a file of the cases of a matrix: {says}")):
         matrix_cell.read_json(tmp_path / "matrix.json")
 
 

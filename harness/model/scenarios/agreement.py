@@ -191,7 +191,7 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
     says = (
         f"allowed only with a workload that keeps its outputs in a database, or an application that uses {OF_THE_RUN}"
     )
-    return f"workload.database: {database}; {says}; with others {SQLITE}"
+    return f"workload.database: {database}; {says}; otherwise use {SQLITE}"
 
 
 def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:

@@ -40,7 +40,7 @@ def first(error: ValidationError, model: type[BaseModel]) -> str:
     remedy = remedies.of_first_key(path) if "about" in model.model_fields and not remedy else remedy
     got = f" (got {got})" if got else ""
     if found["type"] == "string_pattern_mismatch":
-        return f"{key}: not a valid value{got}; allowed: {patterns.in_words(found['ctx']['pattern'])}{remedy}"
+        return f"{key}: not a valid value; allowed: {patterns.in_words(found['ctx']['pattern'])}{got}{remedy}"
     return f"{key}: {_reworded(found['msg'])}{got}{remedy}"
 
 

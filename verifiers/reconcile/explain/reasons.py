@@ -69,7 +69,7 @@ def _advice(snapshot: Snapshot, left: _Open) -> str:
     hides = f"which can hide a {'loss' if left.inputs else 'duplicate'}"
     if not snapshot.increment:
         return (
-            f"; --accept {left.row} accepts that, {'and no stall is then reported' if left.row == 'stalled' else hides}"
+            f"; --accept {left.row} ignores this, {'and no stall is then reported' if left.row == 'stalled' else hides}"
         )
     if left.row == "stalled":
         return "; `onceproof acknowledge` accepts the delay, and these records are still watched"
@@ -175,7 +175,7 @@ def _unread(snapshot: Snapshot, account: Account) -> Iterator[_Open]:
                 says = f"offsets {log.first - log.removed} to {log.first - 1} of {layout.name(log.log)} expired"
                 yield _Open(
                     "expired",
-                    f"{says} between two passes, before onceproof read them",
+                    f"{says} between two passes, and went unread",
                     where,
                     read=False,
                     inputs=inputs,
