@@ -69,7 +69,7 @@ def test_a_plan_has_the_keys_only_if_they_are_set_and_is_read_again(tmp_path):
         ({"service": True, "topic": "a"}, "topic: allowed only for a topic, not for a service"),
         ({"service": True, "order": "per-partition"}, "order: cannot be combined with service"),
         ({"service": True, "input": "path: ("}, "input: 'path: (': not a regular expression"),
-        ({"service": True, "input": "path: (a)(b)"}, "input: 'path: (a)(b)': 2 groups"),
+        ({"service": True, "input": "path: (a)(b)"}, "input: 'path: (a)(b)': the expression has 2 capturing groups"),
         ({"service": True, "input": "key: $.a"}, "input: key: $.a; allowed with service: json: $.a"),
         ({"service": True, "columns": {"a": "header: Cookie"}}, "columns.a: header: Cookie; allowed: a header without"),
         ({"input": "query: id"}, "input: query: id; allowed only with service"),

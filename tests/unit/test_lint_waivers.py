@@ -38,7 +38,7 @@ def lint(waived=""):
     [
         ({"ack": "why"}, "'ack': no such lint.*allowed: no-generation, "),
         *(({"acks": reason}, "acks: a reason is needed") for reason in ("", "  ", True, "a\nb", "a" * 501)),
-        (["acks"], "dictionary"),
+        (["acks"], "must be a table"),
     ],
 )
 def test_a_waiver_needs_a_lint_and_a_reason(waive, says):
@@ -66,7 +66,7 @@ def test_a_waiver_reaches_its_lint_through_the_plan(tmp_path):
         ([], [], 0, "no request of the workers breaks a rule"),
         ([lint(REASON)], [], 0, f"acks is waived: {REASON}"),
         ([lint(REASON), lint()], [], 1, "unsafe"),
-        ([], [CRASH], 1, "before the run failed\nworkload-error: worker-0 crashed"),
+        ([], [CRASH], 1, "before the run failed break no rule\nworkload-error: worker-0 crashed"),
         (None, [CRASH], 1, "the lints did not run"),
     ],
 )

@@ -74,5 +74,5 @@ def test_the_catalogue_keeps_its_measurements(tmp_path):
     page.write_text(f"| copy-ring | old text | copy | none | valid | 18 |\n\n## Errors of fenced workers\n\n{error}")
     assert manual.main([str(tmp_path)]) == 0
     assert re.search(r"^\| copy-ring \| Each broker .* \| 18 \|$", page.read_text(), re.MULTILINE)
-    assert re.search(r"^\| copy-fixed-replaced \| The correct .* \|  \|$", page.read_text(), re.MULTILINE)
+    assert re.search(r"^\| copy-fixed-replaced \| This is the correct .* \|  \|$", page.read_text(), re.MULTILINE)
     assert page.read_text().endswith(error) and (tmp_path / "reference" / "faults.md").is_file()

@@ -26,9 +26,7 @@ _PAGE_BYTES_MAX = 10_000_000
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    matrix = subcommands.add_parser(
-        "matrix", help="run scenarios with each combination of Kafka version, client and feature"
-    )
+    matrix = subcommands.add_parser("matrix", help="run scenarios × Kafka versions × clients × features")
     matrix.add_argument(
         "scenarios", type=Path, nargs="+", help="TOML files, folders of them, or names that `onceproof list` shows"
     )
