@@ -153,7 +153,9 @@ def _scenario() -> Iterator[str]:
     yield f"## Systems\n\n{_table(('system', 'what it is', 'capabilities'), rows)}"
     yield "## Workloads\n\nThe [catalogue](../catalogue.md#pipelines) lists the built-in workloads."
     checks: list[Check] = [registry.get("check", name) for name in registry.names("check")]
-    claims = [(f"`{each.name}`", each.claim, "; ".join(need.says for need in each.needs)) for each in checks]
+    claims = [
+        (f"`{each.name}`", each.claim, "\n".join(f"• {need.says}\n" for need in each.needs).strip()) for each in checks
+    ]
     yield f"## Checks\n\n{_table(('check', 'claim', 'not judged if'), claims)}"
 
 

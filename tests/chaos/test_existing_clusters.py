@@ -379,7 +379,7 @@ def test_a_battery_on_four_brokers_and_what_a_killed_one_leaves(tmp_path, tmp_pa
         assert main.main(["clean"]) == 0
         until("the cluster to be as before", lambda: state(cluster) == before, deadline_s=10)
         status, page = main.main(command), (tmp_path / "runs" / "battery.md").read_text()
-        assert status == 0 and "- roll-brokers: it acts on a broker" in page, page
+        assert status == 0 and "- roll-brokers: it acts on a node" in page, page
         until("the cluster to be as before", lambda: state(cluster) == before, deadline_s=10)
     assert with_passwords(tmp_path, paths.clusters_dir()) == []
 

@@ -112,7 +112,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
             "done": {"by": "quiet: 5s"},
             "model": {"sql": "SELECT key, number, amount FROM inputs", "compare": "steps"},
         },
-        "app.position: none; allowed with a model: with sql and final-per-key",
+        "app.position: none cannot be combined with this model; allowed: a final-per-key query",
     ),
     ({"outputs": {"rows": {"jdbc": "jdbc:oracle:thin:@db"}}}, "outputs.rows.jdbc: jdbc:oracle; allowed"),
     (
@@ -156,10 +156,10 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ),
     ({"done": {"by": "soon"}}, "done.by: allowed: group, sentinel, quiet: SECONDSs, from 1 to 600"),
     ({"done": {"by": "quiet: 0s"}}, "done.by: allowed: "),
-    ({"done": {"by": "sentinel"}, "outputs": {"enriched": {}}, "model": None}, "done.by: sentinel; allowed: with a"),
+    ({"done": {"by": "sentinel"}, "outputs": {"enriched": {}}, "model": None}, "done.by: sentinel; allowed only"),
     (
         {"done": {"by": "sentinel"}, "outputs": {"enriched": {"input": "key", "each": "0..1"}}, "model": None},
-        "done.by: sentinel; allowed: with a query as the model, or if each table of outputs has `input` and each input",
+        "done.by: sentinel; allowed only if the model is a query, or if every output sets `input` and every input",
     ),
     ({"model": GOOD["model"] | {"deleted": "gone"}}, 'deleted: allowed only with sql and compare = "final-per-key'),
     (

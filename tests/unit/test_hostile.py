@@ -107,7 +107,7 @@ _REPLACE = f'name = "replace"\nby = 1\nfenced = "epoch"\n{_WHEN}'
 
 
 def _faults() -> Iterator[tuple[str, str, str]]:
-    yield "no start", kill("", at=""), "faults[0].scenario: say when the fault starts: give at_s, when"
+    yield "no start", kill("", at=""), "faults[0]: say when the fault starts: give at_s, when"
     yield "two starts", kill(_WHEN), "give at_s, when"
     yield "after itself", kill("", at="after = 0"), "faults[0].after: 0; allowed: the number of an earlier fault"
     yield "after, negative", kill("", at="after = -1"), "faults[0].after: must be greater"

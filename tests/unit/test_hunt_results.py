@@ -286,7 +286,7 @@ def test_only_something_new_fails_a_hunt(runs, capsys, name, status):
     shutil.rmtree(runs / name / "cluster")
     hunted(runs, name).write(runs)
     assert main(["soak", "--hunt", "--resume", str(runs), "--minutes", "1", "--triage-minutes", "0"]) == status
-    assert ("nor a new one" in capsys.readouterr().out) == (not status)
+    assert ("nothing new" in capsys.readouterr().out) == (not status)
 
 
 @pytest.mark.parametrize(

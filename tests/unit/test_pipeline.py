@@ -191,7 +191,7 @@ WRONG = [
     ({"outputs": {"joined": {"internal": True}}}, "outputs: all outputs are marked internal"),
     ({"model": {"sql": "SELECT 1", "reference": "fault-free"}}, "give exactly one of sql and reference"),
     ({"app": {"port": 9092, "image": "shop"}}, "workload.workers: 2; allowed with app.port in a container: 1"),
-    ({"app": {"group": "{instance}"}}, "group: {instance}: unknown placeholder; allowed: {prefix}"),
+    ({"app": {"group": "{instance}"}}, "group: {instance}: allowed: {prefix}"),
     ({"app": {"files": {"a": "no-such-template"}}}, "app.files.a: "),
     (
         {"app": {"env": {"A": "{topic:orders}"}}},

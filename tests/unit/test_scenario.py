@@ -72,7 +72,7 @@ def test_each_scenario_that_comes_with_onceproof_loads_and_is_named_as_its_file(
             "[bug]\nissue = 'KAFKA-1'\n[[bug.fixed]]\nversion = 4\n[workload]",
             "bug.fixed.0.version: unknown key; did you mean client_version?; allowed: ",
         ),
-        ("at_s = 1", "", "faults[0].scenario: say when the fault starts: give at_s, when"),
+        ("at_s = 1", "", "faults[0]: say when the fault starts: give at_s, when"),
         ("at_s = 1", 'when = { worker = 3, phase = "begun", count = 1 }', "faults[0].when.worker: 3; allowed: 0 to 1"),
         ("at_s = 1", 'when = { worker = 0, phase = "began", count = 1 }', "faults[0].when.phase: must be"),
         ("at_s = 1", "at_s = 1\nlast_s = 3", "faults[0].last_s: unknown key; did you mean lasts_s?; allowed: "),

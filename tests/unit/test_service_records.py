@@ -83,7 +83,7 @@ def test_each_record_is_a_row_with_its_own_bytes(serve, form, body, found):
 def test_a_body_of_another_form_cannot_be_judged(serve, form, body):
     with pytest.raises(OSError):
         call(service := serve({"records": form}), body, path="/_bulk")
-    with pytest.raises(HarnessError, match="its body does not match"):
+    with pytest.raises(HarnessError, match=r"its body (does not match|is not in the bulk format)"):
         service.rest()
 
 

@@ -220,7 +220,7 @@ def test_a_damaged_shard_is_refused_and_the_baseline_stays(tmp_path, capsys):
     leave(tmp_path / "2")
     (tmp_path / "2" / "matrix.json").write_text("[")
     assert main(["merge", str(tmp_path), f"--baseline={tmp_path / 'last.json'}"]) == 2
-    assert "2/matrix.json: this is not a file of the cells" in capsys.readouterr().err
+    assert "2/matrix.json: this is not a file of the cases" in capsys.readouterr().err
     assert not (tmp_path / "last.json").exists()
 
 

@@ -61,7 +61,7 @@ def test_what_does_not_fit_is_refused_in_a_line(output, says):
     [
         ({"store": "delta"}, "outputs.out.store: no folder is named"),
         ({"file": True}, "outputs.out.file: no folder is named"),
-        ({"store": {"name": "delta", "path": "scheme://a"}}, "outputs.out.store.path: this is a URL"),
+        ({"store": {"name": "delta", "path": "scheme://a"}}, "outputs.out.store.path: a URL"),
         ({"store": {"name": "delta", "path": "{env:NO_LAKE}"}}, "{env:NO_LAKE}: this environment variable is not set"),
         ({"jdbc": "{database}"}, "outputs.out.jdbc: allowed here: the URL of a database that exists"),
     ],

@@ -191,8 +191,8 @@ class Description:
         tracked = all(self.tracked(origin) for each in self.compared for origin in self.origins(each))
         placed = tracked and all(each.position != "none" for each in self.app.programs)
         if not (first.input or placed or self.model.window or self._models_state):
-            says = "with sql and final-per-key, with model.window, or if each table of outputs has `input`"
-            yield f"app.position: none; allowed with a model: {says}"
+            says = "a final-per-key query, a model with `window`, or any model if every output sets `input`"
+            yield f"app.position: none cannot be combined with this model; allowed: {says}"
 
     def _of_stages(self) -> Iterator[str]:
         topics = (name for name, each in self.outputs.items() if each.traits.log)
@@ -228,7 +228,7 @@ class Description:
         if unseen and unknown:
             yield f"app.position: none; allowed: any other position, since {late}"
         if self.done.by == "sentinel" and not self._shows_its_end:
-            says = "with a query as the model, or if each table of outputs has `input` and each input an output"
-            yield f"done.by: sentinel; allowed: {says}"
+            says = "if the model is a query, or if every output sets `input` and every input has an output"
+            yield f"done.by: sentinel; allowed only {says}"
         if self.app.ready in ("group", "reading") and not any(each.traits.log for each in self.loads.values()):
             yield f"app.ready: {self.app.ready}; allowed if no input is a topic: log: REGEX, tcp: PORT"

@@ -324,7 +324,7 @@ def _fault(raw: Any, index: int, where: str, model_of: Callable[[str], type[Faul
     try:
         traits.of(spec := model.model_validate(raw))
     except ValidationError as error:
-        raise BadInput(f"{place}.{problems.first(error, model)}") from None
+        raise BadInput(f"{place}.{problems.first(error, model)}".replace("].scenario: ", "]: ", 1)) from None
     except BadInput as error:
         raise BadInput(f"{place}.name: {error}") from None
     return spec
