@@ -209,7 +209,7 @@ def test_a_format_that_is_too_new_names_its_version_and_the_remedy(unpack, capsy
         manifest.seal(folder)
     assert main.main(["report" if name == "results.json" else "verify", str(folder)]) == 2
     says = (
-        f"onceproof: .*{name}: .*schema_version 99 is too new: onceproof .* reads versions up to \\d+; upgrade "
-        "onceproof .*\\n"
+        rf"onceproof: .*{name}: .*schema_version 99 is too new: onceproof .* reads versions up to \d+; upgrade "
+        r"onceproof .*\n"
     )
     assert re.fullmatch(says, capsys.readouterr().err)

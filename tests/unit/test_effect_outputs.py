@@ -96,6 +96,6 @@ def test_calls_have_no_steps_and_are_not_reconciled():
         described(out={"service": True}, model={"sql": "SELECT 1", "compare": "steps"})
     with pytest.raises(
         BadInput,
-        match="outputs\\.out\\.service: the calls of an HTTP endpoint are recorded only during a run; allowed here",
+        match=r"outputs\.out\.service: the calls of an HTTP endpoint are recorded only during a run; allowed here",
     ):
         reconciliation.parse({"inputs": {"in": {}}, "outputs": {"out": {"service": True}}}, where="a.toml")

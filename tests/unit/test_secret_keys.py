@@ -184,7 +184,7 @@ def test_each_copy_gets_its_secrets_back():
 def test_a_password_is_not_taken_for_another_host():
     repeat.command(scenario.load(Path("app.toml")), 1, runs=Path())
     Path("app.toml").write_text(DESCRIPTION.replace("127.0.0.1/shop?user", "127.0.0.2/shop?user"))
-    with pytest.raises(BadInput, match="the values of workload\\.database are not stored in it"):
+    with pytest.raises(BadInput, match=r"the values of workload\.database are not stored in it"):
         repeat.load(next(Path("repeat").iterdir()), "app.toml")
 
 

@@ -62,7 +62,7 @@ def test_a_copy_in_part_is_damage(spark: SparkSession, run: Path, tmp_path: Path
     assert "is missing" in judged.reasons[0].says
     (tmp_path / "there" / "run" / "manifest.json").unlink()
     with pytest.raises(
-        BadInput, match="there/run: no folder with a manifest\\.json is there; allowed: the URI of a run folder"
+        BadInput, match=r"there/run: no folder with a manifest\.json is there; allowed: the URI of a run folder"
     ):
         there.fetch(tmp_path / "again")
 

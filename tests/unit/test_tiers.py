@@ -109,11 +109,9 @@ def test_tiers_need_segments_and_a_release_that_has_them(monkeypatch):
     assert "tiered" not in tiered(aged=True).cluster.aged
     for module in (preflight, search):
         monkeypatch.setattr(module.jars, "kafka", lambda _: None)  # no download
-    with pytest.raises(
-        BadInput, match="a\\.toml: cluster\\.version: 3\\.7\\.0; allowed with tiered storage: 3\\.9\\.0 or"
-    ):
+    with pytest.raises(BadInput, match=r"a\.toml: cluster\.version: 3\.7\.0; allowed with tiered storage: 3\.9\.0 or"):
         preflight.download(tiered(version="3.7.0"), "a.toml")
-    with pytest.raises(BadInput, match="--tiered: cannot be combined with an upgrade from 3\\.8\\.1"):
+    with pytest.raises(BadInput, match=r"--tiered: cannot be combined with an upgrade from 3\.8\.1"):
         search.new_hunt("3.9.0", "3.8.1", seed=1, tiered=True)
 
 

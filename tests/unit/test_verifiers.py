@@ -175,7 +175,7 @@ def test_a_missing_table_is_never_valid(spark: SparkSession, good_run: GoodRun, 
 
 def test_a_path_that_spark_takes_for_a_pattern_is_refused(good_run: GoodRun, tmp_path: Path) -> None:
     folder = good_run.write(tmp_path / "run[1]")
-    with pytest.raises(BadInput, match="run\\[1\\]: Spark treats a path that contains one of \\*\\?\\[\\]\\{\\}"):
+    with pytest.raises(BadInput, match=r"run\[1\]: Spark treats a path that contains one of \*\?\[\]\{\}"):
         judge(folder)
 
 
