@@ -257,7 +257,7 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: boo
         if not _downloaded_directly(name, libs):
             _resolve(name, coordinates, Path(folder), whole=whole, deadline_s=deadline_s)
         try:
-            pins.check_jars(name, sorted(libs.glob("*.jar")))
+            pins.check_jars(name, sorted(libs.glob("*.jar")), of_application=name == name_of(coordinates))
             if other := next((each for each in libs.glob("*.jar") if not zipfile.is_zipfile(each)), None):
                 raise HarnessError(f"{name}: what {maven_repository.title()} has as {other.name} is no jar")
         except HarnessError:

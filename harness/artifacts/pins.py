@@ -38,11 +38,12 @@ def sha256(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def check_jars(name: str, jars: Sequence[Path]) -> None:
+def check_jars(name: str, jars: Sequence[Path], *, of_application: bool = False) -> None:
     """Compare a downloaded set of jars, such as `kafka-4.3.1`, with the hashes.
 
     Raises HarnessError for a jar with another hash, and for one that is not known in a release that is. If the release
     is not known, this is said on stderr; those of its jars that other releases have as well are compared nevertheless.
+    Nothing is said about the libraries of an application, since nobody expects onceproof to have their hashes.
     """
     known: dict[str, str] = kept()["jars"]
     pinned = name in kept()["releases"]
@@ -52,7 +53,7 @@ def check_jars(name: str, jars: Sequence[Path]) -> None:
             raise HarnessError(f"{name}: the download has {jar.name}, which this release does not contain")
         if expected is not None and sha256(jar) != expected:
             raise HarnessError(f"{name}: {jar.name} has the wrong SHA-256, so nothing of this download is kept")
-    if not pinned:
+    if not pinned and not of_application:
         not_pinned(name)
 
 

@@ -98,6 +98,13 @@ def test_a_release_that_is_not_known_works(
     assert capsys.readouterr().err == said
 
 
+def test_the_libraries_of_an_application_need_no_hashes(central, monkeypatch, capsys):
+    ecj(JAR, central)
+    keep(monkeypatch)
+    assert list(jars.artifacts([f"org.eclipse.jdt:{jars.COMPILER.replace('-', ':')}"]).glob("*.jar"))
+    assert "not pinned" not in capsys.readouterr().err
+
+
 @pytest.fixture
 def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A folder with a wheel that is called confluent-kafka 0.0.1, from which uv installs."""
