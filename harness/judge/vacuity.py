@@ -7,13 +7,16 @@ number of acknowledged inputs. An aged cluster must have been seen to age.
 (`verifiers/checks/readers.py` checks that the live observer read records.)
 
 An application decides itself how soon it recovers, so it need not commit before the heal. If it hangs or crashes for
-good, the run is `stalled` or a `workload-error`, and its missing commits are not reported again here.
+good, the run is `stalled` or a `workload-error`, and its missing commits are not reported again here. The same holds
+for a built-in pipeline that stalls after a power failure has taken acknowledged records: a lost marker in
+`__consumer_offsets` blocks its group for good, and that is the fault's effect.
 
 A fault still waits up to 80 s for such a commit of an application. A plan for which the seed drew no fault is not
 vacuous.
 """
 
 from onceproof.harness.context.fault import SelfTimed, Witness, fault
+from onceproof.harness.judge.power_failures import unprotected
 from onceproof.harness.model.plans.plan import Plan, PlannedFault
 from onceproof.harness.model.spec import FaultSpec
 from onceproof.harness.record.events import (
@@ -111,7 +114,8 @@ def not_shown(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> l
         and not any(injected.at < at < healed.at for at in commits)
     ):
         problems.append("no transaction was committed while it lasted")
-    if not any(at > healed.at for at in commits) and not _halted(plan, events):
+    is_blocked = events.first(Stalled) and any(each.fault == planned.id for each in unprotected(events))
+    if not any(at > healed.at for at in commits) and not _halted(plan, events) and not is_blocked:
         problems.append("no transaction was committed after it was healed")
     problems += _not_running(planned, events)
     if plan.scenario.app is not None and not planned.traits.before_load:

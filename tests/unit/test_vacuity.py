@@ -18,6 +18,8 @@ from onceproof.harness.record.events import (
     FaultTarget,
     LinksBroken,
     Outcome,
+    PowerLost,
+    Stalled,
     Started,
 )
 from onceproof.harness.record.history import Events
@@ -97,3 +99,21 @@ def test_nothing_can_be_committed_while_most_brokers_have_no_power(brokers, want
     fault = {"name": "power-failure", "target": "broker-1", "brokers": brokers, "at_s": 1}
     planned = make(parse(_SCENARIO | {"faults": [fault]}, where="test"), 1)
     assert must_commit_under(planned.faults[0], planned, Events()) == wanted
+
+
+@pytest.mark.parametrize(
+    ("unprotected", "stalls", "is_vacuous"),
+    [(["__consumer_offsets/2"], True, False), ([], True, True), (["__consumer_offsets/2"], False, True)],
+)
+def test_a_group_that_a_power_failure_has_blocked_need_not_commit_again(unprotected, stalls, is_vacuous):
+    fault, name = "0-power-failure", "power-failure"
+    planned = make(parse(_SCENARIO | {"faults": [{"name": name, "target": "broker-1", "at_s": 1}]}, where="test"), 1)
+    events = [
+        _committed(1, 0),
+        _at(2, PowerLost, fault=fault, brokers=[1], lost=[], unprotected=unprotected, eligible_leaders=True),
+        _at(3, FaultInjected, fault=fault, name=name),
+        _at(4, FaultHealed, fault=fault, name=name),
+        *[_at(99, Stalled, reason="waited for lag 0")] * stalls,
+    ]
+    says = [each.says for each in vacuous(planned, Events(events))]
+    assert any("no transaction was committed after" in each for each in says) == is_vacuous
