@@ -23,10 +23,10 @@ class RecoverySpec(FaultSpec):
     """The keys of a fault that waits for the recovery of the workers.
 
     - `target`: the worker that the fault hits, `worker-0` (default) to `worker-3`.
-    - `recover`: whether the fault ends only when all workers have committed again (the default). The workers get their
-      session time-out, their transaction time-out, two intervals between commits and 15 s more; with `optional`, only 4
-      s more. After that time they count as hung and are restarted. If this is false, a fault that has `after` begins
-      while they recover.
+    - `recover`: whether the fault ends only when all workers have committed again (the default). The deadline for
+      that is the sum of their session time-out, their transaction time-out, two intervals between commits, and a margin
+      of 15 s. With `optional`, the margin is 4 s instead. Workers that miss the deadline count as hung and are
+      restarted. If `recover` is false, a fault that follows this one with `after` begins while they still recover.
     """
 
     awaits_recovery: ClassVar[bool] = True

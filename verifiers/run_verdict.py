@@ -80,7 +80,8 @@ class RunVerdict:
             pipeline = pipeline_file.read(evidence.path)  # damage is refused before Spark starts
             if pipeline.divided and asked.at is not None:
                 raise BadInput(
-                    f"{folder}: this run has several services; allowed: to judge it in its own folder, without a copy"
+                    f"{folder}: this run has several services, so it cannot be judged in remote storage; allowed: "
+                    "`onceproof verify` on a local folder, without --storage"
                 )
             uri = None if asked.at is None or evidence.migrated else asked.at.uri
             spark = asked.spark(

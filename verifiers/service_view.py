@@ -82,7 +82,10 @@ def _write_tables(folder: Path, path: Path, service: Pipeline) -> None:
 def _write_snapshot(folder: Path, path: Path, service: Pipeline) -> None:
     whole = snapshot.read(folder)
     if service.service_name not in (whole.services or {}):
-        raise BadInput(f"{folder / snapshot.FILE}: services: {service.service_name!r:.80} is missing")
+        raise BadInput(
+            f"{folder / snapshot.FILE}: services: {service.service_name!r:.80} is missing; the file is damaged, so "
+            "copy the run's folder again or repeat the run"
+        )
     positions, ranges = snapshot.split((whole.services or {})[service.service_name])
     others = {each.topic for each in whole.partitions} - set(service.on_cluster)
 

@@ -122,7 +122,9 @@ class SampleLoad:
         self._unique, self._keys, self._times, self._first_number = unique, keys, times, first
         self._forms = {each: self._first(each, file) for each in (*unique, *keys, *times)}
         for place in (each for each in times if later(self._forms[each], 0) is None):
-            raise BadInput(f"{file}: {place}: no time; allowed: ISO 8601, or seconds or milliseconds since 1970")
+            raise BadInput(
+                f"{file}: {place}: its value is not a time; allowed: ISO 8601, or seconds or milliseconds since 1970"
+            )
 
     def _first(self, place: str, file: str | Path) -> str | int:
         try:
@@ -130,7 +132,10 @@ class SampleLoad:
         except ValueError as error:
             raise BadInput(str(error)) from None
         if not isinstance(found, str | int):
-            raise BadInput(f"{file}: {place}: allowed: a field with text or an integer in some record")
+            raise BadInput(
+                f"{file}: {place}: no sample has a usable value there; allowed: a field with text or an integer in "
+                "some record"
+            )
         return found
 
     def __call__(self, number: int, _random: object = None) -> tuple[object, object, list[tuple[str, str | None]]]:

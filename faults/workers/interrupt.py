@@ -9,8 +9,9 @@
 
 `SIGKILL` and `SIGTERM` end the instance, which is restarted at once. `pause` stops it with SIGSTOP and removes it from
 its group, until another instance has taken over its partitions and has had time to commit. `rebalance` removes another
-instance from the group, and that instance then joins again. In each case, the request that marks the phase is held back
-meanwhile.
+instance from the group, and that instance then joins again. At a phase of a transaction, onceproof holds back the
+request or response that marks the phase (such as EndTxn) while it acts. Afterwards onceproof delivers what it held,
+unless the instance has gone. At `fetched`, nothing is held back.
 """
 
 from collections.abc import Callable, Iterator

@@ -109,9 +109,14 @@ def _failure(wanted: str, said: str) -> BadInput | HarnessError:
     """Return the error for what uv said when it failed. Only its resolver can say that there is no such wheel."""
     client = f"client librdkafka=={wanted}"
     if "Hash mismatch" in said:
-        return BadInput(f"{client}: its wheel has the wrong SHA-256, so it is not kept")
+        return BadInput(
+            f"{client}: its wheel has the wrong SHA-256, so it is not kept; check your package index or proxy"
+        )
     if uv.found_no_solution(said):
-        return BadInput(f"{client}: the package index has no wheel of confluent-kafka {wanted} for this machine")
+        return BadInput(
+            f"{client}: the package index has no wheel of confluent-kafka {wanted} for this machine; choose another "
+            "version"
+        )
     lines = [line.strip() for line in said.splitlines() if line.strip()]
     return HarnessError(f"{client}: uv could not download its wheel: {_first_and_last(lines)}")
 

@@ -76,7 +76,9 @@ def program(tool: Tool) -> Path:
     try:
         conda_format.relocate(prefix, prefix)
     except (OSError, ValueError) as error:
-        raise HarnessError(f"{tool.title}: cannot be adapted to {prefix}: {in_a_line(error)}") from None
+        raise HarnessError(
+            f"{tool.title}: its installation cannot be made to work in the folder {prefix}: {in_a_line(error)}"
+        ) from None
     return found
 
 
@@ -98,7 +100,9 @@ def install(tool: Tool, folder: Path, prefix: Path, scratch: Path) -> None:
             conda_format.unpack(file, folder, prefix, _unzstd)
             file.unlink()
     except transfer.TransferError as error:
-        raise HarnessError(f"{tool.title} from conda-forge: {error} (ONCEPROOF_CONDA_FORGE names a mirror)") from None
+        raise HarnessError(
+            f"{tool.title} from conda-forge: {error} (to use a mirror, set ONCEPROOF_CONDA_FORGE)"
+        ) from None
     except ValueError as error:
         raise HarnessError(f"{tool.title} from conda-forge: {error}") from None
 

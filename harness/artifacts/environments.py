@@ -87,4 +87,4 @@ def _uv(*arguments: str) -> None:
     if uv.found_no_solution(said):
         allowed = "releases that fit together and have wheels for this Python and this machine"
         raise BadInput(f"{_KEY}: {said[max(0, said.find('Because')) :][:_SAID_MAX].rstrip('.')}; allowed: {allowed}")
-    raise HarnessError(f"{_KEY}: uv could not install them: {said[:_SAID_MAX]}")
+    raise HarnessError(f"{_KEY}: uv could not install these packages: {said[:_SAID_MAX]}")

@@ -77,7 +77,7 @@ def kafka(version: str) -> Path:
     version = release(version)
     if versions.is_local(version):
         if not fetched(f"kafka-{version}"):
-            raise BadInput(f"kafka build {version}: not in the cache; give --kafka its tarball or folder again")
+            raise BadInput(f"kafka build {version}: not in the cache; pass its tarball or folder to --kafka again")
         return jars_dir() / f"kafka-{version}"
     # A change of these needs `make hashes`, since a pinned release is downloaded by its list of files.
     coordinates = [f"org.apache.kafka:kafka_2.13:{version}", f"org.apache.kafka:kafka-tools:{version}"]
@@ -259,7 +259,10 @@ def _retrieve(name: str, coordinates: Sequence[str], target: Path, *, whole: boo
         try:
             pins.check_jars(name, sorted(libs.glob("*.jar")), of_application=name == name_of(coordinates))
             if other := next((each for each in libs.glob("*.jar") if not zipfile.is_zipfile(each)), None):
-                raise HarnessError(f"{name}: what {maven_repository.title()} has as {other.name} is no jar")
+                raise HarnessError(
+                    f"{name}: the file {other.name} from {maven_repository.title()} is not a valid jar; check your "
+                    "mirror or proxy"
+                )
         except HarnessError:
             shutil.rmtree(jars_dir() / ".ivy", ignore_errors=True)  # it has a copy of what is refused
             raise
@@ -338,7 +341,9 @@ def _failure(name: str, said: str) -> BadInput | HarnessError:
     """
     if reason := _NO_ANSWER.search(said):
         why = " ".join(reason[0].split())[:_REASON_MAX]
-        return HarnessError(f"{name}: Maven Central did not answer: {why} ({maven_repository.VARIABLE} names a mirror)")
+        return HarnessError(
+            f"{name}: Maven Central did not answer: {why} (to use a mirror, set {maven_repository.VARIABLE})"
+        )
     if absent := _ABSENT.search(said):
         return BadInput(f"{name}: {maven_repository.title()} does not have {absent[1]}")
     if missing := _NOT_DELIVERED.search(said):
@@ -367,7 +372,10 @@ def pyspark() -> Path:
     """Return the folder of PySpark, which has Spark's jars. Raises HarnessError when PySpark is not installed."""
     spec = importlib.util.find_spec("pyspark")
     if spec is None or not spec.submodule_search_locations:
-        raise HarnessError("pyspark is not installed; its jars are needed to download jars and to read topics")
+        raise HarnessError(
+            "pyspark is not installed; onceproof needs it to download jars and to read topics, so install onceproof "
+            "again with its dependencies"
+        )
     package = Path(spec.submodule_search_locations[0])  # under spark-submit it is in a zip file below that folder
     return next((each for each in (package, *package.parents) if (each / "bin" / "spark-submit").is_file()), package)
 

@@ -50,9 +50,14 @@ def check_jars(name: str, jars: Sequence[Path], *, of_application: bool = False)
     for jar in jars:
         expected = known.get(jar.name)
         if expected is None and pinned:
-            raise HarnessError(f"{name}: the download has {jar.name}, which this release does not contain")
+            raise HarnessError(
+                f"{name}: the download has {jar.name}, which this release does not contain; check your mirror or proxy"
+            )
         if expected is not None and sha256(jar) != expected:
-            raise HarnessError(f"{name}: {jar.name} has the wrong SHA-256, so nothing of this download is kept")
+            raise HarnessError(
+                f"{name}: {jar.name} has the wrong SHA-256, so nothing of this download is kept; check your mirror or "
+                "proxy"
+            )
     if not pinned and not of_application:
         not_pinned(name)
 

@@ -49,7 +49,7 @@ def _build(content: Path, scratch: Path) -> None:
     logging.getLogger(__name__).info("building Toxiproxy %s from its Go module", VERSION)
     found = json.loads(_output([go, "mod", "download", "-json", MODULE], environment, scratch, _BUILD_DEADLINE_S))
     if found["Sum"] != pins.kept()["modules"][MODULE]:
-        raise HarnessError(f"Toxiproxy: {MODULE} has the wrong sum, so it is not used")
+        raise HarnessError(f"Toxiproxy: {MODULE} has the wrong checksum, so it is not used; check the proxy in GOPROXY")
     flags = f"-s -w -X {_PACKAGE}.Version={VERSION}"
     # Inside the module, Go compares the modules that it needs with its go.sum, and asks no checksum database.
     options = ["-trimpath", "-buildvcs=false", "-gcflags=all=-dwarf=false", "-ldflags", flags]
@@ -106,5 +106,5 @@ def _output(command: list[str], environment: dict[str, str], place: Path, deadli
     if done.returncode != 0:
         in_json = re.search(r'"Error": "(.*)"', done.stdout)
         said = without_credentials(" ".join((in_json[1] if in_json else done.stderr).split()))
-        raise HarnessError(f"{what} failed: {said[-_SAID_MAX:]} (GOPROXY names a mirror)")
+        raise HarnessError(f"{what} failed: {said[-_SAID_MAX:]} (to use a mirror, set GOPROXY)")
     return done.stdout

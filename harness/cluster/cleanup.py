@@ -69,10 +69,16 @@ def clean(say: Say, *, dry_run: bool = False) -> int:
                     removed += remove(name, client, say)
                     still_down += [name] * downed_brokers.recorded(paths.clusters_dir() / name)
     if still_down:
-        raise HarnessError(f"{', '.join(still_down)}: brokers that a run took down have not come back")
+        raise HarnessError(
+            f"{', '.join(still_down)}: brokers that a run took down have not come back; start them, then run "
+            "`onceproof clean` again"
+        )
     if without_engine:
         names = ", ".join(without_engine)
-        raise HarnessError(f"the Docker engine does not answer, so the containers of {names} are not removed")
+        raise HarnessError(
+            f"the Docker engine does not answer, so the containers of {names} are not removed; start Docker, then run "
+            "`onceproof clean` again"
+        )
     return removed
 
 

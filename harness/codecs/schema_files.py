@@ -24,7 +24,7 @@ def load(format: Format, path: Path | None, message: str, registry: bool) -> Cod
     if registry and format not in ("avro", "protobuf", "json"):
         raise BadInput(f"format {format} cannot be used with a schema registry; allowed: avro, protobuf, json")
     if message and format != "protobuf":
-        raise BadInput(f"format {format} has no message name; allowed only with protobuf")
+        raise BadInput(f"format {format} has no message name, but one was given; allowed only with protobuf")
     if path is None:
         if format in ("avro", "protobuf") and not registry:
             raise BadInput(f"format {format} needs a schema file or a schema registry")

@@ -70,7 +70,10 @@ class Journal:
         `names` maps the ids of topics to their names. Newer versions of requests have only the id.
         """
         if self._error:
-            raise HarnessError(f"the requests could not be kept in a temporary file (TMPDIR): {self._error}")
+            raise HarnessError(
+                f"the requests could not be kept in a temporary file (TMPDIR): {self._error}; set TMPDIR to a "
+                "writable folder with free space"
+            )
         with self._lock:
             rows = self._rows.execute("SELECT request, answered, response FROM requests ORDER BY at, rowid")
             return write_rows((_row(names, *each) for each in rows), REQUESTS, target)

@@ -170,7 +170,7 @@ class Processes:
         until("the generator to finish", lambda: not generator.running, deadline_s=deadline_s, abort=abort)
         generator.wait(5)
         if self._history.events().first(Finished, source="generator") is None:
-            raise HarnessError(f"the generator ended early: {tail(generator.log)}")
+            raise HarnessError(f"the load generator ended early: {tail(generator.log)}")
 
     def close_windows(self, sent: int, timestamp_ms: int) -> bool:
         """Send the last of `sent` inputs again with this timestamp; return False if they have timestamps of their own.

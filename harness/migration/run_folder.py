@@ -46,7 +46,10 @@ class Evidence:
         facts = snapshot.stored(folder)
         if facts["schema_version"] != tables_5.VERSION:
             if workload is not None:
-                raise BadInput(f"--workload: {folder} records its workload; allowed: for a run of release 1034e51")
+                raise BadInput(
+                    f"--workload: {folder} records its workload, so leave this option out; allowed: for a run of "
+                    "release 1034e51"
+                )
             return
         self.path, self.migrated = Path(tempfile.mkdtemp(prefix=work.prefix(), dir=parent)).absolute(), True
         self._remove = weakref.finalize(self, shutil.rmtree, self.path, ignore_errors=True)

@@ -136,7 +136,10 @@ def stream(path: Path, wanted: Callable[[int], bool] = lambda _: True) -> Iterat
     try:
         yield from _parse(files.lines_of(path, bytes_max=_BYTES_MAX), str(path), wanted)
     except FileNotFoundError:
-        raise BadInput(f"{path}: no such file; every run's folder should have a history.jsonl") from None
+        raise BadInput(
+            f"{path}: no such file; every run's folder should have a history.jsonl, so copy the folder again or "
+            "repeat the run"
+        ) from None
 
 
 def _parse(lines: Iterable[str], where: str, wanted: Callable[[int], bool]) -> Iterator[Event]:

@@ -129,7 +129,10 @@ def check_results(folder: Path) -> None:
         return
     judged = _read(folder).judged
     if _JUDGED[0] not in judged:
-        raise BadInput(f"{folder / _NAME}: judged.{_JUDGED[0]}: missing; `onceproof verify {folder}` judges the run")
+        raise BadInput(
+            f"{folder / _NAME}: judged.{_JUDGED[0]}: missing, so the run has no verdict yet; `onceproof verify "
+            f"{folder}` judges the run"
+        )
     for name in (name for name in _JUDGED if name in judged or (folder / name).exists()):
         was, path = judged.get(name), folder / name
         limit = was.bytes if was and name == _HISTORY else None
@@ -142,7 +145,10 @@ def check_results(folder: Path) -> None:
 def _collected(folder: Path) -> _Manifest:
     sealed = _read(folder)
     if sealed.history is None and index(folder) == RUN:
-        raise BadInput(f"{folder / _NAME}: history: missing, because the run was not collected completely")
+        raise BadInput(
+            f"{folder / _NAME}: history: missing, because the run was not collected completely; it cannot be judged, "
+            "so repeat the run"
+        )
     return sealed
 
 

@@ -296,7 +296,8 @@ class Results:
     - `issue`: the bug that the scenario reproduces, such as KAFKA-17754. It is empty if there is none.
     - `result`: whether that bug was `proved` or `refuted`. It is empty if the run did neither, or if there is no bug.
     - `guarantee`: what the pipeline promises: exactly-once, at-least-once or at-most-once.
-    - `reference`: whether the model came from runs without faults.
+    - `reference`: whether the expected outputs were learnt from runs of the application without faults (reference
+      runs), instead of being given as a query.
     - `not_aimed`: the faults whose kill may have missed the moment between a write and its checkpoint, each with the
       reason.
     - `proof`: whether the verdict also relies on Kafka's internal topics and replicas (`full`), or only on the
@@ -416,7 +417,10 @@ def read(path: Path) -> Results:
     results = documents.parse(path, {**raw, "schema_version": SCHEMA_VERSION}, _RESULTS)
     follows = decide(results.findings, results.reasons)
     if results.verdict != follows:
-        raise BadInput(f"{path}: the stored verdict is {results.verdict}, but its findings and reasons give {follows}")
+        raise BadInput(
+            f"{path}: the stored verdict is {results.verdict}, but its findings and reasons give {follows}, so the "
+            "file was changed or damaged; `onceproof verify` judges the run again"
+        )
     return results
 
 

@@ -225,14 +225,23 @@ def read(folder: Path, *, missing: str = _NOT_COLLECTED) -> Snapshot:
     """
     found = parse(folder, missing=missing)
     if not found.partitions and found.schema_version == 7:  # since then a pipeline may have no topic
-        raise BadInput(f"{folder / FILE}: partitions: empty; allowed: at least one")
+        raise BadInput(
+            f"{folder / FILE}: partitions: empty; allowed: at least one; the file is damaged, so copy the run's "
+            "folder again or repeat the run"
+        )
     if found.internal is None and any((folder / name).exists() for name in _OF_LOGS):
-        raise BadInput(f"{folder / FILE}: internal: missing, although the logs were read")
+        raise BadInput(
+            f"{folder / FILE}: internal: missing, although the logs were read; the file is damaged, so copy the run's "
+            "folder again or repeat the run"
+        )
     inputs = ("tables/inputs.parquet",) if found.mode == "full" else ()
     logs = [name for name in _OF_LOGS if not (found.migrated_from and name == "tables/states.parquet")]
     aged = () if found.compacted is None else ("tables/at_rest.parquet",)
     indexed = () if found.indexed is None else ("tables/transaction_index.parquet",)
     for name in (*_ALWAYS, *inputs, *aged, *indexed, *(() if found.internal is None else logs)):
         if not any(folder.glob(name)):
-            raise BadInput(f"{folder / name}: no such file, although the tables were collected")
+            raise BadInput(
+                f"{folder / name}: no such file, although the tables were collected; the run's folder is incomplete, "
+                "so copy it again or repeat the run"
+            )
     return found

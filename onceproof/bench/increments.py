@@ -118,7 +118,9 @@ def measure(reconcile: Callable[..., Any], *, records: int, rounds: int, progres
             found = reconcile(described, bootstrap=bootstrap, runs=folder / "runs", state=state).results
             seconds = time.monotonic() - began
             if found.verdict != "valid" or found.counts["inputs"] != pipeline.processed - before:
-                raise HarnessError(f"a pass over {records:,} inputs is {found.headline}, with {found.counts}")
+                raise HarnessError(
+                    f"a pass over {records:,} inputs has an unexpected result: {found.headline}, with {found.counts}"
+                )
             shutil.rmtree(folder / "runs")
             return seconds
 

@@ -173,7 +173,10 @@ def timed(bootstrap: str, topics: Sequence[str], options: Sequence[str], records
 def _stock(arguments: Sequence[str], records: int) -> float:
     said, seconds, _ = baselines.run([sys.executable, "-P", "-m", "onceproof.bench.stock_job", *arguments])
     if json.loads(said.splitlines()[-1]) != [records, 0, 0]:
-        raise HarnessError(f"the stock job found ids, lost and duplicate ones: {said[-300:]}")
+        raise HarnessError(
+            "the plain Spark job that serves as the baseline gave wrong counts of ids, losses and duplicates: "
+            f"{said[-300:]}"
+        )
     return seconds
 
 

@@ -106,7 +106,10 @@ def clean(options: argparse.Namespace) -> int:
     removed = cleanup.clean(say, dry_run=options.dry_run)
     if options.all:
         if used := cleanup.in_use():
-            raise BadInput(f"clean --all: a running process is using {', '.join(used)}, so nothing else is removed")
+            raise BadInput(
+                f"clean --all: a running process is using {', '.join(used)}, so nothing else is removed; try again "
+                "when it has ended"
+            )
         uninstall.remove(say, dry_run=False)
         return AS_EXPECTED
     if not removed:

@@ -232,7 +232,7 @@ def _steps(scene: Scene) -> Iterator[Step]:
         yield from (Step(at=at, says=says, who="a consumer", whom=told.KAFKA, failed=True) for at in sorted(reads)[:1])
     halts: list[Stalled | WorkloadFailed] = [*run.events.of(Stalled), *run.events.of(WorkloadFailed)]
     if not scene.findings and scene.anomalies:
-        yield from (Step(at=each.at - run.start, says=f"the harness gives up: {each.reason}") for each in halts[:1])
+        yield from (Step(at=each.at - run.start, says=f"onceproof gives up: {each.reason}") for each in halts[:1])
 
 
 def _of_records(scene: Scene) -> Iterator[Step]:

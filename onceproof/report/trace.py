@@ -106,8 +106,8 @@ def of_transactional_id(folder: StoredRun, name: str) -> Story:
     """
     if folder.evidence.migrated:
         raise BadInput(
-            f"{folder.path}: the onceproof release that made this run did not record the coordinators' log; allowed: "
-            "inputs, outputs, keys"
+            f"{folder.path}: the onceproof release that made this run did not record the coordinators' log, so "
+            "--transactional-id cannot be traced; allowed: --input, --output, --key"
         )
     known = facts.ids_of(folder)
     steps = [Step(witness="coordinator", says=says) for each, says in known if each == name]

@@ -261,7 +261,10 @@ class Ageing:
             producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), ready.DEADLINE_S)
             producer.commit_transaction(ready.DEADLINE_S)
         except KafkaException as error:
-            raise HarnessError(f"the transaction whose ids are to expire was not committed: {error}") from None
+            raise HarnessError(
+                "the cluster could not be aged: the transaction that onceproof writes, so that its ids can expire, "
+                f"was not committed: {error}"
+            ) from None
         finally:
             consumer.close()
         self._producer_id = cluster.patient_admin.transaction(_BYSTANDER).producer_id

@@ -43,7 +43,9 @@ def approach(cluster: Cluster, ids: list[str]) -> list[Transaction]:
         value = _VALUE.pack(0, admin.transaction(name).producer_id, epoch, _TIMEOUT_MS, _EMPTY, _NULL, now_ms, _NULL)
         producer.produce(COORDINATORS, value, key, logs[name])
     if producer.flush(_DEADLINE_S):
-        raise HarnessError(f"the epochs were not written to {COORDINATORS} within {_DEADLINE_S:g} s")
+        raise HarnessError(
+            f"the producer epochs that the run starts with were not written to {COORDINATORS} within {_DEADLINE_S:g} s"
+        )
     leaders.move(admin, COORDINATORS, set(logs.values()), deadline_s=_DEADLINE_S)
     until_none(
         "the coordinators to load the epochs",

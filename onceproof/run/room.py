@@ -37,7 +37,10 @@ class Room:
         try:
             self._file.write_bytes(os.urandom(_BYTES))  # a file system that compresses would store zeros in no room
         except OSError as error:
-            raise HarnessError(f"{folder}: no room for the files of a run: {error.strerror}") from None
+            raise HarnessError(
+                f"{folder}: no room for the files of a run: {error.strerror}; free some space, or choose another "
+                "folder with --runs"
+            ) from None
 
     def release(self) -> None:
         """Make the room free. This call is idempotent."""

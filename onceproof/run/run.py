@@ -310,7 +310,10 @@ class Run:
             with watched, description_watch.explained(self.context):
                 self._work()
         except backlog.BacklogSkipped as error:
-            self.progress.say(f"{error}, so the run begins again without a backlog")
+            self.progress.say(
+                f"{error}, so the run begins again without a backlog (inputs that are sent before the application "
+                "starts)"
+            )
             self._start_over()
             self._work()
 
@@ -465,7 +468,9 @@ class Run:
         pipeline, source = self.names.pipeline, source_of(self.context, self.folder)
         reads_database = databases.of_cluster(self.plan) and pipeline.kept_by(topology.DATABASE)
         if reads_database and (left := prepared_transactions.roll_back(source.database)):
-            self.progress.say(f"prepared transactions that were never committed, and are rolled back: {len(left):,}")
+            self.progress.say(
+                f"the database has prepared transactions that were never committed, and are rolled back: {len(left):,}"
+            )
         with self._with_spark():
             say = self.progress.far
             collect.write_tables(pipeline, source, self.folder, mode=self._mode, master=self._master, say=say)

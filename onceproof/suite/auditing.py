@@ -47,7 +47,7 @@ class AuditFolder:
         try:
             folder = self._path = new_folder(self._runs, "audit")
             if batches > min(_BATCHES_MAX, shutil.disk_usage(folder).free // _BATCH_BYTES):
-                raise HarnessError(f"{batches:,} batches are too many")
+                raise HarnessError(f"{batches:,} batches are too many to store in the audit's folder")
             if masters.elsewhere(master):
                 executors.check_folder(logs.batches.sparkSession, folder.absolute())
             write, limit = partial(audit_folder.write, logs, folder, **self._about), limit_s(batches)

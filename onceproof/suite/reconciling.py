@@ -270,16 +270,18 @@ def prepared(
     Raises BadInput.
     """
     wanted, since_ms, until_ms = reconciliation.parse(tables, where=where), options.since_ms, options.until_ms
-    if (until_ms and (until_ms <= since_ms or wanted.by_key)) or (since_ms and wanted.by_key):
+    if wanted.by_key and (since_ms or until_ms):
         raise BadInput(
-            "reconcile: --since and --until: allowed: an end that is after the start, and neither option with a "
-            "model by key"
+            f"reconcile: {'--since' if since_ms else '--until'}: cannot be combined with model.compare = "
+            f'"{wanted.expectation.compare}", which needs all inputs of a key; allowed: neither --since nor --until'
         )
+    if until_ms and until_ms <= since_ms:
+        raise BadInput("reconcile: --until: it is not later than --since; allowed: an end that is after the start")
     if target[1] and not target[0]:
         raise BadInput("reconcile: --output-command-config: allowed only with --output-bootstrap")
     acceptable = *ACCEPTABLE, *OF_HISTORIES
     if unknown := [each for each in options.accept if each not in acceptable]:
-        raise BadInput(f"reconcile: accept: {unknown[0]!r:.60}; allowed: {', '.join(acceptable)}")
+        raise BadInput(f"reconcile: --accept: {unknown[0]!r:.60}; allowed: {', '.join(acceptable)}")
     for sink in wanted.sinks:
         stores.require(sink)
     preflight.machine(master)

@@ -149,7 +149,7 @@ def test_an_image_is_built_again_from_changed_sources_and_moves_no_tag(tmp_path,
     (tmp_path / "Dockerfile").write_text(f"FROM {IMAGE}\nCOPY source /\n")
     theirs = f"theirs-{secrets.token_hex(4)}"
     read = copy_of(tmp_path, {"app": {"build": ".", "image": theirs}}).project
-    with pytest.raises(BadInput, match=r"^app.compose: services.app.build: it failed: .*source"):
+    with pytest.raises(BadInput, match=r"^app.compose: services.app.build: the image could not be built: .*source"):
         images.of(read)
     for text in ("wrong", "right"):
         monkeypatch.setattr(images, "_built", set())  # as in the next command

@@ -144,7 +144,7 @@ def test_only_the_program_is_kept_of_a_build(mirror: Path, monkeypatch: pytest.M
 
 def test_a_module_with_a_wrong_sum_is_not_built(mirror: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", stubs(mirror / "bin", go=go("1.24.4", "h1:other")))
-    with pytest.raises(HarnessError, match=r"^Toxiproxy: \S+@v2.12.0 has the wrong sum, so it is not used$"):
+    with pytest.raises(HarnessError, match=r"^Toxiproxy: \S+@v2.12.0 has the wrong checksum, so it is not used; "):
         toxiproxy.program()
     assert kept() == []
 

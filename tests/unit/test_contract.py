@@ -192,8 +192,12 @@ def test_what_does_not_fit_is_refused(tables: dict[str, Any], says: str) -> None
 SQL = {
     "SELEC 1": "model.sql: [PARSE_SYNTAX_ERROR]",
     "SELECT number, amuont AS total FROM inputs": "with name `amuont` cannot be resolved",
-    "SELECT amount AS total FROM inputs": "model.sql: columns total; allowed: number, and at least one column",
-    "SELECT number FROM inputs": "model.sql: columns number; allowed: number, and at least one column",
+    "SELECT amount AS total FROM inputs": (
+        "model.sql: the query returns the columns total; allowed: number, and at least one column"
+    ),
+    "SELECT number FROM inputs": (
+        "model.sql: the query returns the columns number; allowed: number, and at least one column"
+    ),
 }
 
 

@@ -81,7 +81,8 @@ hint: Packages were unavailable because the network was disabled.
 def test_a_server_that_does_not_answer_is_no_bad_input(said: str, reason: str) -> None:
     error = jars._failure("kafka-3.8.1", said)
     assert isinstance(error, HarnessError)
-    assert str(error) == f"kafka-3.8.1: Maven Central did not answer: {reason} (ONCEPROOF_MAVEN_CENTRAL names a mirror)"
+    remedy = "to use a mirror, set ONCEPROOF_MAVEN_CENTRAL"
+    assert str(error) == f"kafka-3.8.1: Maven Central did not answer: {reason} ({remedy})"
 
 
 def test_a_release_that_maven_central_does_not_have_is_bad_input() -> None:
@@ -123,6 +124,6 @@ def test_a_package_index_that_does_not_answer_is_no_bad_input(
 
 def test_a_wheel_that_the_index_does_not_have_is_bad_input(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(subprocess, "run", lambda *_, **_options: subprocess.CompletedProcess([], 1, "", _UV_ABSENT))
-    says = "the package index has no wheel of confluent-kafka 2.99.0 for this machine"
+    says = "the package index has no wheel of confluent-kafka 2.99.0 for this machine; choose another version"
     with pytest.raises(BadInput, match=f"^client librdkafka==2.99.0: {says}$"):
         clients._install("2.99.0", tmp_path)

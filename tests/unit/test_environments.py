@@ -82,7 +82,7 @@ def test_a_release_that_does_not_exist_is_refused_and_leaves_nothing(tmp_path):
 
 def test_an_index_that_cannot_be_read_is_no_mistake_of_the_description(wheels):
     shutil.rmtree(wheels)
-    with pytest.raises(HarnessError, match=r"^app\.python\.requirements: uv could not install them: "):
+    with pytest.raises(HarnessError, match=r"^app\.python\.requirements: uv could not install these packages: "):
         environments.interpreter(["prices"])
 
 

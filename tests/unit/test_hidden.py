@@ -67,7 +67,7 @@ def test_a_scenario_may_ask_that_hidden_records_agree_with_the_log(
     assert good_run.hidden
     del good_run.hidden[:taken]
     says = [reason.says for reason in judge(good_run.write(tmp_path / "run")).reasons]
-    wanted = "output/0: 20 aborted in the log, a read_uncommitted reader saw 19 that are not visible"
+    wanted = "output/0: 20 aborted in the log, but a read_uncommitted reader saw 19 that are not visible"
     assert any(wanted in each for each in says) == bool(taken)
 
 

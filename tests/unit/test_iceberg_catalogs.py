@@ -103,7 +103,10 @@ def test_a_refused_login_is_told_without_its_secret_and_is_not_repeated(lake, mo
     lake.tokens.add("Hunter-old")
     assert numbers(lake, token="{env:TOKEN}") == [0, 1]
     monkeypatch.setenv("TOKEN", "Hunter\nold")
-    assert refusal(lake, BadInput, token="{env:TOKEN}") == "{env:TOKEN}: allowed: one line of ASCII"
+    assert (
+        refusal(lake, BadInput, token="{env:TOKEN}")
+        == "{env:TOKEN}: its value has a line break or another invalid character; allowed: one line of ASCII"
+    )
 
 
 @pytest.mark.parametrize(

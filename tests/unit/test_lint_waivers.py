@@ -66,7 +66,7 @@ def test_a_waiver_reaches_its_lint_through_the_plan(tmp_path):
         ([], [], 0, "no request of the workers breaks a rule"),
         ([lint(REASON)], [], 0, f"acks is waived: {REASON}"),
         ([lint(REASON), lint()], [], 1, "unsafe"),
-        ([], [CRASH], 1, "before the run failed break no rule\nworkload-error: worker-0 crashed"),
+        ([], [CRASH], 1, "until then show no unsafe pattern\nworkload-error: worker-0 crashed"),
         (None, [CRASH], 1, "the lints did not run"),
     ],
 )

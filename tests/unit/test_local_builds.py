@@ -68,7 +68,7 @@ def test_a_download_that_was_cut_off_is_refused(libs, kept):
 def test_a_damaged_set_in_the_cache_is_not_used(libs):
     version = jars.release(str(libs))
     (jars.kafka(version) / CLIENTS).unlink()
-    with pytest.raises(BadInput, match="give --kafka its tarball or folder again"):
+    with pytest.raises(BadInput, match="pass its tarball or folder to --kafka again"):
         jars.kafka(version)
     assert (jars.kafka(jars.release(str(libs))) / CLIENTS).exists()
 

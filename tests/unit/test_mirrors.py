@@ -129,7 +129,7 @@ def test_a_wrong_password_is_tried_once_and_not_printed(mirror, monkeypatch, cap
         ("orders/1.9/orders-1.9.pom", None, "does not have org.shop#orders;1.9"),
         ("orders/1.9/orders-1.9.pom", b"<!DOCTYPE html>Sign in", "orders-1.9.pom: the answer is a web page"),
         ("base/1.0/base-1.0.jar", None, "lacks org.shop#base;1.0!base.jar, or has it with a wrong checksum$"),
-        ("base/1.0/base-1.0.jar", b"blocked", "has as base-1.0.jar is no jar"),
+        ("base/1.0/base-1.0.jar", b"blocked", "the file base-1.0.jar from .* is not a valid jar"),
     ],
 )
 def test_nothing_is_kept_of_a_mirror_that_is_incomplete(mirror, tmp_path, file, content, says):
@@ -145,7 +145,7 @@ def test_nothing_is_kept_of_a_mirror_that_is_incomplete(mirror, tmp_path, file, 
 
 def test_an_index_that_cannot_be_asked_is_no_fault_of_the_requirements(mirror, monkeypatch):
     monkeypatch.setenv("UV_DEFAULT_INDEX", f"{mirror.url}/simple")
-    with pytest.raises(HarnessError, match=r"uv could not install them: .*401 Unauthorized"):
+    with pytest.raises(HarnessError, match=r"uv could not install these packages: .*401 Unauthorized"):
         environments.interpreter(["till"])
     monkeypatch.setenv("UV_DEFAULT_INDEX", f"{mirror.with_password.removeprefix('https://')}/simple")
     with pytest.raises(BadInput, match=r"^UV_DEFAULT_INDEX: it has no scheme"):

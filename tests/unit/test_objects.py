@@ -170,7 +170,7 @@ def test_objects_in_the_place_of_no_output_are_not_lost(tmp_path):
         ({"endpoint": "http://127.0.0.1:1"}, True, "store.endpoint: allowed only for reconcile"),
         ({"prefix": "../a"}, True, "store.prefix: "),
         ({}, False, "store.path: missing"),
-        ({"path": "/abc"}, False, "store.path: no URL of S3"),
+        ({"path": "/abc"}, False, "store.path: not an S3 URL"),
         ({"path": "s3://abc", "access_key": "a"}, False, "store.secret_key: missing"),
         ({"path": "s3://abc", "access_key": "a", "secret_key": "hush"}, False, "store.secret_key: allowed: {env:NAME}"),
     ],

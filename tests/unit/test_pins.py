@@ -51,7 +51,7 @@ def test_a_jar_with_the_right_hash_is_used(
 
 def test_a_jar_with_a_wrong_hash_is_refused_and_not_kept(central: Path) -> None:
     ecj(b"something else", central)
-    with pytest.raises(HarnessError, match=rf"^{jars.COMPILER}: {_ECJ} has the wrong SHA-256, so nothing.*kept$"):
+    with pytest.raises(HarnessError, match=rf"^{jars.COMPILER}: {_ECJ} has the wrong SHA-256, so nothing.*kept; "):
         jars.compiler()
     assert list(paths.home().rglob("*.jar")) == []
 
@@ -140,7 +140,7 @@ def test_a_wheel_with_the_right_hash_is_installed(
 def test_a_wheel_with_a_wrong_hash_is_refused_and_not_kept(index: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     keep(monkeypatch, wheels={"0.0.1": [f"sha256:{'0' * 64}"]})
     with pytest.raises(
-        BadInput, match=r"^client librdkafka==0\.0\.1: its wheel has the wrong SHA-256, so .* not kept$"
+        BadInput, match=r"^client librdkafka==0\.0\.1: its wheel has the wrong SHA-256, so .* not kept; "
     ):
         clients.prepare("librdkafka==0.0.1")
     assert {path.name for path in (paths.home() / "clients").iterdir()} == {".confluent-kafka-0.0.1.lock"}

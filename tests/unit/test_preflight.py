@@ -180,7 +180,7 @@ SQL = {
         "DROP VIEW inputs": "[PARSE_SYNTAX_ERROR] ",
         "SELECT 'output' AS topic, partition, numbr, digest, input FROM inputs": "with name `numbr` cannot be resolved",
         "SELECT 'output' AS topic, partition, number, digest, input FROM input": "`input` cannot be found",
-        "SELECT 1 AS x": "expected: columns x; allowed: topic, partition, number, digest, input",
+        "SELECT 1 AS x": "expected: the query returns the columns x; allowed: topic, partition, number, digest, input",
         "SELECT 'output' AS topic, partition, number, 'a' AS digest, input FROM inputs": "digest: type string; allow",
         "SELECT 'output' AS topic, partition, number, digest, 3 AS input FROM inputs": "input: type int; allowed",
     },

@@ -21,13 +21,13 @@ ONE = '[pipelines.a]\ninput = "orders"\n'
     ("text", "says"),
     [
         ("", "allowed: a table [pipelines.NAME]"),
-        (f"every = 5\n{ONE}", "every: allowed: [defaults]"),
+        (f"every = 5\n{ONE}", "every: unknown key; allowed: [defaults]"),
         (f'{ONE}groop = "b"', "pipelines.a.groop: unknown key"),
         (f'{ONE}max_lag = "soon"', "pipelines.a.max_lag: 'soon': allowed"),
         (f'{ONE}id = ["key"]', "pipelines.a.id: allowed: a string or a number"),
         (f'{ONE}no_payloads = "yes"', "allowed: true or false"),
         ('[pipelines."../a"]', "name: '../a': allowed"),
-        (f'[defaults]\nstate = "one"\n{ONE}[pipelines.b]', "pipelines.b.state: a already uses it"),
+        (f'[defaults]\nstate = "one"\n{ONE}[pipelines.b]', "pipelines.b.state: a already uses this path"),
     ],
 )
 def test_a_wrong_file_gets_one_line(tmp_path, capsys, text, says):

@@ -270,4 +270,4 @@ def test_many_differences_are_counted(told: Told) -> None:
             each["type"] = "fail"
     says = told.differences()
     assert len(says) == 6
-    assert says[-1] == "the workers' reports and their requests differ in 8 places"
+    assert says[-1] == "what the workers reported and the Kafka requests that they sent differ in 8 places"

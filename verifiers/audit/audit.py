@@ -163,7 +163,7 @@ def _audit(copies: LogCopies, count: int) -> Audit:
     if any(log.holed for log in judged.values()) and all(log.whole_from > log.last for log in judged.values()):
         says = "no marker and no sequence number was judged, since each partition has been compacted up to its end"
         if copies.keys:
-            limits.append(Limit(says=f"{says}; the last values of their keys were"))
+            limits.append(Limit(says=f"{says}; only the last value of each key was judged"))
         else:
             reasons.append(unknown(f"{says}; audit again after further writes", "all-cleaned"))
     reasons += [unknown(f"damaged: {each['segment']}: {each['damage']}", "damaged-segment") for each in damage]

@@ -166,4 +166,9 @@ def _say_what_is_missing(
     if refused := [name for name, each in wanted.items() if not each.readable and name != OFFSETS]:
         copies.reasons.append(_refused(refused))
     if offsets is not None and offsets.exists and not offsets.readable:
-        copies.limits.append(Limit(says=f"the markers of committed offsets are not judged: {acl(OFFSETS)} is missing"))
+        copies.limits.append(
+            Limit(
+                says=f"the markers of committed offsets are not judged: {acl(OFFSETS)} is missing from your "
+                "principal's permissions"
+            )
+        )

@@ -124,17 +124,26 @@ def of_run(folder: Path, start: Start) -> LogCopies:
     batches, known = (folder / "tables" / f"{name}.parquet" for name in ("batches", "states"))
     for path in (batches, known):
         if not path.exists():
-            raise BadInput(f"{path}: no such file; `onceproof run` writes it when it reads the logs (since 09c7219)")
+            raise BadInput(
+                f"{path}: no such file, so this run cannot be audited; `onceproof run` writes it when it reads the "
+                "logs (since release 09c7219)"
+            )
     STATES.check([known])
     footers = BATCHES.check([batches])
     count = sum(footer.num_rows for footer in footers.values())
     found = snapshot.parse(folder) if (folder / snapshot.FILE).exists() else None
     if found and found.rows.batches not in (0, count):
-        raise BadInput(f"{batches}: {count} rows; expected {found.rows.batches}, as collect.json says")
+        raise BadInput(
+            f"{batches}: {count} rows; expected {found.rows.batches}, as collect.json says; the run's folder is "
+            "incomplete or was changed, so copy it again or repeat the run"
+        )
     entries, (indexed, limits) = batches.with_name("transaction_index.parquet"), _indexed(found)
     read = indexed is not None
     if read and not TRANSACTION_INDEX.check(folder.glob(f"tables/{entries.name}")):
-        raise BadInput(f"{entries}: no such file, although collect.json says that the indexes were read")
+        raise BadInput(
+            f"{entries}: no such file, although collect.json says that the indexes were read; the run's folder is "
+            "incomplete, so copy it again or repeat the run"
+        )
     spark = start(records=count)
     frame = spark.read.schema(BATCHES.spark).parquet(str(batches.absolute()))
     return LogCopies(

@@ -85,7 +85,10 @@ def _replicas(directories: Sequence[Path]) -> Iterator[Replica]:
             if not named or int(named[2]) > _PARTITION_MAX:
                 continue
             if (folder.name, broker) in seen:
-                raise BadInput(f"{folder}: {broker} has two folders for this partition")
+                raise BadInput(
+                    f"{folder}: {broker} has two folders for this partition; allowed: one copy of each broker's log "
+                    "directories"
+                )
             seen.add((folder.name, broker))
             yield Replica(topic=named[1], partition=int(named[2]), broker=broker, folder=folder)
 

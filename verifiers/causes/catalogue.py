@@ -52,7 +52,7 @@ def _load(name: str) -> Mistake:
     typed = isinstance(mistake.precedence, int) and isinstance(mistake.explains, tuple | list)
     if not typed or mistake.name != name or name in ADVICE:
         raise BadInput(
-            f"cause {name!r}: it is named {mistake.name!r}; allowed: its entry point's name, if that is new, with an "
-            "integer as precedence and a tuple of classes as explains"
+            f"cause {name!r}: it is named {mistake.name!r}; allowed: a `name` that equals its entry point's and that "
+            "no built-in cause has, an integer as `precedence`, and a tuple of classes as `explains`"
         )
     return mistake

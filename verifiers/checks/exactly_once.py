@@ -144,8 +144,9 @@ _DECLARED = "check whether the application writes such rows at all, or send a lo
 _COPIED = Reason(
     kind="indeterminate",
     code="repeated-ids",
-    says="inputs share their ids, and most of them have an output each; say in a [model] whether they should: SELECT "
-    "number, … FROM inputs copies them, and SELECT min(number) AS number, … GROUP BY their id removes repeats",
+    says="inputs share their ids, and most of them have an output each; say in a [model] whether they should: use "
+    "`SELECT number, … FROM inputs` if each input needs an output, or `SELECT min(number) AS number, … GROUP BY` the "
+    "id if repeats must be removed",
 )
 _PAYLOAD = [*KEY, "digest"]
 _NAMED = [*_PAYLOAD, "source_partition", "source_offset"]
@@ -169,7 +170,8 @@ def _judge(tables: Tables) -> Judged:
         Reason(
             kind="indeterminate",
             code="outputs-without-ids",
-            says=f"outputs.{name}.input is NULL in all {count:,} outputs, so none was compared",
+            says=f"outputs.{name}.input is NULL in all {count:,} outputs, so none was compared; make this key name "
+            "the place where an output has the id of its input",
         )
         for name, count in blind_spots.sinks_without_ids(tables).items()
     ]
@@ -293,13 +295,20 @@ def _limits(tables: Tables) -> Iterator[Limit]:
             says=f"the id of {counted(numbers.count(), 'input')} of {name} is NULL; such inputs are not compared",
         )
     if sinks := blind_spots.sinks_without_ids(tables):
-        yield Limit(classes=every, says=f"no output of {', '.join(sinks)} has an id")
+        yield Limit(
+            classes=every,
+            says=f"no output of {', '.join(sinks)} has an id, so its outputs cannot be matched with their inputs",
+        )
     answered = {name for each in pipeline.sinks if each.compared for name in each.sources}
     for each in pipeline.sources:
         used = pipeline.expectation.reference or each.view.lower() in pipeline.expectation.model.lower()
         of_others = bool(pipeline.service_name) and each.name not in pipeline.read_topics
         if not (each.name in answered or each.preloaded or used or of_others):
-            yield Limit(classes=every, says=f"no output has {each.name} in from_inputs, and no model reads it")
+            yield Limit(
+                classes=every,
+                says=f"no output has {each.name} in from_inputs, and no model reads it, so a loss of its records "
+                "would not be noticed",
+            )
     if tables.plan.scenario.app is None or pipeline.expectation.of_state:
         return
     pending = tables.with_progress(tables.expected_inputs).where("progress = 'pending'")
@@ -309,7 +318,9 @@ def _limits(tables: Tables) -> Iterator[Limit]:
     if behind := sorted(row["partition"] for row in rows(pending.select("partition").distinct())):
         names = ", ".join(f"{each.name}/{partition}" for each, partition in map(pipeline.source_at, behind))
         yield Limit(
-            classes=["lost", "reset-skip"], says=f"nothing shows that the last inputs of {names} were processed"
+            classes=["lost", "reset-skip"],
+            says=f"nothing shows that the last inputs of {names} were processed, so a loss among them would not be "
+            "noticed",
         )
 
 

@@ -39,8 +39,8 @@ def _judge(tables: Tables) -> Judged:
         Reason(
             kind="indeterminate",
             code="hidden-records-differ",
-            says=f"{each.name}: {aborted} aborted in the log, a "
-            f"read_uncommitted reader saw {records} that are not visible to a read_committed reader",
+            says=f"{each.name}: {aborted} aborted in the log, but a read_uncommitted reader saw {records} that are "
+            "not visible to a read_committed reader",
             partitions=[each.place],
         )
         for each in tables.snapshot.partitions

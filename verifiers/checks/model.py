@@ -97,7 +97,10 @@ def _judge(tables: Tables) -> Judged:
                 tables, "duplicate", _AGAIN, repeated, lambda row: {**place(tables, row), "key": row["key"]}
             )
         elif repeated is not None:
-            says = f"keys of {name} have one value several times, and none has two; if each is to be written once"
+            says = (
+                f"keys of {name} were written several times, always with the same value; if each key must be written "
+                "only once"
+            )
             limits.append(Limit(classes=["duplicate"], says=f"{says}, set once = true in [model]"))
     if expectation.of_state:
         at_end = [each for each in moments.of_run(tables) if each.rested is None]
@@ -220,7 +223,8 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         [(total, *filled)] = rows(mine.agg(F.count("*"), *(F.count(mine[f"`{name}`"]) for name in names)))
         if total and (empty := [name for name, count in zip(names, filled, strict=True) if not count]):
             yield Limit(
-                classes=classes, says=f"the model's column {', '.join(empty)} is always NULL, and compares nothing"
+                classes=classes,
+                says=f"the model's column {', '.join(empty)} is always NULL, so it proves nothing about the outputs",
             )
 
 

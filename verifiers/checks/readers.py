@@ -45,7 +45,8 @@ def _unwatched(tables: Tables) -> list[Reason]:
         Reason(
             kind="vacuous",
             code="observer-saw-nothing",
-            says=f"the live observer saw nothing of {tables.topic(topic)}, which has outputs",
+            says=f"the live observer saw nothing of {tables.topic(topic)}, which has outputs, so what consumers saw "
+            "during the run was not checked",
         )
         for topic in sorted(there - seen - set(tables.pipeline.outside_kafka))
     ]

@@ -104,5 +104,10 @@ def _of_batches(tables: Tables) -> Judged:
     return Judged(compared=compared, findings=findings, reasons=reasons)
 
 
-_FETCHED = Need(says="only leaders were read", met=lambda it: not it.snapshot.narrower, essential=True, internal=True)
+_FETCHED = Need(
+    says="only leaders were read, so replicas cannot be compared",
+    met=lambda it: not it.snapshot.narrower,
+    essential=True,
+    internal=True,
+)
 CHECK = Check(name="replicas", claim=CLAIM, run=_judge, needs=(LOG, _FETCHED))

@@ -43,7 +43,12 @@ def _judge(tables: Tables) -> Judged:
         found += [_lost(sink.location, each) for each in gone]
         if older := len(absent) - len(gone):
             those = counted(older, "acknowledged commit|commits is|are")
-            limits.append(Limit(says=f"{those} older than the history of {name}, and judged by rows alone"))
+            limits.append(
+                Limit(
+                    says=f"{those} older than the history of {name}, so only the rows were checked, and not the "
+                    "commit log"
+                )
+            )
         anomalies += [replace(it, details={**it.details, "committed_at": times.get(it.commit)}) for it in found]
     commits = sum(len(each.commits) for each in tables.histories.values())
     findings = commit_anomalies.findings(anomalies, max(tables.samples_max, _LISTED))

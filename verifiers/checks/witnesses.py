@@ -116,7 +116,7 @@ def _judge(tables: Tables) -> Judged:
             Reason(
                 kind="indeterminate",
                 code="witnesses-differ",
-                says=f"the workers' reports and their requests differ in {len(says)} places",
+                says=f"what the workers reported and the Kafka requests that they sent differ in {len(says)} places",
             )
         )
     return Judged(compared={"transactions": len(seen), "requests": tables.snapshot.rows.requests}, reasons=reasons)

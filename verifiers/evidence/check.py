@@ -180,7 +180,11 @@ COORDINATOR_LOG = Need(
     essential=True,
     since=7,
 )
-NUMBERED_EVENTS = Need(says="the processes did not number their events", met=lambda _: True, since=7)
+NUMBERED_EVENTS = Need(
+    says="the run was recorded by an older release, whose processes did not number their events",
+    met=lambda _: True,
+    since=7,
+)
 TRANSACTION_STATE = Need(
     says="this system does not report which transactions are open",
     met=lambda tables: tables.snapshot.open_transactions is not None,

@@ -50,7 +50,13 @@ def judge(tables: Tables) -> Judged:
     remote = sum(max(0, min(each["reached"], each["local_start"]) - each["first"]) for each in done)
     reasons = _not_read(tables, done)
     if not remote:
-        reasons.append(Reason(kind="vacuous", code="not-aged", says="nothing was read from remote storage"))
+        reasons.append(
+            Reason(
+                kind="vacuous",
+                code="not-aged",
+                says="nothing was read from remote storage, so tiered storage was not tested",
+            )
+        )
     findings = _findings(tables) if done else []
     return Judged(compared={"random reads": len(done), "remote offsets": remote}, findings=findings, reasons=reasons)
 

@@ -57,7 +57,9 @@ def _analyse_workload(apart: SparkSession, named: str, pipeline: Pipeline) -> No
     types = dict(expected.dtypes)
     if sorted(expected.columns) != sorted(_EXPECTED):
         allowed = ", ".join(_EXPECTED)
-        raise BadInput(f"{named}expected: columns {', '.join(expected.columns)}; allowed: {allowed}")
+        raise BadInput(
+            f"{named}expected: the query returns the columns {', '.join(expected.columns)}; allowed: {allowed}"
+        )
     for column, allowed_types in _EXPECTED.items():
         _require(named, f"expected: {column}", types[column], allowed_types)
     parts: dict[str, tuple[str, tuple[str, ...]]] = {"identity": (workload.identity, _WHOLE)}
@@ -97,7 +99,7 @@ def _analyse_application(apart: SparkSession, pipeline: Pipeline, named_inputs: 
     if not compared or set(needed) - set(found.columns) or len(set(found.columns)) < len(found.columns):
         first = ", ".join(needed) or "the key"
         allowed = f"{first}, and at least one column that is compared with the outputs, each name once"
-        raise BadInput(f"model.sql: columns {', '.join(found.columns)}; allowed: {allowed}")
+        raise BadInput(f"model.sql: the query returns the columns {', '.join(found.columns)}; allowed: {allowed}")
     for sink in pipeline.sinks:
         for name in compared:
             _analysed(f"outputs.{sink.name}.columns.", name, partial(contents.locator, sink, name))

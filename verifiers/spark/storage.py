@@ -59,7 +59,10 @@ class Storage:
         source, target = self._path(), self._local(folder)
         self._answer("its files", lambda: self._files.copyToLocalFile(False, source, target, True), sizes)
         if _sizes(folder) != sizes:
-            raise HarnessError(f"{self.uri}: its files are not those that were copied")
+            raise HarnessError(
+                f"{self.uri}: the download differs from the files that are stored there; try again when nothing "
+                "writes to that folder"
+            )
 
     def put(self, folder: Path) -> None:
         """Copy a run folder to the URI, in place of an earlier copy, once all of its files are there.
@@ -86,14 +89,19 @@ class Storage:
         try:
             self._answer("a copy of the run folder to be written", copy, sizes)
             if {name: size for name, (size, _) in self._listed(part).items()} != sizes:
-                raise HarnessError(f"{self.uri}: the files of the copy are not those of {folder}")
+                raise HarnessError(
+                    f"{self.uri}: the uploaded files differ from those of {folder}; try again when nothing writes to "
+                    "that folder"
+                )
 
             def move() -> bool:
                 self._files.delete(target, True)
                 return bool(not self._files.exists(target) and self._files.rename(part, target))
 
             if not self._answer("the copy to be renamed", move, sizes):
-                raise HarnessError(f"{self.uri}: an earlier copy cannot be replaced")
+                raise HarnessError(
+                    f"{self.uri}: an earlier copy cannot be replaced; delete it, or give --storage another URI"
+                )
         except BaseException:
             self._drop(part)
             raise
@@ -119,7 +127,10 @@ class Storage:
         What Spark has read there is then not what was compared with the manifest.
         """
         if self._listed(self._path()) != self._known:
-            raise HarnessError(f"{self.uri}: its files were changed while the run was judged")
+            raise HarnessError(
+                f"{self.uri}: its files were changed while the run was judged; verify it again when nothing writes to "
+                "that folder"
+            )
 
     @property
     def _hadoop(self) -> Any:

@@ -54,7 +54,7 @@ def read(path: Path) -> list[Entry]:
     """
     try:
         if files.regular(path) > _BYTES_MAX:
-            raise BadInput(f"{path}: allowed: a properties file of at most {_BYTES_MAX} bytes")
+            raise BadInput(f"{path}: the file is too large; allowed: a properties file of at most {_BYTES_MAX} bytes")
         text = _decoded(path.read_bytes())
     except (OSError, ValueError) as error:
         raise BadInput(f"{path}: cannot be read: {getattr(error, 'strerror', None) or error}") from None
@@ -85,7 +85,9 @@ def _entries(text: str, path: Path) -> Iterator[Entry]:
             found.load(jpype.java.io.StringReader(logical))
         except jpype.JException:
             allowed = r"\u with four hexadecimal digits, and \\ for a backslash"
-            raise BadInput(f"{path}: line {line}: not a properties file: a wrong escape; allowed: {allowed}") from None
+            raise BadInput(
+                f"{path}: line {line}: not a properties file: a backslash begins an invalid escape; allowed: {allowed}"
+            ) from None
         for name in found.stringPropertyNames():
             yield Entry(line=line, name=str(name), value=str(found.getProperty(name)).strip())
         line += logical.count("\n")

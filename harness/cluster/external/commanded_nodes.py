@@ -112,7 +112,10 @@ class CommandedNodes:
             plain_requests.ask(self._addresses[broker], _API_VERSIONS, 0, timeout_s=timeout_s)
         except OSError:
             if not self._gateway_runs():
-                raise HarnessError("the gateway to the cluster has ended, so no broker's state is known") from None
+                raise HarnessError(
+                    "the gateway to the cluster has ended, so no broker's state is known; onceproof reaches the "
+                    "brokers through that process, so repeat the run"
+                ) from None
             raise
         return True
 

@@ -48,11 +48,16 @@ class DownedBrokers:
             return None
         owners = {each.stat().st_uid for each in (folder, file)}
         if owners != {os.getuid()} or folder.stat().st_mode & (stat.S_IRWXG | stat.S_IRWXO):
-            raise HarnessError(f"{file}: other users could have written it, so its commands are not run")
+            raise HarnessError(
+                f"{file}: other users could have written it, so its commands are not run; start the brokers that the "
+                "run took down yourself"
+            )
         try:
             record = _Record.model_validate_json(file.read_bytes())
         except ValidationError:
-            raise HarnessError(f"{file}: it is damaged, so its commands are not run") from None
+            raise HarnessError(
+                f"{file}: it is damaged, so its commands are not run; start the brokers that the run took down yourself"
+            ) from None
         found = cls(folder, record.commands, record.place)
         found._record = record
         return found

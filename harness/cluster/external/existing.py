@@ -272,7 +272,10 @@ def _delete_creations(folder: Path, say: Callable[[str], None]) -> bool:
         with closing(Admin(secured, name="onceproof", patient=True)) as admin:
             deleted, left = creations.delete(admin)
     except (BadInput, HarnessError) as error:
-        say(f"{folder.name}: not deleted from {where['bootstrap']}; `onceproof clean` tries again: {error}")
+        say(
+            f"{folder.name}: its topics and groups were not deleted from {where['bootstrap']}; `onceproof clean` "
+            f"tries again: {error}"
+        )
         say(f"{folder.name}: if that cluster no longer exists, delete the folder {folder}")
         return False
     for line in (

@@ -40,7 +40,10 @@ def registry(url: str, properties: Path | None) -> Registry:
         settings = {str(name): str(value) for name, value in config.originals().items()}
         providers = tuple(f"${{{each.strip()}:" for each in given.get("config.providers", "").split(",") if each)
         for name in (name for name, value in settings.items() if any(each in value for each in providers)):
-            raise BadInput(f"{name}: its provider gives no value; allowed: a key that it has, and its class")
+            raise BadInput(
+                f"{name}: its provider gives no value; allowed: a key that the config provider has, with the "
+                "provider's class in config.providers.NAME.class"
+            )
         own = {name.removeprefix(_PREFIX): value for name, value in settings.items() if name.startswith(_PREFIX)}
         both = settings | own
         cloud = {header: both.get(f"bearer.auth.{name}", "") for name, header in _CLOUD_HEADERS.items()}

@@ -58,7 +58,7 @@ def free_address(kind: str = "onceproof", *, containers: bool = True) -> Address
         release(address)
     raise HarnessError(
         "there is no free block of 100 ports between 19000 and 28999 that also has a free subnet between "
-        "10.213.0.0/24 and 10.213.99.0/24"
+        "10.213.0.0/24 and 10.213.99.0/24; `onceproof clean` frees those of clusters that earlier runs left behind"
     )
 
 

@@ -47,7 +47,9 @@ def fill(folder: Path) -> int:
     Raises HarnessError when the folder has no file system of its own, since that would fill the machine's disk.
     """
     if not folder.is_mount():
-        raise HarnessError(f"{folder}: it has no file system of its own to fill")
+        raise HarnessError(
+            f"{folder}: it has no file system of its own to fill, and filling it would fill this machine's disk"
+        )
     with (folder / _FILLER).open("wb", buffering=0) as file:
         for size in _BLOCKS:
             block = bytes(size)

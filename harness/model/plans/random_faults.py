@@ -130,7 +130,8 @@ def faults(scenario: Scenario, dice: random.Random) -> Iterator[FaultSpec]:
             yield from drawn
         else:
             raise BadInput(
-                f"{scenario.name}: random.idle: false; allowed: true, since no random fault fits this scenario"
+                f"{scenario.name}: random.idle: false; allowed: true, since no random fault fits this scenario (true "
+                "permits a run without faults)"
             )
 
 

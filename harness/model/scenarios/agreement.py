@@ -125,7 +125,10 @@ def _check_system(scenario: _Scenario, where: str) -> None:
     except BadInput as error:
         raise BadInput(f"{where}: cluster.system: {error}") from None
     if scenario.workload.database == POSTGRESQL and "database" not in system.capabilities:
-        raise BadInput(f"{where}: workload.database: postgresql; allowed with cluster.bootstrap: sqlite, a JDBC URL")
+        raise BadInput(
+            f"{where}: workload.database: postgresql; allowed with cluster.bootstrap: sqlite, a JDBC URL (onceproof "
+            "starts no database for an existing cluster)"
+        )
     if not re.fullmatch(system.versions, scenario.cluster.version, re.ASCII):
         problem = f"{scenario.cluster.version:.60}; allowed: versions that match {system.versions}"
         raise BadInput(f"{where}: cluster.version: {problem}")

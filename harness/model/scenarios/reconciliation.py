@@ -384,6 +384,9 @@ def _compiled(file: _File) -> Reconciliation:
 def _endpoint(key: str, name: str, spec: EndpointSpec, group: str) -> dict[str, Any]:
     location = spec.topic.replace("{group}", group) or name
     if "{" in location:
-        raise BadInput(f"{key}.topic: {location}; allowed here: the name of a topic that exists")
+        raise BadInput(
+            f"{key}.topic: {location} has a placeholder that only a run fills in; allowed here: the name of a topic "
+            "that exists"
+        )
     databases.address(json.dumps(spec.params))
     return {"name": name, "location": location, **compiler.in_store(spec), **compiler.codecs(key, spec)}

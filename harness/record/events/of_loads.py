@@ -19,8 +19,9 @@ class OddRecordsSent(ProcessEvent):
 
 
 class HeldRowsCommitted(ProcessEvent):
-    """The load generator committed the rows that it had held back for a fault. `offsets` is empty if no later row
-    overtook them.
+    """The load generator committed the rows that it had held back for a fault. `offsets` lists the positions of
+    these rows in the input table. The list is empty if none of these rows was committed after a row with a higher
+    number.
     """
 
     kind: ClassVar = "held-rows-committed"

@@ -36,7 +36,9 @@ _HELP = CommandHelp(
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     battery = subcommands.add_parser(
-        "battery", help="try an application under each fault that an expert would try", command_help=_HELP
+        "battery",
+        help="test an application under each standard fault that fits it, such as crashes and lost responses",
+        command_help=_HELP,
     )
     battery.add_argument(
         "scenario", type=Path, help="a description (a TOML file without faults), or a name that `onceproof list` shows"

@@ -68,7 +68,7 @@ def add(init: argparse.ArgumentParser) -> None:
         "--beside",
         action="append",
         metavar="NAME",
-        help="start only this other service, and those that it or the tested service depends on; may be repeated",
+        help="start only this service beside the tested one, plus the services that they depend on; may be repeated",
     )
     add_one(
         "--sample",
@@ -184,7 +184,8 @@ def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
     if not options.sample and not options.sample_topic:
         raise BadInput("--sample: missing; allowed: a file with about ten input records, or --sample-topic TOPIC")
     if bool(options.sample_topic) != bool(options.bootstrap):
-        raise BadInput("--sample-topic and --bootstrap: one is missing; allowed: both, or neither")
+        given, missing = ("--bootstrap", "--sample-topic") if options.bootstrap else ("--sample-topic", "--bootstrap")
+        raise BadInput(f"{missing}: missing, but {given} needs it; allowed: both, or neither")
     found = [
         sampled.of_file(path, topic=topic, key_field=options.key_field) for topic, path in map(_named, options.sample)
     ]

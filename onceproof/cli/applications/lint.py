@@ -18,7 +18,11 @@ _FAILED = ("stalled", "unplanned-failure", "interrupted", "workload-error", "har
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    lint = subcommands.add_parser("lint", help="run once without faults, and say which requests are unsafe")
+    lint = subcommands.add_parser(
+        "lint",
+        help="run an application once without faults, and warn of Kafka requests that could lose or duplicate records "
+        "after a failure",
+    )
     lint.add_argument("scenario", type=Path, help="a TOML file, or a name that `onceproof list` shows")
     smoke_run.add_options(lint, quiet="print the lints only")
     lint.set_defaults(command=command)
@@ -51,6 +55,6 @@ def _print(results: Results, *, failed: bool) -> None:
             if each.waived:
                 commands.say(f"{each.name} is waived: {each.waived}")
     elif failed:
-        commands.say("no lint: the requests that were sent before the run failed break no rule")
+        commands.say("no lint: the run failed, but the Kafka requests that were sent until then show no unsafe pattern")
     else:
-        commands.say("no lint: no request of the workers breaks a rule")
+        commands.say("no lint: no request of the workers breaks a rule for using Kafka safely")

@@ -61,7 +61,9 @@ def add(subcommands: Any) -> None:
         help=f"{values.KAFKA} (default: the scenario's, or {DEFAULT_KAFKA})",
     )
     run.add_argument(
-        "--adjacent", action="store_true", help="let upgrade faults go between --kafka and the release before it"
+        "--adjacent",
+        action="store_true",
+        help="make upgrade faults switch between the --kafka release and the release before it",
     )
     run.add_argument(
         "--client",
@@ -79,7 +81,10 @@ def add(subcommands: Any) -> None:
     )
     run.add_argument("--group-protocol", choices=["classic", "consumer"], help="protocol of the consumer group")
     run.add_argument(
-        "--twin", action="store_true", help="leave out the faults that hit single requests; the run must then be valid"
+        "--twin",
+        action="store_true",
+        help="leave out the faults that hit single Kafka requests (such as a delayed EndTxn), and expect the verdict "
+        "`valid`",
     )
     run.add_argument("--faults", choices=["random"], help="add random faults, which the seed determines")
     run.add_argument(
@@ -90,7 +95,8 @@ def add(subcommands: Any) -> None:
         "--mode",
         choices=["full", "ledger"],
         default="full",
-        help="full reads the input topic back; ledger trusts the producer's acknowledgements (default: full)",
+        help="how the inputs are known: `full` reads the input topic back; `ledger` is cheaper, and trusts the "
+        "producer's acknowledgements (default: full)",
     )
     run.add_argument(
         "--secrets",

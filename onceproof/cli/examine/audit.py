@@ -108,7 +108,9 @@ def _check(options: argparse.Namespace) -> None:
         if getattr(options, name) and not options.bootstrap:
             raise BadInput(f"audit: --{name.replace('_', '-')}: allowed only with --bootstrap")
     if options.topics and options.run:
-        raise BadInput("audit: --topics: allowed only with log directories or --bootstrap")
+        raise BadInput(
+            "audit: --topics: cannot be combined with --run; allowed only with log directories or --bootstrap"
+        )
 
 
 def print_audit(done: Audit, last_line: str, *, quiet: bool = False) -> None:

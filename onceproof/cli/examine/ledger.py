@@ -167,7 +167,10 @@ def _read(folder: Path, *, export: bool = False) -> tuple[Stored, Applied, pa.Ta
             )
             return stored, now, state_file.table(folder, stored.lost) if export and stored.lost else None
         time.sleep(0.2)
-    raise HarnessError(f"{folder}: the parts that {state_file.FILE} names cannot be read")
+    raise HarnessError(
+        f"{folder}: the parts that {state_file.FILE} names cannot be read; either a running pass is replacing these "
+        "files (try again), or the ledger is damaged"
+    )
 
 
 def _items(records: pa.Table | None) -> pa.Table:

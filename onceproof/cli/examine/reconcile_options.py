@@ -65,7 +65,10 @@ def _store(options: argparse.Namespace) -> dict[str, Any]:
     if keys and not options.output_store:
         raise BadInput("reconcile: --output-key: allowed only with --output-store")
     if any(not equals or key == "name" for key, equals, _ in keys):
-        raise BadInput("reconcile: --output-key: allowed: KEY=TEXT, with a key of the store")
+        raise BadInput(
+            "reconcile: --output-key: allowed: KEY=TEXT, with a key of the store other than `name`, such as "
+            "path=/lake/orders"
+        )
     store = options.output_store and {"name": options.output_store, **{key: text for key, _, text in keys}}
     return {key: each for key, each in {"jdbc": options.output_jdbc, "store": store}.items() if each}
 

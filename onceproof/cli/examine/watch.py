@@ -130,13 +130,16 @@ def _pipelines(options: argparse.Namespace) -> Iterator[argparse.Namespace]:
     tables, taken = scenario.tables(options.file), dict[Path, str]()
     defaults, described = tables.get("defaults", {}), tables.get("pipelines")
     if other := sorted(set(tables) - {"defaults", "pipelines"}):
-        raise BadInput(f"{options.file}: {other[0]:.80}: allowed: [defaults] and [pipelines.NAME]")
+        raise BadInput(f"{options.file}: {other[0]:.80}: unknown key; allowed: [defaults] and [pipelines.NAME]")
     if not (
         isinstance(described, dict)
         and described
         and all(isinstance(it, dict) for it in (defaults, *described.values()))
     ):
-        raise BadInput(f"{options.file}: allowed: a table [pipelines.NAME] for each pipeline, and [defaults]")
+        raise BadInput(
+            f"{options.file}: it describes no pipeline, or an entry is not a table; allowed: a table [pipelines.NAME] "
+            "for each pipeline, and [defaults]"
+        )
     for name, keys in described.items():
         parser = _Keys(prog=f"{options.file}: pipelines.{name:.100}", allow_abbrev=False)
         reconcile.add_options(parser)
@@ -152,7 +155,8 @@ def _pipelines(options: argparse.Namespace) -> Iterator[argparse.Namespace]:
         for key, path in ((key, getattr(own, key).resolve()) for key in _OWN_FILES if getattr(own, key)):
             if taken.setdefault(path, name) != name:
                 raise BadInput(
-                    f"{parser.prog}.{key}: {taken[path]} already uses it; allowed: a different one for each pipeline"
+                    f"{parser.prog}.{key}: {taken[path]} already uses this path; allowed: a different one for each "
+                    "pipeline"
                 )
         yield own
 

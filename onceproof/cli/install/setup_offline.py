@@ -25,5 +25,7 @@ def fill(scenarios: Sequence[Path]) -> int:
     conda_forge.program(conda_forge.JAVA)
     conda_forge.program(conda_forge.POSTGRESQL)
     server_processes.fetch(("s3", "catalog"))
-    commands.say(f"setup: copy {paths.home()} to the other machine, and name the copy in ONCEPROOF_HOME")
+    commands.say(
+        f"setup: copy {paths.home()} to the other machine, and set ONCEPROOF_HOME there to the path of the copy"
+    )
     return commands.AS_EXPECTED

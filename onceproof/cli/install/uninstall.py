@@ -58,7 +58,10 @@ def recorded() -> Installed:
     for number, line in enumerate(path.read_text().splitlines() if path.exists() else (), 1):
         kind, _, what = line.partition(" ")
         if kind not in found or not what or (kind == "engine" and not what.isdecimal()):
-            raise HarnessError(f"{path}: line {number}: allowed: package NAME, file PATH, image NAME, engine PID")
+            raise HarnessError(
+                f"{path}: line {number}: this list of what setup installed is damaged, so correct or delete the line; "
+                "allowed: package NAME, file PATH, image NAME, engine PID"
+            )
         if what not in found[kind]:
             found[kind].append(what)
     return Installed(

@@ -35,7 +35,7 @@ def add(subcommands: Any) -> None:
     diff = subcommands.add_parser("diff", help="compare two runs")
     diff.add_argument("before", type=Path, help="a run's folder")
     diff.add_argument("after", type=Path, help="another run's folder")
-    diff.add_argument("--all", action="store_true", help="also print what is equal")
+    diff.add_argument("--all", action="store_true", help="also print the properties that are the same in both runs")
     diff.add_argument("--json", action="store_true", help="print JSON: a list of properties with both values")
     diff.set_defaults(command=diff_command)
 

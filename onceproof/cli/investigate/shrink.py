@@ -27,7 +27,8 @@ def add(subcommands: Any) -> None:
             "--class",
             dest="cls",
             metavar="CLASS",
-            help="the class of finding to reproduce (default: the run's first, preferring any other to unprotected)",
+            help="the class of finding to reproduce (default: that of the run's first finding; `unprotected` only if "
+            "there is no other)",
         )
         each.add_argument(
             "--scenario",

@@ -39,7 +39,8 @@ def add(subcommands: Any) -> None:
         action="append",
         default=[],
         metavar="FILE.py:NAME",
-        help="also run this check of your own; files that the run's folder names are never loaded",
+        help="also run this check of your own; for safety, verify never loads a Python file just because the run's "
+        "folder names it",
     )
     verify.add_argument(
         "--workload", metavar="FILE.py:NAME", help="the workload to load for a run that release 1034e51 recorded"
@@ -65,7 +66,8 @@ def command(options: argparse.Namespace) -> int:
         if (options.run / "examination.json").exists() and not (options.run / "tables").is_dir():
             allowed = "the folder of a run, or one with tables/"
             raise BadInput(
-                f"{options.run}: `audit` or `reconcile` wrote this folder without tables; allowed: {allowed}"
+                f"{options.run}: `audit` or `reconcile` wrote this folder without tables, so it cannot be judged "
+                f"again; allowed: {allowed}"
             )
     elif options.storage:
         raise BadInput(
@@ -84,7 +86,10 @@ def command(options: argparse.Namespace) -> int:
         return _judge_stored(options, Storage(options.spark_master, options.run))
     folder = options.run.resolve()
     if not (folder / "tables").is_dir():
-        raise BadInput(f"{folder}: no tables/ in this folder; allowed: a run's folder with tables")
+        raise BadInput(
+            f"{folder}: no tables/ in this folder, so there are no records to judge; allowed: a run's folder with "
+            "tables"
+        )
     storage = Storage(options.spark_master, f"{options.storage}/{folder.name}")
     with Progress(quiet=machine.alone(options)) as progress:
         progress.say(f"copying the run folder to {storage.uri}")

@@ -64,7 +64,8 @@ def add(subcommands: Any) -> None:
     bench.add_argument(
         "--keep",
         action="store_true",
-        help="keep the cluster and its filled topics for the next `bench verify`, reconcile, delta or loss",
+        help="keep the cluster and its filled topics for the next benchmark of the kind verify, reconcile, delta or "
+        "loss",
     )
     bench.add_argument(
         "--no-tenth",

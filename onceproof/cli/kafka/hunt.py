@@ -45,7 +45,7 @@ def add_options(soak: argparse.ArgumentParser) -> None:
         "--triage-minutes",
         type=values.between(0, 10_000),
         metavar="N",
-        help="with --hunt: the time to spend afterwards on repeating and shrinking new failures (default: as "
+        help="with --hunt: the minutes to spend afterwards on repeating and shrinking new failures (default: as "
         "--minutes)",
     )
 
@@ -58,7 +58,7 @@ def command(options: argparse.Namespace) -> int:
         if given:
             raise BadInput(
                 f"{name}: cannot be combined with --hunt, which generates its own scenarios; allowed: --kafka, "
-                "--minutes"
+                "--minutes to choose the release and the duration"
             )
     if (getattr(options, "jobs", None) or 1) > 1:
         raise BadInput(f"--jobs: {options.jobs}; allowed with --hunt: 1")

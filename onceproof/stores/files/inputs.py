@@ -18,7 +18,10 @@ class InputFile:
     def write(self, number: int, record: Any, _timestamp_ms: int, stored: Stored, /) -> None:
         """Take a line, which `flush` appends."""
         if record.value is None or b"\n" in record.value or b"\r" in record.value:
-            raise BadInput(f"{self._where}.value: input {number}: allowed for a file: a value of one line")
+            raise BadInput(
+                f"{self._where}.value: input {number}: this value cannot be written as a line; allowed for a file: a "
+                "value of one line"
+            )
         self._lines.append(record.value + b"\n")
         stored(0, number, True)
 

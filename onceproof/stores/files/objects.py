@@ -69,7 +69,7 @@ class ObjectsSpec(S3Keys):
         if not run and self.prefix is not None:
             return f"prefix: allowed only for a run; {_PATH}"
         if not run and "{env:" not in self.path and not _URL.fullmatch(self.path):
-            return f"path: {'no URL of S3' if self.path else 'missing'}; {_PATH}"
+            return f"path: {'not an S3 URL' if self.path else 'missing'}; {_PATH}"
         return super().problem(run=run)
 
 
@@ -86,7 +86,7 @@ class _Objects:
     @cached_property
     def _location(self) -> str:
         if not _URL.fullmatch(url := databases.address(self._params.path)):
-            raise BadInput(f"{self._params.path}: no URL of S3; {_PATH}")
+            raise BadInput(f"{self._params.path}: not an S3 URL; {_PATH}")
         return path_of(url)
 
     def size(self) -> int:

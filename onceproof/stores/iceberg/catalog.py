@@ -74,7 +74,9 @@ def load(params: IcebergSpec) -> Loaded:
 
 def _secret(variable: str) -> str:
     if not ((value := databases.address(variable)).isascii() and value.isprintable()):
-        raise BadInput(f"{variable}: allowed: one line of ASCII")
+        raise BadInput(
+            f"{variable}: its value has a line break or another invalid character; allowed: one line of ASCII"
+        )
     return value
 
 
@@ -128,7 +130,10 @@ class _Login:
         except (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError) as error:
             raise _NoAnswer(f"{what}: {_no_answer(error)}") from None
         except Exception as error:  # its words may quote a token
-            raise HarnessError(f"{what}: a request or its answer is not valid ({type(error).__name__})") from None
+            raise HarnessError(
+                f"{what}: a request or its answer is not valid ({type(error).__name__}); check the catalog's URL and "
+                "credentials"
+            ) from None
         finally:
             if client and not self._client:
                 client.close()

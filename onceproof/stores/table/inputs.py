@@ -35,7 +35,10 @@ class InputTable:
         try:
             key, value = (None if each is None else each.decode() for each in (record.key, record.value))
         except UnicodeDecodeError:
-            raise BadInput(f"{self._source['where']}.value: input {number}: allowed for a table: text") from None
+            raise BadInput(
+                f"{self._source['where']}.value: input {number}: the key or the value is not UTF-8; allowed for a "
+                "table: text"
+            ) from None
         row = self._source["first_number"] + number, key, value
         if late := next((each for each in self._late if each.due), None):
             self.flush()

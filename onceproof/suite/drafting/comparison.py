@@ -261,7 +261,9 @@ def _totals(explained: Explained, found: PerKey, seen: Observation, tables: Tabl
         says = f"the records are not keyed by {found.field}, so only in one partition is one of them the last"
         tables.of("inputs", sent.topic).set("partitions", 1, says)
     if found.field in sent.varied.keys or found.rules <= {"count", "sum"}:
-        tables.of("inputs", sent.topic).set("rests", False, "later inputs of this load do not hide a loss")
+        tables.of("inputs", sent.topic).set(
+            "rests", False, "no pause after each fault: later inputs cannot hide a loss"
+        )
     others = f" It has no rule for {', '.join(found.unexplained)}." if found.unexplained else ""
     model.note(f"This query gave the last output of every key. {_CONFIRM}{others}")
     model.set("sql", _select(items, "GROUP BY 1"))

@@ -111,7 +111,7 @@ class Feeder:
         try:
             key, value = (self._encoder(sent, it)(sample_load.spelled(getattr(content, it))) for it in ("key", "value"))
         except ValueError as error:
-            raise BadInput(f"an input that is made of sample {sample + 1} of {sent.samples.stem}: {error}") from None
+            raise BadInput(f"an input that is made from sample {sample + 1} of {sent.samples.stem}: {error}") from None
         item = Item(fields=sampled.fields(content), data=value, number=number, sample=sample)
         stored = partial(self._stored, sent, item)
         self._producer.produce(sent.topic, value, key, headers=list(content.headers.items()), on_delivery=stored)

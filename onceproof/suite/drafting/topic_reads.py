@@ -75,7 +75,8 @@ def samples(topic: str, bootstrap: str, properties: Path | None, registry_url: s
     with closing(Admin(reached, name="onceproof")) as admin:
         if topic not in (there := admin.topics()):
             raise BadInput(
-                f"--sample-topic {topic}: no such topic{suggestion(topic, there)}; allowed: one of {bootstrap}"
+                f"--sample-topic {topic}: no such topic{suggestion(topic, there)}; allowed: a topic of the cluster at "
+                f"{bootstrap}"
             )
         records = [each for each in last_records(admin, reached, topic, _SAMPLES) if "value" not in each.nulls]
     if not records:

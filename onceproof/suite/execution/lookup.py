@@ -42,7 +42,7 @@ def find_one(path: Path) -> Path:
     """Return the one scenario file that a path or a name stands for. Raises BadInput as `find`, and for several."""
     files = find(path)
     if len(files) > 1:
-        raise BadInput(f"{path}: one scenario is expected, and this folder has {len(files)}")
+        raise BadInput(f"{path}: one scenario is expected, and this folder has {len(files)}; name one of its files")
     return files[0]
 
 

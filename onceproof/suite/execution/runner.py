@@ -193,7 +193,7 @@ class Runner:
         if (key := scenario.app.model_dump_json()) not in self._fixed:
             self._fixed[key] = sharing.why_alone(scenario) or sharing.fixed_in(run)
             if self._fixed[key]:
-                self.progress.say(f"its runs go one at a time: {self._fixed[key]}")
+                self.progress.say(f"this application's runs go one at a time: {self._fixed[key]}")
 
     def may_share(self, scenario: Scenario) -> bool:
         """Return whether runs of a scenario may have neighbours, as far as earlier runs have shown."""

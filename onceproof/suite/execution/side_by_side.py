@@ -241,7 +241,10 @@ class SideBySide:
                 self._done(finished)
                 continue
             self._doubted(finished)
-            self._runner.progress.say(f"{each.run.folder}: {finished.results.headline}; it is run again alone")
+            self._runner.progress.say(
+                f"{each.run.folder}: {finished.results.headline}; it is run again alone, in case the other runs "
+                "disturbed it"
+            )
             job.first, job.need = finished, "machine"
             self._waiting.insert(0, job)
             self._repeated += 1

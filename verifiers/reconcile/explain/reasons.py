@@ -186,10 +186,18 @@ def _unproved(snapshot: Snapshot, account: Account) -> Iterator[Limit]:
     each = account.comparison
     if beginning.replaced(snapshot.logs(each, inputs=True), account.learnt):
         yield Limit(
-            says="the checkpoint must have replaced an earlier one, since it begins behind inputs that were processed"
+            says="the checkpoint must have replaced an earlier one, since it begins after inputs that were already "
+            "processed"
         )
     if each.least < each.most and not snapshot.model:
-        yield Limit(classes=["lost"], says=f"an input has {each.least} to {each.most} outputs in {each.name}")
+        yield Limit(
+            classes=["lost"],
+            says=f"an input has {each.least} to {each.most} outputs in {each.name}, so a lost output may go unnoticed",
+        )
     if each.shape != "each":
         what = "one output for each id" if each.shape == "one-per-id" else "the last output of each id"
-        yield Limit(classes=["lost"], says=f"only {what} is compared in {each.name}")
+        yield Limit(
+            classes=["lost"],
+            says=f"only {what} is compared in {each.name}, so a lost input may go unnoticed if another input has the "
+            "same id",
+        )

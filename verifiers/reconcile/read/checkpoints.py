@@ -41,7 +41,10 @@ def read(storage: Storage, folder: str) -> tuple[Offsets, Offsets | None]:
     except OSError as error:
         raise BadInput(f"checkpoint {folder}: cannot be read: {error.strerror or error}") from None
     if not re.match(rb"v[12]\r?\n", content):
-        raise BadInput(f"checkpoint {folder}: offsets/{max(batches)}: allowed: a log of version v1 or v2")
+        raise BadInput(
+            f"checkpoint {folder}: offsets/{max(batches)}: not an offset log of Spark that onceproof can read; "
+            "allowed: a log of version v1 or v2"
+        )
     return least(_of_sources(content)), began or None
 
 

@@ -85,7 +85,10 @@ def of(
         what, offsets = f"outputs.{sink.name}.offsets", _of_store(running, sink, wanted.offsets[sink.name])
         topics = [each.location for each in wanted.sources if each.name in sink.sources and each.tracked]
         if len(topics) > 1 and offsets and not any(topic for topic, _ in offsets):
-            raise BadInput(f"{what}: the stored offsets name no topic; allowed: an output that has only one input")
+            raise BadInput(
+                f"{what}: the stored offsets name no topic, but this output has several input topics; allowed: an "
+                "output that has only one input"
+            )
         unnamed = topics[0] if len(topics) == 1 else ""
         return of_inputs(what, {(topic or unnamed, number): at for (topic, number), at in offsets.items()})
 

@@ -76,7 +76,8 @@ class Topics:
             if not str(error).startswith("GroupAuthorization"):
                 raise
             raise BadInput(
-                f"group {group[:250]}: allowed: a principal with the ACL Describe on Group {group[:250]}"
+                f"group {group[:250]}: you are not authorised to read its offsets; allowed: a principal with the ACL "
+                f"Describe on Group {group[:250]}"
             ) from None
         if found.keys().isdisjoint([*self.partitions, *also]):
             alike = suggestion(group, self.admin.groups() - {group})

@@ -57,4 +57,4 @@ def _build(project: Project, name: str) -> None:
         said = command.problem(file, "build", deadline_s=_BUILD_DEADLINE_S)
     if said:
         says = command.last_words(Redaction(secrets=project.secrets).text(said))
-        raise BadInput(f"{KEY}: services.{name}.build: it failed: {says}")
+        raise BadInput(f"{KEY}: services.{name}.build: the image could not be built: {says}")

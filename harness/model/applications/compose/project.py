@@ -181,7 +181,10 @@ def _confined(name: str, services: Mapping[str, Service], started: Collection[st
         own = {each["target"] for each in service["volumes"]}
         for each in confinement.confined(other, {"volumes": services[other].get("volumes", ())})["volumes"]:
             if not each.get("source"):
-                raise BadInput(f"services.{name}.volumes_from: {other}: {each['target']}; allowed: named volumes")
+                raise BadInput(
+                    f"services.{name}.volumes_from: {other}: {each['target']} is an anonymous volume, which cannot be "
+                    "shared; allowed: named volumes"
+                )
             service["volumes"] += [] if each["target"] in own else [each]
     return service | {"depends_on": _awaited(name, services, started)}
 
@@ -202,7 +205,10 @@ def _mounted(kind: str, read: Mapping[str, Any], services: Iterable[Service]) ->
         given = read[kind][name]
         found[name] = {key: given[key] for key in ("file", "environment", "content") if key in given}
         if not found[name]:
-            raise BadInput(f"{kind}.{name}.external: it is outside the run's own project; allowed: file, environment")
+            raise BadInput(
+                f"{kind}.{name}.external: it is outside the run's own project; allowed: file, environment or content "
+                "in place of external"
+            )
         if "file" in given:
             confinement.check_path(f"{kind}.{name}.file", Path(file.plain(given["file"])))
     return found

@@ -50,7 +50,7 @@ def _named(name: str, alike: list[Case], kinds: list[str]) -> Case:
     if name not in allowed:
         raise BadInput(f"{name}: no such plan; allowed: {', '.join(allowed)}")
     if allowed[name].skipped and not allowed[name].faults:
-        raise BadInput(f"{name}: {allowed[name].skipped}; allowed: the other plans")
+        raise BadInput(f"{name}: this plan cannot run here: {allowed[name].skipped}; allowed: the other plans")
     return replace(allowed[name], id=name, skipped="")
 
 

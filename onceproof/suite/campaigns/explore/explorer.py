@@ -99,7 +99,10 @@ class Explorer:
             self._search.leave_unexplained(trial)
             return
         self.accept(trial)
-        self.journal.say(f"without faults: {state.headline}; {len(state.cells)} cases for {', '.join(state.requests)}")
+        self.journal.say(
+            f"without faults: {state.headline}; {len(state.cells)} cases to try for the requests "
+            f"{', '.join(state.requests)}"
+        )
         self.journal.save()
 
     def _take(self, found: Iterable[Cell]) -> None:

@@ -161,7 +161,10 @@ def resumed(wanted: Sequence[tuple[Cell, Scenario]], before: Sequence[Cell]) -> 
     Raises BadInput when the earlier one is of other cells.
     """
     if [columns(each)[:5] for each, _ in wanted] != [columns(each)[:5] for each in before]:
-        raise BadInput("--resume: the matrix in this folder has different cases from those that the command asks for")
+        raise BadInput(
+            "--resume: the matrix in this folder has different cases from those that the command asks for; allowed: "
+            "the same scenarios and options as before, or no --resume"
+        )
     return [(old if old.report else cell, scenario) for (cell, scenario), old in zip(wanted, before, strict=True)]
 
 

@@ -174,8 +174,8 @@ class Search:
         journal = self._journal
         if journal.may_go_on():
             journal.say(
-                f"the finding of {trial.folder.name} cannot be tied to one fault by its time, so each half of its "
-                "cases is tried separately"
+                f"the finding of {trial.folder.name} cannot be tied to one fault by its time, so its faults are split "
+                "into two halves, and each half is tried separately"
             )
         before = self._findings(chosen)
         for half in (chosen[: len(chosen) // 2], chosen[len(chosen) // 2 :]):
