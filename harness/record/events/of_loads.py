@@ -19,7 +19,7 @@ class OddRecordsSent(ProcessEvent):
 
 
 class HeldRowsCommitted(ProcessEvent):
-    """The load generator committed the rows that it had held back for a fault. `offsets` lists the positions of
+    """The load generator committed the rows that it had held back for a fault. `offsets` lists the numbers of
     these rows in the input table. The list is empty if none of these rows was committed after a row with a higher
     number.
     """
