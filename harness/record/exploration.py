@@ -175,7 +175,7 @@ class Exploration(documents.Model):
         counts = Counter(each.status for each in self.cells)
         if not counts:
             return f"nothing was explored: the run without faults is {self.headline}"
-        return f"{len(self.cells)} cells: " + ", ".join(f"{counts[s]} {WORDS[s]}" for s in STATUSES if counts[s])
+        return f"{len(self.cells)} cases: " + ", ".join(f"{counts[s]} {WORDS[s]}" for s in STATUSES if counts[s])
 
 
 def read(folder: Path) -> Exploration:

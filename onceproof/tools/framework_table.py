@@ -10,7 +10,7 @@ from onceproof.harness.record.campaign import Outcome
 from onceproof.report.table import Table
 
 _KILL, _COORDINATOR = "kill-worker@before-commit", "kill-coordinator@before-commit"
-_HEADS = ("framework", "killed before a commit", "paused", "coordinator killed", "broken twin, killed")
+_HEADS = ("framework", "killed before a commit", "paused", "coordinator killed", "broken version, killed")
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -66,7 +66,7 @@ def table(states: Mapping[str, Exploration], before: str = "") -> str:
         if state := states.get(name):
             counts = [sum(each.status == status for each in state.cells) for status in _COLUMNS]
             left = len(state.cells) - sum(counts)
-            title = state.about.partition(" with ")[2].rstrip(".") + (f" (**{left} cells open**)" if left else "")
+            title = state.about.partition(" with ")[2].rstrip(".") + (f" (**{left} cases open**)" if left else "")
             rows.append((title, f"version {state.transaction_version}", *map(str, counts)))
         else:
             rows.append(kept.get(name, (name, "not run", *[""] * len(_HEADS))))
@@ -75,7 +75,7 @@ def table(states: Mapping[str, Exploration], before: str = "") -> str:
         found += _findings(name, states[name]) if name in states else [row for row in old_findings if row[0] == name]
     rules = ["---"] * 2 + ["--:"] * len(_HEADS)
     numbers = Table(("library", "transactions", *_HEADS), rows).markdown(text=str, rules=rules)
-    findings = Table(("library", "finding", "outcome", "cells"), found).markdown(text=str, rules=["---"] * 4)
+    findings = Table(("library", "finding", "outcome", "cases"), found).markdown(text=str, rules=["---"] * 4)
     return f"{numbers}\n{findings}"
 
 
@@ -87,7 +87,7 @@ def _findings(library: str, state: Exploration) -> Iterator[tuple[str, ...]]:
         yield library, link, ", ".join(outcomes), ", ".join(f"`{each.id}`" for each in cells)
     if state.unexplained:
         headlines = ", ".join(sorted({each.headline for each in state.unexplained}))
-        yield library, f"shared runs that no cell repeated alone: {len(state.unexplained)}", headlines, ""
+        yield library, f"shared runs that no case repeated alone: {len(state.unexplained)}", headlines, ""
 
 
 def anchor(title: str) -> str:
