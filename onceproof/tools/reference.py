@@ -56,6 +56,20 @@ from onceproof.verifiers.causes.catalogue import MISTAKES, OF_KAFKA
 from onceproof.verifiers.evidence.check import Check
 
 Schema = Mapping[str, Any]
+# What a capability means to somebody who chooses a fault.
+_CLUSTERS = {
+    "links": "whose client connections onceproof can disturb",
+    "node-links": "in which onceproof can disturb the connections between nodes",
+    "nodes": "that onceproof has started",
+    "node-kills": "whose brokers onceproof can kill",
+    "node-stops": "whose brokers onceproof can stop",
+    "node-pauses": "whose brokers onceproof can pause",
+    "log-access": "whose logs onceproof can read",
+    "transaction-state": "that answers DescribeTransactions",
+    "features": "whose features onceproof can upgrade",
+    "settings": "whose settings onceproof may change",
+}
+_OTHER = "with this capability"
 _FIRST = Path(__file__).parents[2] / "docs" / "reference.toml"
 _SECTIONS: Mapping[str, type[BaseModel]] = {
     "Top level": Scenario,
@@ -176,7 +190,7 @@ def _abilities(fault: object) -> Iterator[str]:
     if isinstance(fault, Drawn):
         yield "`[random]` can choose this fault."
     if needs := getattr(fault, "needs", None):
-        yield f"The system under test must have these capabilities: {', '.join(sorted(needs))}."
+        yield f"It needs a cluster {', and '.join(f'{_CLUSTERS.get(it, _OTHER)} (`{it}`)' for it in sorted(needs))}."
 
 
 def _causes() -> Iterator[str]:
