@@ -174,7 +174,9 @@ def audit(
     `kafka` has no effect. Raises BadInput when there are no logs, and HarnessError when Spark cannot read them.
     """
     if bool(directories) + (run is not None) + (bootstrap is not None) != 1:
-        raise BadInput("audit: expected one of these: log directories, run or bootstrap")
+        raise BadInput(
+            "audit: expected one of these: log directories, run or bootstrap; pass exactly one of these arguments"
+        )
     from onceproof.harness.cluster.external import access
     from onceproof.suite import auditing
     from onceproof.suite.execution import preflight

@@ -137,7 +137,10 @@ class DeleteRecords:
         admin, topic = context.cluster.patient_admin, context.names.topic(fault.spec.topic)
         group = next((group for group, read in context.names.read if read == topic), None)
         if group is None:
-            raise HarnessError(f"delete-records: no group reads the topic {fault.spec.topic}")
+            raise HarnessError(
+                f"delete-records: no group reads the topic {fault.spec.topic}, and this fault needs a consumer group's "
+                "committed offsets; choose a topic that the pipeline reads"
+            )
         partitions = context.names.pipeline.partitions(fault.spec.topic)
 
         def committed() -> dict[Partition, int]:

@@ -23,7 +23,8 @@ class CommitTrap:
         output = recovery.context.stores[sink.name]
         if not isinstance(output, Proxied):
             raise HarnessError(
-                f"outputs.{sink.name}: its store declares the trait `commits`, but has no method of that name"
+                f"outputs.{sink.name}: the class of its store declares the trait `commits`, but has no method of that "
+                "name; add the method `commits` to that class"
             )
         self.recovery, self.sink, self._first, self._commits = recovery, sink, first, output.commits()
         self._caught: PendingCommit | None = None

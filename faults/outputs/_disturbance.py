@@ -32,7 +32,8 @@ class Disturbed:
             output = self._recovery.context.stores[sink.name]
             if not isinstance(output, Disturbable):
                 raise HarnessError(
-                    f"outputs.{sink.name}: its store declares the mode {self._mode}, but has no method `disturb`"
+                    f"outputs.{sink.name}: the class of its store declares the mode {self._mode}, but has no method "
+                    "`disturb`, which injects that fault; add the method to that class"
                 )
             self.add(output.disturb(self._mode, self._recovery.id))
 

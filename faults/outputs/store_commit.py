@@ -214,7 +214,10 @@ def _maintain(trap: CommitTrap, kind: Maintenance) -> str | None:
     context, name = trap.recovery.context, trap.sink.name
     output = context.stores[name]
     if not isinstance(output, Maintained):
-        raise HarnessError(f"outputs.{name}: its store declares the maintenance {kind}, but has no method `maintain`")
+        raise HarnessError(
+            f"outputs.{name}: the class of its store declares the maintenance {kind}, but has no method `maintain`, "
+            "which runs it; add the method to that class"
+        )
     steps: list[Maintenance] = [each for each in ("compaction", "expiry") if each in trap.sink.traits.maintenance]
     changed = False
     for step in steps[: steps.index(kind) + 1]:

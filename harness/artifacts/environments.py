@@ -43,7 +43,10 @@ def interpreter(requirements: Sequence[str]) -> Path:
             if not ((target / _COMPLETE).exists() and python.exists()):
                 _install(requirements, target)
     except Timeout:
-        raise HarnessError(f"{_KEY}: after {_DEADLINE_S} s, another process is still installing {target}") from None
+        raise HarnessError(
+            f"{_KEY}: after {_DEADLINE_S} s, another process is still installing {target}; try again when that process "
+            "has finished"
+        ) from None
     return python
 
 

@@ -140,7 +140,7 @@ def _digest(folder: Path, parts: Iterable[str]) -> str:
 
 def _build(tag: str, base: str | None, context: Path) -> None:
     if base and not present(base):
-        raise HarnessError(f"image {base} is missing; `onceproof setup` makes it")
+        raise HarnessError(f"the Docker image {base} is missing; `onceproof setup` makes it")
     logging.getLogger(__name__).info("building the image %s", tag)
     arguments = ["--build-arg", f"BASE={base}"] if base else []
     with work.folder(jars_dir()) as state:  # of the command, which would keep it in the user's home

@@ -77,7 +77,10 @@ def kafka(version: str) -> Path:
     version = release(version)
     if versions.is_local(version):
         if not fetched(f"kafka-{version}"):
-            raise BadInput(f"kafka build {version}: not in the cache; pass its tarball or folder to --kafka again")
+            raise BadInput(
+                f"kafka build {version}: this build of your own is not in the cache any more; pass its tarball or "
+                "folder to --kafka again"
+            )
         return jars_dir() / f"kafka-{version}"
     # A change of these needs `make hashes`, since a pinned release is downloaded by its list of files.
     coordinates = [f"org.apache.kafka:kafka_2.13:{version}", f"org.apache.kafka:kafka-tools:{version}"]
@@ -217,7 +220,7 @@ def release(text: str) -> str:
         if os.path.exists(path := os.path.expanduser(text)):  # noqa: PTH110, PTH111 (pathlib raises for some texts)
             return local_builds.install(Path(path))
         allowed = "a release such as 4.3.1, 4.1.x, latest, latest-1, or an existing tarball or folder of jars"
-        raise BadInput(f"kafka version {text!r:.200}: allowed: {allowed}")
+        raise BadInput(f"kafka version {text!r:.200}: not a full version or a path; allowed: {allowed}")
     version = _newest("latest.release")
     for _ in range(int(back[1] or 0)):
         major, minor, _patch = versions.numbers(version)

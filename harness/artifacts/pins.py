@@ -51,7 +51,8 @@ def check_jars(name: str, jars: Sequence[Path], *, of_application: bool = False)
         expected = known.get(jar.name)
         if expected is None and pinned:
             raise HarnessError(
-                f"{name}: the download has {jar.name}, which this release does not contain; check your mirror or proxy"
+                f"{name}: the download has {jar.name}, which this release does not contain according to onceproof's "
+                "list of its jars; check your mirror or proxy"
             )
         if expected is not None and sha256(jar) != expected:
             raise HarnessError(

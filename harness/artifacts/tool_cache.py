@@ -39,7 +39,10 @@ def kept(name: str, program: str, fill: Callable[[Path, Path], None], parent: Pa
             if not (target / program).exists():
                 _make(target, hidden, fill)
     except Timeout:
-        raise HarnessError(f"{name}: after {_LOCK_DEADLINE_S} s, another process is still fetching it") from None
+        raise HarnessError(
+            f"{name}: after {_LOCK_DEADLINE_S} s, another process is still fetching it; try again when that download "
+            "has finished"
+        ) from None
     except OSError as error:
         raise HarnessError(f"{name}: cannot be put into {target.parent}: {error.strerror or error}") from None
     return target / program

@@ -94,7 +94,7 @@ def remove(name: str, client: docker.DockerClient | None, say: Say = lambda _: N
         return count
     disks.remove(folder)
     lease_file(name).unlink(missing_ok=True)
-    say(f"{name}: removed, {count} processes, containers and networks")
+    say(f"{name}: this cluster was removed, with {count} processes, containers and networks")
     return count + folders
 
 

@@ -77,7 +77,10 @@ def lease(spec: ClusterSpec, *, keep: bool, say: Say = lambda _: None) -> Iterat
     finally:
         keep = keep and not spec.bootstrap  # its proxies end with this process
         if keep and spec.has_secrets:
-            say(f"cluster {cluster.address.name} is not kept, because it has settings that may be secrets")
+            say(
+                f"cluster {cluster.address.name} is not kept for the next run, because it has settings that may be "
+                "secrets"
+            )
         keep = keep and not cluster.used_up and not spec.has_secrets
         try:
             if not keep:

@@ -261,5 +261,8 @@ def has_neighbours(cluster: Cluster) -> bool:
 
 def _offering(cluster: Cluster, capability: Capability) -> object:
     if capability not in cluster.system.capabilities:
-        raise HarnessError(f"the system {cluster.system.name} does not have the capability {capability}")
+        raise HarnessError(
+            f"the system {cluster.system.name} does not have the capability {capability}, which this step of the run "
+            "needs; choose another cluster.system, or leave out the fault that needs it"
+        )
     return cluster

@@ -24,14 +24,17 @@ def load(format: Format, path: Path | None, message: str, registry: bool) -> Cod
     if registry and format not in ("avro", "protobuf", "json"):
         raise BadInput(f"format {format} cannot be used with a schema registry; allowed: avro, protobuf, json")
     if message and format != "protobuf":
-        raise BadInput(f"format {format} has no message name, but one was given; allowed only with protobuf")
+        raise BadInput(
+            f"format {format} has no message name, but one was given; allowed only with protobuf, where it selects a "
+            "message type of the .proto file"
+        )
     if path is None:
         if format in ("avro", "protobuf") and not registry:
             raise BadInput(f"format {format} needs a schema file or a schema registry")
         return Codec(format=format, message=message, registry=registry)
     if format not in ("avro", "protobuf") and not registry:
         allowed = "avro, protobuf, and json with a registry"
-        raise BadInput(f"{path}: format {format} takes no schema file; allowed only with {allowed}")
+        raise BadInput(f"{path}: format {format} takes no schema file; a schema file is allowed only with {allowed}")
     key = (format, path.absolute(), message, registry)
     if key in _cache and all(_stamp(source) == stamp for source, stamp in _cache[key][0].items()):
         return _cache[key][1]

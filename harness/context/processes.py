@@ -170,7 +170,10 @@ class Processes:
         until("the generator to finish", lambda: not generator.running, deadline_s=deadline_s, abort=abort)
         generator.wait(5)
         if self._history.events().first(Finished, source="generator") is None:
-            raise HarnessError(f"the load generator ended early: {tail(generator.log)}")
+            raise HarnessError(
+                "the load generator ended early, before it had finished sending the input records; its log ends with: "
+                f"{tail(generator.log)}"
+            )
 
     def close_windows(self, sent: int, timestamp_ms: int) -> bool:
         """Send the last of `sent` inputs again with this timestamp; return False if they have timestamps of their own.
@@ -183,7 +186,10 @@ class Processes:
         until("the inputs that close the windows to be sent", lambda: not child.running, deadline_s=_HOLD_DEADLINE_S)
         child.wait(5)
         if (finished := self._history.events().first(Finished, source="window-closer")) is None:
-            raise HarnessError(f"the inputs that close the windows were not sent: {tail(child.log)}")
+            raise HarnessError(
+                "the inputs that close the windows were not sent, so the application's last time windows stay open; "
+                f"the sender's log ends with: {tail(child.log)}"
+            )
         return finished.records > 0
 
     def stop_observers(self, empty: Sequence[str] = ()) -> None:

@@ -48,7 +48,7 @@ class Evidence:
             if workload is not None:
                 raise BadInput(
                     f"--workload: {folder} records its workload, so leave this option out; allowed: for a run of "
-                    "release 1034e51"
+                    "release 1034e51 (onceproof 0.1.0), which did not record it"
                 )
             return
         self.path, self.migrated = Path(tempfile.mkdtemp(prefix=work.prefix(), dir=parent)).absolute(), True
@@ -56,7 +56,10 @@ class Evidence:
         try:
             self._migrate(folder, facts, workload)
         except (LookupError, TypeError, ValueError, AttributeError, pa.ArrowException, FileNotFoundError) as error:
-            raise BadInput(f"{folder}: its tables of version 5 are damaged: {in_a_line(error)}") from None
+            raise BadInput(
+                f"{folder}: this run is from onceproof 0.1.0 and cannot be opened, because its tables of version 5 are "
+                f"damaged: {in_a_line(error)}"
+            ) from None
 
     def _migrate(self, folder: Path, facts: dict[str, Any], workload: str | None) -> None:
         planned = plan.read(folder / "plan.json")

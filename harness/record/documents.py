@@ -91,7 +91,10 @@ def check_version(where: str, found: object, known: Sequence[int]) -> None:
         ours = f"onceproof {importlib.metadata.version('onceproof')} reads versions up to {max(known)}"
         raise BadInput(f"{where}: schema_version {found} is too new: {ours}; upgrade onceproof to open it")
     if type(found) is not int or found not in known:
-        raise BadInput(f"{where}: schema_version: {found!r:.40}; allowed: {', '.join(map(str, known))}")
+        raise BadInput(
+            f"{where}: schema_version: {found!r:.40}; allowed: {', '.join(map(str, known))} (the versions of this "
+            "file's format that onceproof can read)"
+        )
 
 
 def parse(path: Path, raw: object, model: TypeAdapter[T]) -> T:
@@ -104,7 +107,9 @@ def parse(path: Path, raw: object, model: TypeAdapter[T]) -> T:
     except ValidationError as error:
         raise BadInput(f"{path}: {_first(error)}") from None
     except RecursionError:
-        raise BadInput(f"{path}: too deeply nested") from None
+        raise BadInput(
+            f"{path}: too deeply nested: the file has more levels of arrays or objects than onceproof can read"
+        ) from None
 
 
 def read_list(path: Path, model: TypeAdapter[list[T]], *, what: str) -> list[T]:

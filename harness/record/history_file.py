@@ -151,13 +151,18 @@ def _parse(lines: Iterable[str], where: str, wanted: Callable[[int], bool]) -> I
             continue
         place = f"{where}: line {number}"
         if not line.endswith("\n"):
-            raise BadInput(f"{place}: cut off in the middle of a line: {line[:60]}")
+            raise BadInput(
+                f"{place}: cut off in the middle of a line, so the file is incomplete; it ends with: {line[:60]}"
+            )
         try:
             raw = json.loads(line)
         except (ValueError, RecursionError):
             raise BadInput(f"{place}: not JSON: {line.rstrip()[:60]}") from None
         if not isinstance(raw, dict):
-            raise BadInput(f"{place}: expected an object with event and at")
+            raise BadInput(
+                f"{place}: expected an object with event and at as its keys; the file is damaged, so copy the run's "
+                "folder again or repeat the run"
+            )
         if number == 1:
             if raw.get("event") != HistoryBegins.kind:
                 raise BadInput(f"{place}: expected a header with schema_version {SCHEMA_VERSION}")

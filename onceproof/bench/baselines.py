@@ -82,7 +82,10 @@ def plain(context: FaultContext) -> Measured:
     said, seconds, peaks = run([sys.executable, "-P", "-m", processes.PLAIN_READER, json.dumps(config)])
     found = json.loads(said)
     if found["wrong"] or found["missing"]:
-        raise HarnessError(f"the plain reader found {found}")
+        raise HarnessError(
+            "the benchmark stopped, because its baseline, a plain Python consumer, saw wrong or missing outputs: the "
+            f"plain reader found {found}"
+        )
     return seconds, peaks[0]
 
 

@@ -76,7 +76,10 @@ class CopyRun(Run):
         until("everything to be copied", copied, deadline_s=_DEADLINE_S, abort=self.workers.failures.check)
         (began, first), (ended, last) = seen[0], seen[-1]
         if ended == began:
-            raise HarnessError("everything was copied at once, too fast to measure a rate; allowed: more --records")
+            raise HarnessError(
+                "the benchmark's records were too few: everything was copied at once, too fast to measure a rate; "
+                "allowed: more --records"
+            )
         return (last - first) / (ended - began)
 
     def _java(self, bootstrap: str) -> Sequence[str]:

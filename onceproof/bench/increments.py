@@ -101,7 +101,10 @@ class _Pipeline:
 
     def _flush(self, producer: Producer) -> None:
         if producer.flush(_FLUSH_DEADLINE_S):
-            raise HarnessError(f"{self.group}: records were not acknowledged within {_FLUSH_DEADLINE_S:g} s")
+            raise HarnessError(
+                f"{self.group}: the benchmark's records were not acknowledged within {_FLUSH_DEADLINE_S:g} s by the "
+                "brokers"
+            )
 
 
 def measure(reconcile: Callable[..., Any], *, records: int, rounds: int, progress: Progress) -> IncrementCosts:
@@ -119,7 +122,8 @@ def measure(reconcile: Callable[..., Any], *, records: int, rounds: int, progres
             seconds = time.monotonic() - began
             if found.verdict != "valid" or found.counts["inputs"] != pipeline.processed - before:
                 raise HarnessError(
-                    f"a pass over {records:,} inputs has an unexpected result: {found.headline}, with {found.counts}"
+                    f"the benchmark stopped, because a pass of `reconcile` over {records:,} inputs has an unexpected "
+                    f"result: {found.headline}, with {found.counts}"
                 )
             shutil.rmtree(folder / "runs")
             return seconds

@@ -166,7 +166,10 @@ def timed(bootstrap: str, topics: Sequence[str], options: Sequence[str], records
         [balance] = json.loads(Path(runs, "found.json").read_text())["balances"]
     found = {row: count for row, count in balance["inputs"].items() if count}
     if found != {"matched": records - lost} | ({"lost": lost} if lost else {}):
-        raise HarnessError(f"reconcile was to find {records:,} inputs, of which {lost} are lost, and found {found}")
+        raise HarnessError(
+            f"the benchmark stopped, because its result is wrong: reconcile was to find {records:,} inputs, of which "
+            f"{lost} are lost, and found {found}"
+        )
     return seconds
 
 

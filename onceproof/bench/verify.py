@@ -117,7 +117,8 @@ def _measure(
         spark.stop()
         if archive.found() is None:
             progress.say(
-                "the archive of Spark's classes is missing, which slows a cold verdict; `onceproof setup` makes it"
+                "the archive of Spark's classes is missing, which slows a cold verdict (one that must start Spark "
+                "first); `onceproof setup` makes the archive"
             )
         measured.cold = ours("full")
         progress.say(f"cold: {measured.cold.whole:.1f} s")

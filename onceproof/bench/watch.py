@@ -61,7 +61,10 @@ def _watched(
             for each in values:
                 producer.produce(f"{name}-{side}", each)
             if producer.flush(_INCREMENT_S):
-                raise HarnessError(f"{name}-{side} has not taken its records within {_INCREMENT_S} s")
+                raise HarnessError(
+                    "the benchmark stopped, because the brokers did not acknowledge the records for the topic "
+                    f"{name}-{side} within {_INCREMENT_S} s"
+                )
 
     tables = "".join(f'[pipelines.{it}]\ninput = "{it}-in"\noutput = "{it}-out"\n' for it in names)
     (folder / "all.toml").write_text(f'[defaults]\nbootstrap = "{bootstrap}"\nid = "json: $.id"\nevery = 1\n{tables}')

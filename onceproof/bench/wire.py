@@ -36,7 +36,9 @@ class Copied(Run):
         events = self.history.events()
         commits = events.of(Outcome, type="ok")
         if not commits:
-            raise HarnessError(f"{self.folder}: nothing was committed")
+            raise HarnessError(
+                f"{self.folder}: nothing was committed in this run of the benchmark, so no rate can be measured"
+            )
         begun = events.the(Began).at
         return float(sum(each.records for each in commits) / (commits[-1].at - begun))
 

@@ -87,7 +87,7 @@ def test_no_file_of_a_run_or_of_the_cache_has_a_password(tmp_path: Path) -> None
     folder = (runs / "latest").resolve()
     results = json.loads((folder / "results.json").read_text())
     assert (results["verdict"], results["reasons"]) == ("valid", [])
-    assert "is not kept, because it has settings that may be secrets" in done.stderr
+    assert "is not kept for the next run, because it has settings that may be secrets" in done.stderr
     assert "planted-in" not in done.stdout + done.stderr
     assert list(quoting(folder)) == []
     assert list(quoting(paths.home())) == []

@@ -44,7 +44,7 @@ print([name for name in ("pyspark", "docker", "confluent_kafka", "jpype") if nam
         (lambda: onceproof.load_scenario("copy-rign"), "did you mean copy-ring"),
         (lambda: onceproof.run_scenario("copy-ring", seed="7"), "seed: '7'; allowed"),
         (lambda: onceproof.run_scenario("copy-ring", mode="quick"), "mode: 'quick'; allowed: full, ledger"),
-        (lambda: onceproof.run_scenario("copy-ring", kafka="4"), "kafka version '4': allowed"),
+        (lambda: onceproof.run_scenario("copy-ring", kafka="4"), "kafka version '4': not a full version"),
         (lambda: onceproof.verify("nowhere"), "nowhere: no tables/"),
         (lambda: onceproof.read_results("nowhere"), "results.json: no such file"),
         (lambda: onceproof.audit(), "one of these: log directories, run"),

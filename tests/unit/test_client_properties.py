@@ -129,7 +129,7 @@ ssl.key.password=${{file:{tmp_path}/secret:password}}"""
 
 
 def test_an_address_that_names_tls_needs_it(saved):
-    with pytest.raises(BadInput, match=r"it names TLS, but security\.protocol is PLAINTEXT"):
+    with pytest.raises(BadInput, match=r"the address asks for TLS, but security\.protocol is PLAINTEXT"):
         access.connection(f"SSL://{CLOSED}", None)
     assert access.connection(f"SSL://{CLOSED}", saved("security.protocol=SSL")).bootstrap == f"SSL://{CLOSED}"
 

@@ -126,7 +126,11 @@ def test_only_what_the_service_can_use_is_started():
     [
         ({"service": "ap"}, "service: ap; allowed: app, kafka"),
         ({"services": ["cache"]}, "services: cache; allowed: kafka"),
-        ({"services": ["kafka"]}, "services: kafka: replaced by the run's cluster; allowed: the other services"),
+        (
+            {"services": ["kafka"]},
+            "services: kafka: replaced by the run's cluster, so onceproof does not start this service; "
+            "allowed: the other services",
+        ),
         ({"database": "app"}, "database: app; allowed: kafka"),
     ],
 )

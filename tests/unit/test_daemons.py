@@ -131,7 +131,7 @@ def test_clean_ends_a_kept_cluster_without_an_engine(folder, capsys):
     guardian.close(keep=True)
     await_states(processes, "paused")
     assert main.main(["clean"]) == 0
-    assert "onceproof-00-abcd: removed, 2 processes" in capsys.readouterr().out
+    assert "onceproof-00-abcd: this cluster was removed, with 2 processes" in capsys.readouterr().out
     assert {each.state for each in processes} == {"exited"} and not folder.exists()
 
 

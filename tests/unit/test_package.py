@@ -248,7 +248,7 @@ def test_the_plugin_is_light(site: Path, project: Path) -> None:
     ("options", "says"),
     [
         (("-n1", "-p", "xdist.plugin"), "chaos tests share clusters, so pytest-xdist cannot run them in parallel"),
-        (("--chaos-kafka", "4.1"), "--chaos-kafka: kafka version '4.1': allowed: "),
+        (("--chaos-kafka", "4.1"), "--chaos-kafka: kafka version '4.1': not a full version"),
     ],
 )
 def test_what_the_plugin_refuses_is_one_line(site: Path, project: Path, options: tuple[str, ...], says: str) -> None:

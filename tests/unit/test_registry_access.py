@@ -226,7 +226,10 @@ def test_both_sides_show_their_certificates(tmp_path, stores, kind):
         ({"bearer.auth.credentials.source": "CUSTOM"}, "allowed: STATIC_TOKEN, OAUTHBEARER, SASL_OAUTHBEARER_INHERIT"),
         ({"bearer.auth.credentials.source": "OAUTHBEARER"}, "bearer.auth.issuer.endpoint.url: missing"),
         ({"basic.auth.credentials.source": "SASL_INHERIT", "sasl.jaas.config": f"a {PASSWORD}"}, "a login module"),
-        ({"config.providers": "file", "bearer.auth.token": "${file:a:b}"}, "bearer.auth.token: its provider gives no"),
+        (
+            {"config.providers": "file", "bearer.auth.token": "${file:a:b}"},
+            "bearer.auth.token: the value refers to a config provider, but its provider gives no",
+        ),
         ({"schema.registry.ssl.ca.location": "ca.pem"}, "schema.registry.ssl.ca.location: no such setting"),
         ({"schema.registry.ssl.truststore.location": "absent.jks"}, "absent.jks"),
         ({"schema.registry.ssl.truststore.password": PASSWORD}, "trust store is not specified"),

@@ -136,7 +136,8 @@ def reaching(master: str, cluster: Cluster) -> Iterator[str]:
                     network.disconnect(worker, force=True)
     except Timeout:
         raise HarnessError(
-            f"waited {_OTHERS_DEADLINE_S:g} s for the executors of {master}: another process reads topics with them"
+            f"waited {_OTHERS_DEADLINE_S:g} s for the executors of {master}: another process reads topics with them; "
+            "try again when that process has finished"
         ) from None
 
 

@@ -50,7 +50,7 @@ def connection(bootstrap: str, properties: Path | None) -> Connection:
         command_config=str(properties.absolute()) if properties else "",
     )
     if any(map(_TLS_ADDRESS.match, servers)) and not _protocol(reached).upper().endswith("SSL"):
-        says = f"it names TLS, but {PROTOCOL} is {_protocol(reached)}"
+        says = f"the address asks for TLS, but {PROTOCOL} is {_protocol(reached)}"
         raise BadInput(f"bootstrap {reached.bootstrap:.100}: {says}; allowed: a properties file with SSL or SASL_SSL")
     return reached
 
@@ -80,7 +80,7 @@ def _resolved(security: dict[str, str], path: Path) -> dict[str, str]:
     found = {name: str(values[name]) for name in security if not name.startswith(PROVIDERS)}
     for provider in filter(None, map(str.strip, security.get(PROVIDERS, "").split(","))):
         if name := next((name for name, value in found.items() if f"${{{provider}:" in value), None):
-            allowed = f"a key that it has, and its class in {PROVIDERS}.{provider}.class"
+            allowed = f"a key that this config provider has, with the provider's class in {PROVIDERS}.{provider}.class"
             raise BadInput(f"{path}: {name}: the provider {provider} gives no value; allowed: {allowed}")
     return found
 

@@ -63,7 +63,10 @@ def read(path: Path) -> list[Entry]:
         quotable = each.name.startswith((*OF_BROKERS, *OF_REGISTRY)) and not each.name.endswith(_MAY_HOLD_SECRETS)
         if quotable and _SECRET_SETTING.search(_VARIABLE.sub("", each.value)):
             allowed = "one setting on each line, with a backslash at the end only to continue the line"
-            raise BadInput(f"{path}: line {each.line}: its value contains another setting; allowed: {allowed}")
+            raise BadInput(
+                f"{path}: line {each.line}: its value contains another setting, as if two lines had been joined; "
+                f"allowed: {allowed}"
+            )
     return entries
 
 

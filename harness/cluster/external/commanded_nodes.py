@@ -104,7 +104,9 @@ class CommandedNodes:
 
     def _id(self, node: str) -> int:
         if node not in self._ids:
-            raise HarnessError(f"{node} is not a broker of the cluster, which has {', '.join(self._ids)}")
+            raise HarnessError(
+                f"{node} is not a broker of the cluster, which has {', '.join(self._ids)}; choose one of these brokers"
+            )
         return self._ids[node]
 
     def _ask(self, broker: int, timeout_s: float) -> bool:
@@ -123,7 +125,10 @@ class CommandedNodes:
         try:
             with self._one_command:
                 if self._closed:
-                    raise HarnessError(f"cluster.commands.{command} is not run, since the session has ended")
+                    raise HarnessError(
+                        f"cluster.commands.{command} is not run, since the session has ended: onceproof is shutting "
+                        "down and takes no more brokers down"
+                    )
                 self._strikes[broker] += 1
                 self._downed.take_down(broker, command, undo)
         except HarnessError:

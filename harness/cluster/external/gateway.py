@@ -99,7 +99,8 @@ class Gateway:
         except (OSError, queue.Empty):
             pass
         raise HarnessError(
-            f"the gateway to the cluster has ended or does not answer; it said: {self._said or 'nothing'}"
+            f"the gateway to the cluster has ended or does not answer; it said: {self._said or 'nothing'}; onceproof "
+            "reaches the brokers through that process, so repeat the run"
         )
 
     def _read(self) -> None:

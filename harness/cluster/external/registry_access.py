@@ -41,7 +41,8 @@ def registry(url: str, properties: Path | None) -> Registry:
         providers = tuple(f"${{{each.strip()}:" for each in given.get("config.providers", "").split(",") if each)
         for name in (name for name, value in settings.items() if any(each in value for each in providers)):
             raise BadInput(
-                f"{name}: its provider gives no value; allowed: a key that the config provider has, with the "
+                f"{name}: the value refers to a config provider, but its provider gives no value; allowed: a key that "
+                "the config provider has, with the "
                 "provider's class in config.providers.NAME.class"
             )
         own = {name.removeprefix(_PREFIX): value for name, value in settings.items() if name.startswith(_PREFIX)}
@@ -80,7 +81,7 @@ def _client_config(settings: Settings) -> Any:
 
 def _needed(settings: Settings, name: str, source: str) -> str:
     if not settings.get(name):
-        raise BadInput(f"{name}: missing; {source} needs it")
+        raise BadInput(f"{name}: missing; {source} needs it, so add it to the properties file")
     return settings[name]
 
 

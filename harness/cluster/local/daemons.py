@@ -156,7 +156,7 @@ class Daemons:
         for each in reversed(self._launches):
             if each.name == name:
                 return each
-        raise HarnessError(f"{name} has not been started")
+        raise HarnessError(f"the server {name} has not been started, so onceproof has no process or log of it")
 
     def log(self, name: str, *, since_s: float) -> bytes:
         """Return what a service has printed since a Unix time."""

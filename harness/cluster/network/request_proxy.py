@@ -158,7 +158,10 @@ class Wire:
         # Verdicts compare the times of its events with those of the observer.
         if not asked - _CLOCK_MARGIN_S <= answer["at"] <= time.monotonic() + _CLOCK_MARGIN_S:
             says = f"differs from this machine's by {answer['at'] - asked:+.3f} s"
-            raise HarnessError(f"the clock of the request proxy {says}; `--runtime local` has one clock")
+            raise HarnessError(
+                f"the clock of the request proxy {says}, so the times of events cannot be compared; use `--runtime "
+                "local`, where all processes share one clock"
+            )
 
     def _read(self) -> None:
         try:

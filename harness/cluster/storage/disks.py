@@ -48,7 +48,8 @@ def fill(folder: Path) -> int:
     """
     if not folder.is_mount():
         raise HarnessError(
-            f"{folder}: it has no file system of its own to fill, and filling it would fill this machine's disk"
+            f"{folder}: the broker's disk was not filled: this folder has no file system of its own to fill, and "
+            "filling it would fill this machine's disk"
         )
     with (folder / _FILLER).open("wb", buffering=0) as file:
         for size in _BLOCKS:

@@ -158,7 +158,8 @@ def _pyspark_version(python: PythonSpec | None) -> str:
     if version := environments.version(environments.interpreter(python.requirements), "pyspark"):
         return version
     raise BadInput(
-        f"app.java.jars: {_PYSPARK_VERSION}: this needs pyspark; allowed: only if the requirements of [app.python] "
+        f"app.java.jars: {_PYSPARK_VERSION}: this needs pyspark, whose version replaces the placeholder; allowed: only "
+        "if the requirements of [app.python] "
         "include pyspark"
     )
 

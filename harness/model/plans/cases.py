@@ -133,5 +133,8 @@ def _of_fault(name: str, scenario: Scenario, observed: Observed) -> Iterator[Cas
         if "battery" in case.tried_by and not re.fullmatch(_PLAN, case.id):
             raise BadInput(f"fault {name!r}: cases: id: {case.id!r:.60}; allowed: at most 40 of a-z, 0-9, @ and -")
         if not (case.faults or case.skipped):
-            raise BadInput(f"fault {name!r}: cases: {case.id}: faults: none; allowed: at least one, or `skipped`")
+            raise BadInput(
+                f"fault {name!r}: cases: {case.id}: faults: none; allowed: at least one, or `skipped` with the reason "
+                "why this case has no fault"
+            )
         yield replace(case, faults=[{"name": name, **keys} for keys in case.faults])

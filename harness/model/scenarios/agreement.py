@@ -91,7 +91,10 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
         raise BadInput(f"{where}: cluster.aged: {retained}; {says}")
     policies = (each.config.get("cleanup.policy", "") for each in workload.on_cluster.values())
     if "tiered" in scenario.cluster.aged and all("compact" in each for each in policies):
-        raise BadInput(f"{where}: cluster.aged: tiered; allowed only with a topic that is not compacted")
+        raise BadInput(
+            f"{where}: cluster.aged: tiered; allowed only with a topic that is not compacted, since tiered storage "
+            "does not support compacted topics"
+        )
     if work.static_member and workload.share_stages:
         raise BadInput(
             f"{where}: workload.static_member: cannot be combined with a share group, which has no static members"
@@ -126,8 +129,8 @@ def _check_system(scenario: _Scenario, where: str) -> None:
         raise BadInput(f"{where}: cluster.system: {error}") from None
     if scenario.workload.database == POSTGRESQL and "database" not in system.capabilities:
         raise BadInput(
-            f"{where}: workload.database: postgresql; allowed with cluster.bootstrap: sqlite, a JDBC URL (onceproof "
-            "starts no database for an existing cluster)"
+            f"{where}: workload.database: postgresql; allowed with cluster.bootstrap: sqlite, a JDBC URL of your own "
+            "database (onceproof starts no database for an existing cluster)"
         )
     if not re.fullmatch(system.versions, scenario.cluster.version, re.ASCII):
         problem = f"{scenario.cluster.version:.60}; allowed: versions that match {system.versions}"
@@ -150,7 +153,10 @@ def _check_described(scenario: _Scenario, where: str) -> None:
             *(["app.position"] if app is not None and app.position != "in-transaction" else []),
         ]
         if only:
-            raise BadInput(f"{where}: {only[0]}: allowed only with tables [outputs.TOPIC]")
+            raise BadInput(
+                f"{where}: {only[0]}: allowed only with tables [outputs.TOPIC], which describe your application's "
+                "outputs; add such a table, or remove this key"
+            )
         if not named:
             allowed = f"{', '.join(registry.names('workload'))}; with [app] also tables [outputs.TOPIC]"
             raise BadInput(f"{where}: workload.name: missing; allowed: {allowed}")
@@ -158,7 +164,10 @@ def _check_described(scenario: _Scenario, where: str) -> None:
     if scenario.description is None:
         raise BadInput(f"{where}: outputs: allowed only with [app], since a built-in workload defines its own outputs")
     if named:
-        raise BadInput(f"{where}: workload.name: {named}; allowed: either a workload's name or tables [outputs.TOPIC]")
+        raise BadInput(
+            f"{where}: workload.name: {named}; allowed: either a workload's name or tables [outputs.TOPIC], but this "
+            "file has both, so remove one of them"
+        )
     if problem := scenario.description.problem():
         raise BadInput(f"{where}: {problem}")
 

@@ -163,7 +163,10 @@ class Reconciliation:
         if not self.by_key:
             return self
         if len(self.sources) > 1 or len(self.sinks) > 1 or not self.sinks[0].input:
-            allowed = "one input, and one output whose `input` says where it has the key"
+            allowed = (
+                "one input, and one output whose `input` says where it has the key (which field of an output "
+                "record holds the key of its input)"
+            )
             raise BadInput(f"model.compare: {self.expectation.compare}; allowed with --state: {allowed}")
         shapes: dict[str, Shape] = {self.sinks[0].name: "last-per-key"}
         sinks = (replace(self.sinks[0], least=1, most=1),)
@@ -348,12 +351,12 @@ def _compiled(file: _File) -> Reconciliation:
     if expectation.compare != "each" and not (group or file.app.checkpoint):
         raise BadInput(
             f"model.compare: {expectation.compare}; allowed only with a consumer group, whose offsets show which "
-            "inputs were processed"
+            "inputs were processed; name the group of your application"
         )
     if file.app.retry_topics and not group:
         raise BadInput(
             "app.retry_topics: allowed only with the consumer groups that read these topics, whose offsets show what "
-            "still waits there"
+            "still waits there; name the groups of your application"
         )
     registry = databases.address(file.app.schema_registry)
     if not registry and any(each.key.registry or each.value.registry for each in (*sources, *sinks)):

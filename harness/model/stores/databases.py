@@ -105,7 +105,9 @@ def transaction(url: str) -> Iterator[Any]:
             connection = driver.connect(**libpq(url) | {"connect_timeout": _TIMEOUT_S})
     except driver.Error as error:
         allowed = "a database that answers, and a URL with the parameters that libpq knows"
-        raise HarnessError(f"no connection to the database ({type(error).__name__}); allowed: {allowed}") from None
+        raise HarnessError(
+            f"onceproof got no connection to the database ({type(error).__name__}); allowed: {allowed}"
+        ) from None
     with closing(connection):
         try:
             yield connection.cursor()

@@ -25,10 +25,16 @@ _MISSING = {
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     app = subcommands.add_parser(
-        "app", help="`app check`: run an application once without faults, and say how much its verdicts can prove"
+        "app",
+        help="`app check`: run an application once without faults, and say which kinds of error, such as lost records, "
+        "a test of it can detect",
     )
     what = app.add_subparsers(required=True, metavar="COMMAND")
-    check = what.add_parser("check", help="run an application without faults, and say how much its verdicts can prove")
+    check = what.add_parser(
+        "check",
+        help="run an application without faults, and say which kinds of error, such as lost records, a test of it can "
+        "detect",
+    )
     check.add_argument("scenario", type=Path, help="a TOML file with an [app] table")
     smoke_run.add_options(check, quiet="print the result only")
     clusters.add_allow_writes(check)
@@ -54,7 +60,7 @@ def print_level(results: Results) -> None:
         return
     commands.say(f"level {results.level}")
     commands.table(("class", "how far it was judged"), sorted(results.classes.items()))
-    commands.say("`proved` means that this run would have shown every anomaly of that class.")
+    commands.say("`proved` means that this run would have shown every anomaly of that class, had there been any.")
     if results.level in _MISSING:
         commands.say(_MISSING[results.level])
     for said in (results.findings, results.reasons):

@@ -41,7 +41,10 @@ def add(subcommands: Any) -> None:
         command_help=_HELP,
     )
     battery.add_argument(
-        "scenario", type=Path, help="a description (a TOML file without faults), or a name that `onceproof list` shows"
+        "scenario",
+        type=Path,
+        help="the TOML file that describes your application and has no faults, or a scenario name that `onceproof "
+        "list` shows",
     )
     battery.add_argument(
         "--quick", action="store_true", help="skip broker faults and long waits, and stop after the first finding"
@@ -51,10 +54,18 @@ def add(subcommands: Any) -> None:
         action="append",
         default=[],
         metavar="PLAN",
-        help="run only this plan, in a run of its own; may be repeated",
+        help="run only this plan (a named set of faults), in a run that it shares with no other plan; may be repeated",
     )
-    battery.add_argument("--first", action="store_true", help="start no further run after a plan has failed")
-    battery.add_argument("--print", action="store_true", help="print the scenario of each plan, and run nothing")
+    battery.add_argument(
+        "--first",
+        action="store_true",
+        help="start no further run after the application has failed under one plan (a named set of faults)",
+    )
+    battery.add_argument(
+        "--print",
+        action="store_true",
+        help="print each plan (a named set of faults) as a scenario file, and run nothing",
+    )
     battery.add_argument("--kafka", metavar="VERSION", help=f"{values.KAFKA} (default: the scenario's)")
     battery.add_argument("--seed", type=values.seed, metavar="N", help="seed of the first run (default: 1)")
     battery.add_argument(
@@ -64,7 +75,9 @@ def add(subcommands: Any) -> None:
     campaigns.add_options(battery, "the outcomes")
     battery.add_argument("--keep", action="store_true", help="leave the cluster up for the next run")
     battery.add_argument(
-        "--quiet", action="store_true", help="print only one line for each plan and the path of the summary page"
+        "--quiet",
+        action="store_true",
+        help="print only one line for each plan (a named set of faults), and the path of the summary page",
     )
     battery.set_defaults(command=command)
 

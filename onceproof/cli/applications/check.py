@@ -49,8 +49,8 @@ def add(subcommands: Any) -> None:
     check.add_argument(
         "--run",
         action="store_true",
-        help="run one scenario without faults; say how much its verdicts can prove, and which of its Kafka requests "
-        "could lose or duplicate records",
+        help="run one scenario without faults; say which kinds of error a test of it can detect, and warn of the "
+        "application's Kafka requests that could lose or duplicate records after a failure",
     )
     smoke_run.add_options(check, quiet="with --run: print the result only")
     check.set_defaults(command=run)

@@ -24,17 +24,28 @@ def add(subcommands: Any) -> None:
     explore.add_argument("scenario", type=Path, help="the description of an application (a TOML file without faults)")
     patterns: dict[str, Any] = {"action": "append", "default": [], "metavar": "PATTERN"}
     explore.add_argument(
-        "--only", **patterns, help="try only these cases, such as EndTxn or '*:SIGKILL'; may be repeated"
+        "--only",
+        **patterns,
+        help="try only the cases (a Kafka request and a fault at it) that match, such as EndTxn or '*:SIGKILL'; may be "
+        "repeated",
     )
-    explore.add_argument("--skip", **patterns, help="skip these cases, such as '*:late'; may be repeated")
+    explore.add_argument(
+        "--skip",
+        **patterns,
+        help="skip the cases (a Kafka request and a fault at it) that match, such as '*:late' for requests that arrive "
+        "late; may be repeated",
+    )
     explore.add_argument(
         "--minutes",
         type=_minutes,
         metavar="N",
-        help="start no run after this time; any time left over is spent on pairs of faults",
+        help="start no run after N minutes; if every single fault has been tried sooner, the time left over is spent "
+        "on pairs of faults",
     )
     explore.add_argument(
-        "--first", action="store_true", help="stop at the first finding that is not a known gap in Kafka's protocol"
+        "--first",
+        action="store_true",
+        help="stop at the first finding (such as a lost record), unless a known gap in Kafka's protocol explains it",
     )
     explore.add_argument(
         "--resume", action="store_true", help="continue the interrupted exploration in the --runs folder"

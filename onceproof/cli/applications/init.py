@@ -75,7 +75,9 @@ _HELP = CommandHelp(
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    init = subcommands.add_parser("init", help="describe your own program, or write an example", command_help=_HELP)
+    init = subcommands.add_parser(
+        "init", help="write the app.toml that describes your program, or an example", command_help=_HELP
+    )
     init.add_argument(
         "folder",
         type=Path,

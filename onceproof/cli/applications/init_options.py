@@ -49,12 +49,16 @@ def add(init: argparse.ArgumentParser) -> None:
     guarantees = ("exactly-once", "at-least-once", "at-most-once")
     add_one("--guarantee", choices=guarantees, help="the guarantee that your program promises (default: exactly-once)")
     add_one(
-        "--instances", type=int, choices=range(1, 5), help="how many instances run at once (default: 2 if that is safe)"
+        "--instances",
+        type=int,
+        choices=range(1, 5),
+        help="how many instances of your program run at once (default: 2, or 1 if a trial run shows that two could "
+        "conflict)",
     )
     add_one(
         "--port",
         type=_port,
-        help="the port on localhost at which your program expects a broker (default: the usual ones)",
+        help="the port on localhost at which your program expects a broker (default: 9092 and other usual ports)",
     )
     add_one(
         "--compose",
@@ -68,7 +72,8 @@ def add(init: argparse.ArgumentParser) -> None:
         "--beside",
         action="append",
         metavar="NAME",
-        help="start only this service beside the tested one, plus the services that they depend on; may be repeated",
+        help="a Compose service to start beside the tested one; then only the named services and their dependencies "
+        "start; may be repeated",
     )
     add_one(
         "--sample",
@@ -106,7 +111,11 @@ def add(init: argparse.ArgumentParser) -> None:
     clusters.add_access(init, "that cluster")
     add_one("--schema-registry", default="", metavar="URL", help="the URL of that cluster's Schema Registry")
     add_one("--keep", action="store_true", help="leave the run's cluster up for the next run")
-    add_one("--quiet", action="store_true", help="print only the files written and the choices left to you")
+    add_one(
+        "--quiet",
+        action="store_true",
+        help="print only the names of the files written, and the settings that you still have to decide",
+    )
     values.add_runtime(init)
 
 
@@ -152,7 +161,7 @@ def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
     if options.program or options.port:
         raise BadInput(
             "--compose: cannot be combined with a command or --port; allowed: the command and the port that the "
-            "Compose service has"
+            "Compose service has, so set them in the Compose file"
         )
     services = list(file.read(options.compose).get("services", {}))
     for option, name in (("service", options.service), *(("beside", each) for each in options.beside or ())):
@@ -185,7 +194,7 @@ def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
         raise BadInput("--sample: missing; allowed: a file with about ten input records, or --sample-topic TOPIC")
     if bool(options.sample_topic) != bool(options.bootstrap):
         given, missing = ("--bootstrap", "--sample-topic") if options.bootstrap else ("--sample-topic", "--bootstrap")
-        raise BadInput(f"{missing}: missing, but {given} needs it; allowed: both, or neither")
+        raise BadInput(f"{missing}: missing, but {given} needs it; allowed: both, or neither of these two options")
     found = [
         sampled.of_file(path, topic=topic, key_field=options.key_field) for topic, path in map(_named, options.sample)
     ]

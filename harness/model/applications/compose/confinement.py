@@ -53,7 +53,10 @@ def confined(name: str, service: Service) -> dict[str, Any]:
     """Return a service without its names, networks and dependencies. Raises BadInput, which names it and a key."""
     for key, value in _reaching_out(service).items():
         shown = "" if isinstance(value, dict) else f"{str(value).lower() if value is True else value!s:.100}: "
-        raise BadInput(f"services.{name}.{key}: {shown}it could reach outside the run's own project; {_REMEDY}")
+        raise BadInput(
+            f"services.{name}.{key}: {shown}with this setting, the service could reach outside the run's own project "
+            f"(the Compose project that onceproof starts); {_REMEDY}"
+        )
     found = {key: each for key, each in service.items() if key in _KEPT | _HARMLESS.keys() and each is not None}
     if "build" in found:
         found["build"] = {key: each for key, each in found["build"].items() if key not in _OF_BUILD_LEFT_OUT}

@@ -145,7 +145,10 @@ def _left_out(
     """Return the services that do not start, each with the reason."""
     listed = {*(table.services or ()), *filter(None, [table.database])}
     if both := sorted(listed & replaced.keys()):
-        raise BadInput(f"{KEY}.services: {both[0]}: {replaced[both[0]]}; allowed: the other services")
+        raise BadInput(
+            f"{KEY}.services: {both[0]}: {replaced[both[0]]}, so onceproof does not start this service; allowed: the "
+            "other services"
+        )
     tested, found = services[table.service], dict(replaced)
     for name, each in services.items():
         if name in (table.service, *found, *listed):
@@ -206,7 +209,8 @@ def _mounted(kind: str, read: Mapping[str, Any], services: Iterable[Service]) ->
         found[name] = {key: given[key] for key in ("file", "environment", "content") if key in given}
         if not found[name]:
             raise BadInput(
-                f"{kind}.{name}.external: it is outside the run's own project; allowed: file, environment or content "
+                f"{kind}.{name}.external: it is outside the run's own project, and onceproof uses nothing outside the "
+                "Compose project that it starts; allowed: file, environment or content "
                 "in place of external"
             )
         if "file" in given:
