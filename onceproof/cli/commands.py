@@ -82,11 +82,11 @@ def servers(options: argparse.Namespace) -> int:
 
     if options.dry_run or options.no_install:
         raise BadInput(
-            "--servers: cannot be combined with --dry-run or --no-install; `onceproof doctor` says whether they are "
-            "there"
+            "--servers: cannot be combined with --dry-run or --no-install; `onceproof doctor` says whether the "
+            "S3 server and the Iceberg catalog are installed"
         )
     server_processes.fetch(("s3", "catalog"))
-    say("setup: the S3 server and the Iceberg catalog are there")
+    say("setup: the S3 server and the Iceberg catalog are installed")
     return AS_EXPECTED
 
 
@@ -129,7 +129,10 @@ def run_folder(folder: Path, *, or_examination: bool = False) -> None:
     if not there:
         raise BadInput(f"{folder}: no such folder; a run's folder looks like runs/<name>-<seed>-<time>")
     if not or_examination and (folder / "examination.json").exists():
-        raise BadInput(f"{folder}: `audit` or `reconcile` wrote this folder; allowed: the folder of a run")
+        raise BadInput(
+            f"{folder}: `audit` or `reconcile` wrote this folder, and this command cannot read their results; "
+            "allowed: the folder of a run, as `onceproof run` writes it"
+        )
 
 
 def print_results(results: Results, run: StoredRun | None = None) -> None:

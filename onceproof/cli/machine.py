@@ -41,7 +41,12 @@ def add_options(parser: argparse.ArgumentParser, what: str) -> None:
         metavar="FILE",
         help='append a summary in Markdown to this file, such as "$GITHUB_STEP_SUMMARY"',
     )
-    parser.add_argument("--badge", type=Path, metavar="FILE", help="write a badge with the result as SVG")
+    parser.add_argument(
+        "--badge",
+        type=Path,
+        metavar="FILE",
+        help="write the result as a status badge (an SVG image, for a README) to this file",
+    )
 
 
 def alone(options: argparse.Namespace) -> bool:

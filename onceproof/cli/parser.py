@@ -123,13 +123,14 @@ def parser() -> argparse.ArgumentParser:
         nargs="*",
         type=Path,
         metavar="SCENARIO",
-        help="fill the cache for an offline machine, with the local runtime and whatever these scenarios need",
+        help="download everything that these scenarios need to run without Docker, so that you can copy it to a "
+        "machine without network access",
     )
     only.add_argument("--completion", choices=completion.SHELLS, help="only print a script that completes commands")
     setup.set_defaults(command=partial(_setup, parser))
     doctor = subcommands.add_parser("doctor", help="say what is missing and how to get it")
     doctor.set_defaults(command=commands.doctor)
-    clean = subcommands.add_parser("clean", help="remove what interrupted or kept runs left behind")
+    clean = subcommands.add_parser("clean", help="remove the clusters and files left by interrupted runs or by --keep")
     clean.add_argument(
         "--all", action="store_true", help="also remove images, the cache, and what `onceproof setup` installed"
     )

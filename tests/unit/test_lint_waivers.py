@@ -63,7 +63,7 @@ def test_a_waiver_reaches_its_lint_through_the_plan(tmp_path):
 @pytest.mark.parametrize(
     ("found", "reasons", "status", "says"),
     [
-        ([], [], 0, "no request of the workers breaks a rule"),
+        ([], [], 0, "no request that the application sent breaks a rule"),
         ([lint(REASON)], [], 0, f"acks is waived: {REASON}"),
         ([lint(REASON), lint()], [], 1, "unsafe"),
         ([], [CRASH], 1, "until then show no unsafe pattern\nworkload-error: worker-0 crashed"),

@@ -122,7 +122,7 @@ def test_apt_is_waited_for(tmp_path, capfd):
         (tmp_path / "failed").touch()
         os.kill(os.getpid(), signal.SIGKILL)
 
-    with pytest.raises(HarnessError, match=r"^Spark: its process was killed"):
+    with pytest.raises(HarnessError, match=r"^Spark: the process of this setup step was killed"):
         do(replace(missing("an engine", apt), interruptible=False), missing("Spark", killed))
     assert (tmp_path / "installed").exists() and capfd.readouterr().out.count("waiting for an engine") == 1
 

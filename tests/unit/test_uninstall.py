@@ -140,5 +140,5 @@ def test_it_ends_the_engine_that_setup_started_and_no_other_process(
 def test_a_record_that_setup_did_not_write(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (home / "installed").write_text("package docker.io\nengine one\n")
     assert main.main(["clean", "--all", "--dry-run"]) == commands.FAILED
-    assert "installed: line 2: this list of what setup installed is damaged" in capsys.readouterr().err
+    assert "installed: line 2: this file lists what `onceproof setup` installed" in capsys.readouterr().err
     assert (home / "jars" / "a.jar").exists()

@@ -27,7 +27,7 @@ ONE = '[pipelines.a]\ninput = "orders"\n'
         (f'{ONE}id = ["key"]', "pipelines.a.id: allowed: a string or a number"),
         (f'{ONE}no_payloads = "yes"', "allowed: true or false"),
         ('[pipelines."../a"]', "name: '../a': allowed"),
-        (f'[defaults]\nstate = "one"\n{ONE}[pipelines.b]', "pipelines.b.state: a already uses this path"),
+        (f'[defaults]\nstate = "one"\n{ONE}[pipelines.b]', "pipelines.b.state: the pipeline a already uses this path"),
     ],
 )
 def test_a_wrong_file_gets_one_line(tmp_path, capsys, text, says):

@@ -47,7 +47,10 @@ def print_lints(results: Results) -> bool:
 
 def _print(results: Results, *, failed: bool) -> None:
     if results.lints is None:
-        commands.say("the lints did not run: no requests were recorded, or the run was not judged")
+        commands.say(
+            "the lints did not run, so nothing is known about unsafe use of Kafka: no requests were recorded, "
+            "or the run ended before it was judged"
+        )
     elif results.lints:
         rows = ((each.name, each.kip, f"{each.count:,}", each.says) for each in results.lints)
         commands.table(("lint", "source", "requests", "what can go wrong"), rows)
@@ -55,6 +58,9 @@ def _print(results: Results, *, failed: bool) -> None:
             if each.waived:
                 commands.say(f"{each.name} is waived: {each.waived}")
     elif failed:
-        commands.say("no lint: the run failed, but the Kafka requests that were sent until then show no unsafe pattern")
+        commands.say(
+            "no lint warnings so far: the run failed, but the Kafka requests that were sent until then show no "
+            "unsafe pattern"
+        )
     else:
-        commands.say("no lint: no request of the workers breaks a rule for using Kafka safely")
+        commands.say("no lint warnings: no request that the application sent breaks a rule for using Kafka safely")

@@ -63,7 +63,8 @@ def add(subcommands: Any) -> None:
     run.add_argument(
         "--adjacent",
         action="store_true",
-        help="make upgrade faults switch between the --kafka release and the release before it",
+        help="if the scenario upgrades or downgrades brokers, make it switch between the --kafka release and "
+        "the release before that",
     )
     run.add_argument(
         "--client",
@@ -83,26 +84,30 @@ def add(subcommands: Any) -> None:
     run.add_argument(
         "--twin",
         action="store_true",
-        help="leave out the faults that hit single Kafka requests (such as a delayed EndTxn), and expect the verdict "
-        "`valid`",
+        help="run the scenario for comparison without the faults that hit single Kafka requests (such as a "
+        "delayed EndTxn), and expect the verdict `valid`",
     )
     run.add_argument("--faults", choices=["random"], help="add random faults, which the seed determines")
     run.add_argument(
-        "--no-faults", action="store_true", help="leave out all faults; the verdict is then at best `unknown: vacuous`"
+        "--no-faults",
+        action="store_true",
+        help="leave out all faults; such a run can find errors, but its verdict is at best `unknown: vacuous`, "
+        "since no failure was tested",
     )
     run.add_argument("--count", type=values.positive, default=1, metavar="N", help="run each scenario N times")
     run.add_argument(
         "--mode",
         choices=["full", "ledger"],
         default="full",
-        help="how the inputs are known: `full` reads the input topic back; `ledger` is cheaper, and trusts the "
-        "producer's acknowledgements (default: full)",
+        help="how onceproof learns which input records were written: `full` reads the input topic back; "
+        "`ledger` is cheaper, and trusts the producer's acknowledgements (default: full)",
     )
     run.add_argument(
         "--secrets",
         type=Path,
         metavar="FILE",
-        help="a scenario file that supplies the secrets which are masked as *** in this one",
+        help="when you repeat a stored scenario whose secrets are masked as ***, take the secrets from this "
+        "original scenario file",
     )
     run.add_argument(
         "--dry-run", action="store_true", help="check the scenario, print its schedule of faults, and run nothing"

@@ -37,7 +37,10 @@ def add(subcommands: Any) -> None:
         "--run", type=Path, metavar="RUN", help="audit the brokers' logs that this run's folder contains"
     )
     audit.add_argument(
-        "--stopped", action="store_true", help="state that all brokers were stopped while the directories were copied"
+        "--stopped",
+        action="store_true",
+        help="state that all brokers were stopped while you copied their log directories; without this, a "
+        "transaction that is open at the end of a log may be in flight, and the verdict can be `unknown`",
     )
     topics = "the topics to audit, separated by commas; * and ? are wildcards (default: all)"
     audit.add_argument("--topics", type=values.listed(str), default=[], metavar="NAMES", help=topics)
@@ -124,7 +127,7 @@ def print_audit(done: Audit, last_line: str, *, quiet: bool = False) -> None:
     if done.ids:
         terminal.console(soft_wrap=True).print(_table(done.ids[:_IDS_SHOWN]).text())
     if len(done.ids) > _IDS_SHOWN:
-        commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more, which are listed in the report")
+        commands.say(f"and {len(done.ids) - _IDS_SHOWN:,} more transactional ids, which are listed in the report")
     commands.say(last_line)
 
 

@@ -29,7 +29,8 @@ def add_access(parser: argparse.ArgumentParser, what: str, prefix: str = "") -> 
         f"--{prefix}command-config",
         type=Path,
         metavar="FILE",
-        help="a client.properties file for that cluster, as for Kafka's own tools",
+        help="a client.properties file with the settings (such as TLS and SASL) for connecting to "
+        f"--{prefix}bootstrap, as for Kafka's own tools",
     )
 
 

@@ -41,7 +41,7 @@ def add(subcommands: Any) -> None:
     parser = subcommands.add_parser(
         "ledger", help="list the unresolved items (such as lost inputs) that reconcile or watch has recorded"
     )
-    parser.add_argument("state", type=Path, help="the folder that you gave to --state")
+    parser.add_argument("state", type=Path, help="the folder in which `reconcile --state` or `watch` keeps its state")
     parser.add_argument(
         "--export", type=Path, metavar="FILE", help="write the unresolved lost inputs to this Parquet file"
     )
@@ -50,7 +50,7 @@ def add(subcommands: Any) -> None:
     parser = subcommands.add_parser(
         "acknowledge", help="mark unresolved items of reconcile or watch as handled, with a comment"
     )
-    parser.add_argument("state", type=Path, help="the folder that you gave to --state")
+    parser.add_argument("state", type=Path, help="the folder in which `reconcile --state` or `watch` keeps its state")
     parser.add_argument("--comment", required=True, metavar="TEXT", help="why these items need no further action")
     parser.add_argument(
         "--class",
@@ -159,7 +159,8 @@ def _read(folder: Path, *, export: bool = False) -> tuple[Stored, Applied, pa.Ta
     for _ in range(_ATTEMPTS):
         if (stored := state_file.read(folder)) is None:
             raise BadInput(
-                f"{folder}: it has no {state_file.FILE}; allowed: the folder of --state, after at least one pass"
+                f"{folder}: it has no {state_file.FILE}, so no results are recorded there; allowed: the folder of "
+                "--state, after `reconcile` or `watch` has compared the records at least once"
             )
         with suppress(OSError):  # an increment has just replaced its parts
             now = acknowledgements.without(
@@ -168,8 +169,9 @@ def _read(folder: Path, *, export: bool = False) -> tuple[Stored, Applied, pa.Ta
             return stored, now, state_file.table(folder, stored.lost) if export and stored.lost else None
         time.sleep(0.2)
     raise HarnessError(
-        f"{folder}: the parts that {state_file.FILE} names cannot be read; either a running pass is replacing these "
-        "files (try again), or the ledger is damaged"
+        f"{folder}: the data files that {state_file.FILE} names cannot be read; either a running "
+        "`reconcile` or `watch` is replacing these files (try again), or the ledger in this folder is "
+        "damaged"
     )
 
 

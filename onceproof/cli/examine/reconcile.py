@@ -64,7 +64,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         "file",
         type=Path,
         nargs="?",
-        help="a description with [inputs], [outputs] and [model], instead of --input, --output, --id and so on",
+        help="a TOML file that describes the pipeline with [inputs], [outputs] and [model]; use it instead of "
+        "--input, --output, --id and so on",
     )
     clusters.add_access(parser, "the cluster with the inputs")
     clusters.add_access(parser, "the cluster with the outputs, if it is another one", "output-")
@@ -186,7 +187,8 @@ def _add_service(parser: argparse.ArgumentParser) -> None:
         "--state",
         type=Path,
         metavar="FOLDER",
-        help="keep a ledger in this folder, and continue where the last pass ended",
+        help="remember the offsets reached and the problems found in this folder (the ledger), so that the next "
+        "reconcile continues from there",
     )
     parser.add_argument(
         "--every", type=clusters.age_s, metavar="AGE", help="repeat at this interval, such as 5m, until you stop it"
@@ -199,7 +201,10 @@ def _add_service(parser: argparse.ArgumentParser) -> None:
     name = "the metrics' `name` label (default: derived from the options)"
     parser.add_argument("--name", type=pipeline_name, help=name)
     parser.add_argument(
-        "--fail-on-open", action="store_true", help="exit with status 1 while the ledger has unresolved items"
+        "--fail-on-open",
+        action="store_true",
+        help="exit with status 1 as long as the --state folder has unresolved items, such as inputs that were "
+        "found lost earlier",
     )
     keep = "remove this pipeline's result folders that are older than this, such as 7d (default: keep all)"
     parser.add_argument("--keep", type=clusters.age_s, metavar="AGE", help=keep)

@@ -66,8 +66,8 @@ def _store(options: argparse.Namespace) -> dict[str, Any]:
         raise BadInput("reconcile: --output-key: allowed only with --output-store")
     if any(not equals or key == "name" for key, equals, _ in keys):
         raise BadInput(
-            "reconcile: --output-key: allowed: KEY=TEXT, with a key of the store other than `name`, such as "
-            "path=/lake/orders"
+            "reconcile: --output-key: a value has no `=`, or sets `name`, which --output-store already sets; "
+            "allowed: KEY=TEXT, with a setting of the store, such as path=/lake/orders"
         )
     store = options.output_store and {"name": options.output_store, **{key: text for key, _, text in keys}}
     return {key: each for key, each in {"jdbc": options.output_jdbc, "store": store}.items() if each}

@@ -46,7 +46,9 @@ _HELP = CommandHelp(
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     parser = subcommands.add_parser(
-        "watch", help="reconcile several pipelines continuously, and serve /metrics", command_help=_HELP
+        "watch",
+        help="keep checking several pipelines for lost and duplicate records, and serve /metrics",
+        command_help=_HELP,
     )
     parser.add_argument(
         "file",
@@ -110,7 +112,9 @@ def _served(address: tuple[str, int], metrics: Callable[[], str]) -> HttpServer:
         server = HttpServer(handle, lambda _: None, body_bytes_max=1, address=address, idle_s=_IDLE_S)
     except OSError as error:
         says = f"{address[0]}:{address[1]}: {error.strerror}"
-        raise BadInput(f"watch: --listen: {says}; allowed: a free port of this machine") from None
+        raise BadInput(
+            f"watch: --listen: cannot serve the metrics at {says}; allowed: a free port of this machine"
+        ) from None
     commands.say(f"metrics: {server.url}/metrics")
     return server
 
@@ -155,8 +159,8 @@ def _pipelines(options: argparse.Namespace) -> Iterator[argparse.Namespace]:
         for key, path in ((key, getattr(own, key).resolve()) for key in _OWN_FILES if getattr(own, key)):
             if taken.setdefault(path, name) != name:
                 raise BadInput(
-                    f"{parser.prog}.{key}: {taken[path]} already uses this path; allowed: a different one for each "
-                    "pipeline"
+                    f"{parser.prog}.{key}: the pipeline {taken[path]} already uses this path; allowed: a different "
+                    "path for each pipeline"
                 )
         yield own
 

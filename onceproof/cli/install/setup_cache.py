@@ -130,8 +130,8 @@ def _spark() -> None:
     if done.returncode != 0:
         last = done.stderr.strip().rpartition("\n")[2][:300]
         raise HarnessError(
-            f"the archive of Spark's classes, which makes Spark start faster, could not be made: {last} (`python -m "
-            "onceproof.cli.install.archive` says more)"
+            f"the archive of Spark's classes, which makes Spark start faster, could not be made: {last} (run "
+            "`python -m onceproof.cli.install.archive` to see the whole error)"
         )
     if archive.found() is None:
         (paths.home() / "setup-no-archive").write_text(str(runtime.home))

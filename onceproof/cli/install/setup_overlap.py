@@ -92,7 +92,10 @@ def _end(running: Sequence["_Process"], board: setup_board.Board) -> None:
         each.kill()
     for each in running:
         while not each.has_ended(board):  # its script has a deadline
-            board.say(f"waiting for {each.task.what}, since an interrupted apt-get leaves broken packages")
+            board.say(
+                f"waiting for {each.task.what} to finish before setup stops, since an interrupted apt-get leaves "
+                "broken packages"
+            )
             time.sleep(_LOOK_EVERY_S)
 
 
@@ -133,7 +136,13 @@ class _Process:
                     case ["reading", reading]:
                         self.reading = reading
         except (EOFError, OSError):
-            ended, self.error = True, HarnessError(f"{self.task.what}: its process was killed; is memory short?")
+            ended, self.error = (
+                True,
+                HarnessError(
+                    f"{self.task.what}: the process of this setup step was killed, perhaps for lack of memory; free "
+                    "some memory and run `onceproof setup` again"
+                ),
+            )
         lines = os.pread(self._printed.fileno(), 1 << 20, self._passed_on)
         lines = lines if ended else lines[: lines.rfind(b"\n") + 1]
         self._passed_on += len(lines)

@@ -11,7 +11,10 @@ def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     spark = subcommands.add_parser("spark", help="start or stop a Spark cluster in containers, for --spark-master")
     spark.add_argument(
-        "action", choices=["up", "down"], help="start a cluster and print the URL of its master, or remove all of them"
+        "action",
+        choices=["up", "down"],
+        help="`up` starts a Spark cluster and prints the URL of its master; `down` removes all Spark clusters "
+        "that `up` started",
     )
     spark.add_argument(
         "--workers",

@@ -59,8 +59,8 @@ def recorded() -> Installed:
         kind, _, what = line.partition(" ")
         if kind not in found or not what or (kind == "engine" and not what.isdecimal()):
             raise HarnessError(
-                f"{path}: line {number}: this list of what setup installed is damaged, so correct or delete the line; "
-                "allowed: package NAME, file PATH, image NAME, engine PID"
+                f"{path}: line {number}: this file lists what `onceproof setup` installed, and the line is damaged, "
+                "so correct or delete it; allowed: package NAME, file PATH, image NAME, engine PID"
             )
         if what not in found[kind]:
             found[kind].append(what)

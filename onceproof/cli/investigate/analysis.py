@@ -11,10 +11,12 @@ from onceproof.harness.base.errors import BadInput
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
     analysis = subcommands.add_parser(
-        "analysis", help="write up the runs of a battery, a matrix, a soak or an exploration"
+        "analysis", help="write one report on a series of runs, such as those of `battery`, `matrix` or `soak`"
     )
     analysis.add_argument("folder", type=Path, help="the folder of the runs")
-    analysis.add_argument("--title", default="", help="the title (default: what was found, and where)")
+    analysis.add_argument(
+        "--title", default="", help="the title of the report (default: a line that sums up what the runs found)"
+    )
     analysis.add_argument(
         "--output",
         type=Path,
@@ -30,7 +32,9 @@ def command(options: argparse.Namespace) -> int:
     from onceproof.suite.execution import preflight
 
     if not options.folder.is_dir():
-        raise BadInput(f"{options.folder}: no such folder; `onceproof matrix` makes one")
+        raise BadInput(
+            f"{options.folder}: no such folder; give a folder of runs, such as the one that `onceproof matrix` makes"
+        )
     evidence = runs.read(options.folder)
     commands.say(str(page.write(evidence, preflight.writable(options.output or options.folder), title=options.title)))
     return commands.AS_EXPECTED

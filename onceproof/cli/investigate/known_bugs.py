@@ -30,7 +30,8 @@ def samples_max(options: argparse.Namespace, folder: Path) -> int:
         return SAMPLES_MAX
     if not (folder / "plan.json").exists() or plan.read(folder / "plan.json").scenario.app is not None:
         raise BadInput(
-            f"--known-bugs: cannot be used with {folder}; allowed: the run of a built-in workload, without [app]"
+            f"--known-bugs: cannot be used with {folder}, which tested your own application or is not the "
+            "folder of a run; allowed: the run of a built-in workload (a scenario without [app])"
         )
     return EXAMINED_MAX
 

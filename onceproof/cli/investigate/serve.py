@@ -35,8 +35,17 @@ def add(subcommands: Any) -> None:
     diff = subcommands.add_parser("diff", help="compare two runs")
     diff.add_argument("before", type=Path, help="a run's folder")
     diff.add_argument("after", type=Path, help="another run's folder")
-    diff.add_argument("--all", action="store_true", help="also print the properties that are the same in both runs")
-    diff.add_argument("--json", action="store_true", help="print JSON: a list of properties with both values")
+    diff.add_argument(
+        "--all",
+        action="store_true",
+        help="also print what is the same in the two runs (settings, versions, counts and so on)",
+    )
+    diff.add_argument(
+        "--json",
+        action="store_true",
+        help="print the differences as JSON, each with its value in the first run (`before`) and in the second "
+        "(`after`)",
+    )
     diff.set_defaults(command=diff_command)
 
 
@@ -56,7 +65,9 @@ def serve_command(options: argparse.Namespace) -> int:
         raise BadInput(f"--port {options.port}: cannot listen there: {error.strerror}") from None
     with server:
         host = f"[{address}]" if address.version == 6 else str(address)
-        commands.say(f"runs: http://{host}:{server.server_address[1]}/ (Ctrl-C ends it)")
+        commands.say(
+            f"runs: http://{host}:{server.server_address[1]}/ (open this address in a browser; Ctrl-C stops the server)"
+        )
         server.serve_forever()
     return commands.AS_EXPECTED
 

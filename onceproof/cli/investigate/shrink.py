@@ -27,8 +27,8 @@ def add(subcommands: Any) -> None:
             "--class",
             dest="cls",
             metavar="CLASS",
-            help="the class of finding to reproduce (default: that of the run's first finding; `unprotected` only if "
-            "there is no other)",
+            help="the class of finding to reproduce, such as duplicate or lost (default: the class of the run's "
+            "first finding; findings of the class `unprotected` come last)",
         )
         each.add_argument(
             "--scenario",
@@ -120,7 +120,10 @@ def shrink_command(options: argparse.Namespace) -> int:
     output = options.output or folder / "shrunk.toml"
     certificate.write(done, seed=seed, scenario_file=output, certificate_file=folder / "certificate.json")
     faults = len(done.smallest.scenario.faults)
-    commands.say(f"{faults} of {len(planned.faults)} faults are left after {done.runs} runs: {done.smallest.says}")
+    commands.say(
+        f"{faults} of {len(planned.faults)} faults are left after {done.runs} runs; the smallest scenario "
+        f"that still fails: {done.smallest.says}"
+    )
     commands.say(f"scenario: {output}\ncertificate: {folder / 'certificate.json'}")
     if play.last_failure:
         commands.say(f"report: {play.last_failure / 'report.html'}")

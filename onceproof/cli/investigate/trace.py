@@ -20,13 +20,21 @@ def add(subcommands: Any) -> None:
     trace = subcommands.add_parser("trace", help="show what happened to one record or transaction in a run")
     trace.add_argument("run", type=Path, help="a run's folder")
     what = trace.add_mutually_exclusive_group(required=True)
-    what.add_argument("--input", type=values.number, metavar="N", help="trace the input with this number")
+    what.add_argument(
+        "--input",
+        type=values.number,
+        metavar="N",
+        help="trace the input record with this number; onceproof numbers the inputs that it sends, and findings "
+        "name them by number",
+    )
     what.add_argument(
         "--output", type=_place, metavar="TOPIC/P:OFFSET", help="trace the output at this topic, partition and offset"
     )
     what.add_argument("--key", metavar="KEY", help="trace the first inputs that have this key")
     what.add_argument(
-        "--transactional-id", metavar="ID", help="trace this transactional id, written as the cluster knows it"
+        "--transactional-id",
+        metavar="ID",
+        help="trace the transactions of this transactional.id; give the full id, as the brokers see it",
     )
     trace.add_argument("--json", action="store_true", help="print the traces and their steps as JSON")
     trace.set_defaults(command=command)

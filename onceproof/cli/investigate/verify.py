@@ -31,7 +31,8 @@ def add(subcommands: Any) -> None:
         "--storage",
         type=values.uri,
         metavar="URI",
-        help="copy the folder to this URI for Spark's executors; without it, they must see the folder at the same path",
+        help="copy the run's folder to this shared storage, so that remote Spark executors can read it; without "
+        "this option, they need the folder at the same path as on this machine",
     )
     machine.add_json(verify, "the run with its results")
     verify.add_argument(
@@ -39,11 +40,14 @@ def add(subcommands: Any) -> None:
         action="append",
         default=[],
         metavar="FILE.py:NAME",
-        help="also run this check of your own; for safety, verify never loads a Python file just because the run's "
-        "folder names it",
+        help="also run this check that you wrote in Python; name it here even if the run used it, since for "
+        "safety verify loads no Python file that only the run's folder names",
     )
     verify.add_argument(
-        "--workload", metavar="FILE.py:NAME", help="the workload to load for a run that release 1034e51 recorded"
+        "--workload",
+        metavar="FILE.py:NAME",
+        help="the Python file and name of your own workload; needed only for a run that onceproof 0.1.0 (commit "
+        "1034e51) recorded",
     )
     verify.add_argument("--report-only", action="store_true", help="keep the verdict, and only write the report again")
     verify.add_argument(
@@ -66,13 +70,13 @@ def command(options: argparse.Namespace) -> int:
         if (options.run / "examination.json").exists() and not (options.run / "tables").is_dir():
             allowed = "the folder of a run, or one with tables/"
             raise BadInput(
-                f"{options.run}: `audit` or `reconcile` wrote this folder without tables, so it cannot be judged "
-                f"again; allowed: {allowed}"
+                f"{options.run}: `audit` or `reconcile` wrote this folder without tables/ (the copy of the "
+                f"records), so it cannot be judged again; allowed: {allowed}"
             )
     elif options.storage:
         raise BadInput(
-            f"--storage: cannot be combined with {options.run}, which Spark's executors read in place; allowed only "
-            "with a local folder"
+            f"--storage: cannot be combined with {options.run}, which is already a URI that Spark's executors "
+            "read in place; allowed only with a local folder"
         )
     from onceproof.suite.execution import preflight
 

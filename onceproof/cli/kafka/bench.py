@@ -64,13 +64,14 @@ def add(subcommands: Any) -> None:
     bench.add_argument(
         "--keep",
         action="store_true",
-        help="keep the cluster and its filled topics for the next benchmark of the kind verify, reconcile, delta or "
-        "loss",
+        help="keep the cluster and its filled topics, so that the next `bench verify`, `reconcile`, `delta` or "
+        "`loss` can reuse them",
     )
     bench.add_argument(
         "--no-tenth",
         action="store_true",
-        help="skip the second measurement of `bench verify`, on a tenth of the records, which shows how the time grows",
+        help="make `bench verify` measure only the full number of records; by default it also measures a tenth "
+        "of them, to show how the time grows",
     )
     bench.add_argument("--quiet", action="store_true", help="print the table only")
     values.add_spark_master(bench)
@@ -88,7 +89,10 @@ def command(options: argparse.Namespace) -> int:
         options.records, options.sizes = options.records or 1_000_000, options.sizes or [100, 1000]
         options.rounds = options.rounds or 3
     elif options.rounds is not None and options.rounds < PAIRS_MIN:
-        raise BadInput(f"--rounds: {options.rounds}; allowed with {options.what}: at least {PAIRS_MIN}")
+        raise BadInput(
+            f"--rounds: {options.rounds} is too few for a confidence interval; allowed with {options.what}: at "
+            f"least {PAIRS_MIN}"
+        )
     with Progress(quiet=options.quiet) as progress:
         tables, met = _BENCHMARKS[options.what](options, progress)
     commands.say(tables)

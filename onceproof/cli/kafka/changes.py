@@ -23,7 +23,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         "--baseline",
         type=Path,
         metavar="FILE",
-        help="compare with this file if it exists, and update it; a case that was not run keeps its old result",
+        help="compare the results with the earlier ones in this JSON file, if it exists, and then store the new "
+        "results in it; a case that was not run keeps its old result",
     )
 
 

@@ -39,14 +39,15 @@ def add_options(soak: argparse.ArgumentParser) -> None:
         "--minutes",
         type=values.positive,
         metavar="N",
-        help=f"with --hunt: search for this many minutes, including the time before a --resume (default: {_MINUTES})",
+        help="with --hunt: search for this many minutes in total; after --resume, the minutes already spent "
+        f"count too (default: {_MINUTES})",
     )
     soak.add_argument(
         "--triage-minutes",
         type=values.between(0, 10_000),
         metavar="N",
-        help="with --hunt: the minutes to spend afterwards on repeating and shrinking new failures (default: as "
-        "--minutes)",
+        help="with --hunt: after the search, spend at most this many minutes on repeating new failures and "
+        "reducing them to the fewest faults (default: the same as --minutes)",
     )
 
 
@@ -61,7 +62,10 @@ def command(options: argparse.Namespace) -> int:
                 "--minutes to choose the release and the duration"
             )
     if (getattr(options, "jobs", None) or 1) > 1:
-        raise BadInput(f"--jobs: {options.jobs}; allowed with --hunt: 1")
+        raise BadInput(
+            f"--jobs: {options.jobs} is too many, since a hunt chooses each run from the results of the earlier "
+            "ones; allowed with --hunt: 1"
+        )
     file = getattr(options, "cluster", None)
     described = existing_cluster.load(file) if file else None
     cluster = described.cluster if described else None
@@ -73,7 +77,7 @@ def command(options: argparse.Namespace) -> int:
     runner.check({})
     strategy = search.HuntStrategy(runner, hunt, minutes=minutes, say=say, cluster=cluster)
     previous = "" if cluster else f", whose previous release is {hunt.previous}"
-    say(f"hunting on {hunt.subject}{previous}; `--resume {folder}` continues")
+    say(f"hunting for bugs on {hunt.subject}{previous}; if the hunt is interrupted, `--resume {folder}` continues it")
     for each in hunt.existing.left_out if hunt.existing else ():
         say(f"left out: {each}")
     try:
@@ -102,7 +106,10 @@ def _on_existing(options: argparse.Namespace, cluster: ClusterSpec) -> state.Hun
         return existing_cluster.new_hunt(cluster, seed=options.seed)
     hunt = state.read(options.resume)
     if hunt.existing is None or hunt.existing.bootstrap != cluster.bootstrap:
-        raise BadInput(f"--cluster: {cluster.bootstrap}; allowed with --resume {options.resume}: {hunt.subject}")
+        raise BadInput(
+            f"--cluster: {cluster.bootstrap} is not the cluster on which this hunt was started; allowed with "
+            f"--resume {options.resume}: {hunt.subject}"
+        )
     return hunt
 
 
@@ -119,7 +126,13 @@ def _hunt(options: argparse.Namespace) -> state.Hunt:
         )
     for name in ("kafka", "previous"):
         if (given := getattr(options, name)) and jars.release(given) != getattr(hunt, name):
-            raise BadInput(f"--{name}: {given}; allowed with --resume {options.resume}: {getattr(hunt, name)}")
+            raise BadInput(
+                f"--{name}: {given} is not the release with which this hunt was started; allowed with --resume "
+                f"{options.resume}: {getattr(hunt, name)}"
+            )
     if hunt.existing:
-        raise BadInput(f"--resume: {options.resume} is a hunt on {hunt.subject}; allowed only with --cluster FILE")
+        raise BadInput(
+            f"--resume: {options.resume} is a hunt on {hunt.subject}, so its connection settings are needed "
+            "again; allowed only with --cluster FILE"
+        )
     return hunt

@@ -78,8 +78,8 @@ def add(subcommands: Any) -> None:
         "--durations",
         type=Path,
         metavar="FILE",
-        help="balance the shards by the durations in a page that `list --page` wrote (default: all runs count the "
-        "same)",
+        help="with --shard: make the parts take equally long, using the scenarios' durations in this file from "
+        "`onceproof list --page FILE --runs` (default: assume that all runs take equally long)",
     )
     matrix.add_argument(
         "--resume",
@@ -113,7 +113,8 @@ def command(options: argparse.Namespace) -> int:
 
     if options.shard and options.baseline:
         raise BadInput(
-            "--baseline: cannot be combined with --shard, since `merge` updates the baseline; allowed: --against"
+            "--baseline: cannot be combined with --shard, since a shard has only some of the results (give "
+            "--baseline to `onceproof merge` instead); allowed: --against"
         )
     loaded = [load(file) for path in options.scenarios for file in scenarios.find(path)]
     axes = matrix.Axes(

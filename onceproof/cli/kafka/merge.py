@@ -11,7 +11,9 @@ from onceproof.cli.kafka import changes
 
 def add(subcommands: Any) -> None:
     """Add the command to the parser of the command line."""
-    merge = subcommands.add_parser("merge", help="join the shards of a matrix, and say what has changed")
+    merge = subcommands.add_parser(
+        "merge", help="join the results of `matrix --shard` runs, and optionally compare them with earlier results"
+    )
     merge.add_argument(
         "folder", type=Path, help="the folder that contains the shards' folders; the summary page is written there"
     )

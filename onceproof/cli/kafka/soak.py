@@ -23,7 +23,8 @@ def add(subcommands: Any) -> None:
         "--hours",
         type=values.hours,
         metavar="H",
-        help="run for this many hours, judging each run during the next one, and stop at the first finding",
+        help="keep starting runs for this many hours, and stop at the first finding; each run is judged while "
+        "the next run executes",
     )
     soak.add_argument(
         "--seed",
