@@ -111,8 +111,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--chaos-jobs",
         type=int,
         metavar="N",
-        help="execute up to N plans of a marker, or runs of an exploration, at a time (default: what this machine "
-        "allows)",
+        help="execute up to N runs of one chaos test at the same time, each with its own faults (default: what this "
+        "machine allows)",
     )
     group.addoption("--chaos-keep", action="store_true", help="leave the clusters up for the next session")
     group.addoption(

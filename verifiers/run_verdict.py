@@ -156,7 +156,9 @@ class RunVerdict:
         reasons = [replace(each, cause=each.cause or kept.get(each.line)) for each in reasons]
         reasons.sort(key=lambda each: not each.cause)
         if self._counts.get("outputs") == 0:
-            reasons.append(Reason(kind="vacuous", code="no-output", says="no output was written"))
+            reasons.append(
+                Reason(kind="vacuous", code="no-output", says="no output was written, so no output could be checked")
+            )
         told = (finding for check in checked for finding in check.findings if finding.samples not in self._retold)
         findings = [replace(each, cause=each.cause or kept.get(each.line)) for each in told]
         word = decide(findings, reasons)
@@ -199,7 +201,7 @@ def _causes_of_absent_packages(folder: Path) -> dict[str, Cause]:
 
 
 def _without_workload(check: Check) -> Check:
-    unknown = Need(says="the run's workload is not known", met=lambda _: False)
+    unknown = Need(says="the run's workload is not known, because its Python code was not loaded", met=lambda _: False)
     return check if check.name in _OF_ANY_WORKLOAD else replace(check, needs=(unknown,))
 
 
@@ -208,7 +210,8 @@ def _workload_needed(name: str) -> Reason:
     return Reason(
         kind="indeterminate",
         code="workload-missing",
-        says=f"the outputs were not judged: the folder lacks the workload {name}; {remedy}",
+        says=f"the outputs were not judged: the folder lacks the workload {name}, the Python code that says which "
+        f"outputs are expected; {remedy}",
     )
 
 

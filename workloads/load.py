@@ -113,7 +113,10 @@ class _Encoding:
                 raise BadInput(f"{self.where}: {where}: {part}: {error}") from None
         size = sum(len(each or b"") for each in (*encoded, *(part for each in headers for part in each)))
         if size > RECORD_BYTES_MAX:
-            raise BadInput(f"{self.where}: {where}: {size:,} bytes; allowed: at most {RECORD_BYTES_MAX:,}")
+            raise BadInput(
+                f"{self.where}: {where}: the record is too large, with {size:,} bytes; allowed: at most "
+                f"{RECORD_BYTES_MAX:,}"
+            )
         numbered = [
             *(each for each in headers if each[0] != NUMBER),
             (NUMBER, str(self.first_number + number).encode()),
@@ -122,7 +125,10 @@ class _Encoding:
             return Record(encoded[0], encoded[1], numbered)
         if type(timestamp_ms) is not int or not 0 < timestamp_ms <= _TIMESTAMP_MAX:
             allowed = "a positive number of milliseconds since 1970"
-            raise BadInput(f"{self.where}: {where}: timestamp {timestamp_ms!r:.40}; allowed: {allowed}")
+            raise BadInput(
+                f"{self.where}: {where}: timestamp {timestamp_ms!r:.40} is not valid for a Kafka record; allowed: "
+                f"{allowed}"
+            )
         timed = TimedRecord(encoded[0], encoded[1], numbered)
         timed.timestamp_ms = timestamp_ms
         return timed

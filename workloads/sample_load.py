@@ -133,8 +133,8 @@ class SampleLoad:
             raise BadInput(str(error)) from None
         if not isinstance(found, str | int):
             raise BadInput(
-                f"{file}: {place}: no sample has a usable value there; allowed: a field with text or an integer in "
-                "some record"
+                f"{file}: {place}: no sample has a usable value in this field; allowed: a field with text or an "
+                "integer in some record"
             )
         return found
 

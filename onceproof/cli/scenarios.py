@@ -67,7 +67,8 @@ def twin(loaded: Scenario) -> Scenario:
     faults = tuple(each for each in loaded.faults if not isinstance(registry.fault(each.name), Wired))
     if len(faults) == len(loaded.faults):
         raise BadInput(
-            f"--twin: the scenario {loaded.name} has no fault on single requests to leave out; run it without --twin"
+            f"--twin: the scenario {loaded.name} has no fault on single requests to leave out (such as a delayed "
+            "EndTxn), so this option would change nothing; run it without --twin"
         )
     return loaded.model_copy(update={"faults": faults, "expect": Expect(verdict="valid"), "bug": None})
 

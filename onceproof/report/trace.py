@@ -83,7 +83,10 @@ def of_output(folder: StoredRun, role: str, partition: int, offset: int) -> Stor
     told = facts.of(folder, (role, partition, offset))
     if not rows and not told:
         places = ", ".join(folder.pipeline.topics) or "none, since the outputs are rows"
-        raise BadInput(f"{folder.path}: nothing is known of {title}; allowed: offsets of {places}")
+        raise BadInput(
+            f"{folder.path}: nothing is known of {title}, since this run recorded no output there; allowed: offsets "
+            f"of {places}"
+        )
     if not rows or rows[0]["number"] is None:
         says = NO_INPUT if rows else "no read_committed reader sees an output of an input here"
         return Story(title=title, steps=[*map(_step, told), Step(witness="outputs", says=says)])

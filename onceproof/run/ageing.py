@@ -262,8 +262,8 @@ class Ageing:
             producer.commit_transaction(ready.DEADLINE_S)
         except KafkaException as error:
             raise HarnessError(
-                "the cluster could not be aged: the transaction that onceproof writes, so that its ids can expire, "
-                f"was not committed: {error}"
+                "the cluster could not be aged as the scenario asks: onceproof writes one transaction before the "
+                f"run to let a transactional id expire later, and this transaction was not committed: {error}"
             ) from None
         finally:
             consumer.close()

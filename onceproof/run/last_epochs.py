@@ -44,7 +44,8 @@ def approach(cluster: Cluster, ids: list[str]) -> list[Transaction]:
         producer.produce(COORDINATORS, value, key, logs[name])
     if producer.flush(_DEADLINE_S):
         raise HarnessError(
-            f"the producer epochs that the run starts with were not written to {COORDINATORS} within {_DEADLINE_S:g} s"
+            "the run cannot start: the scenario sets the producers' first epochs, but these were not written to "
+            f"{COORDINATORS} within {_DEADLINE_S:g} s"
         )
     leaders.move(admin, COORDINATORS, set(logs.values()), deadline_s=_DEADLINE_S)
     until_none(

@@ -469,7 +469,8 @@ class Run:
         reads_database = databases.of_cluster(self.plan) and pipeline.kept_by(topology.DATABASE)
         if reads_database and (left := prepared_transactions.roll_back(source.database)):
             self.progress.say(
-                f"the database has prepared transactions that were never committed, and are rolled back: {len(left):,}"
+                "the database has prepared transactions that were never committed, so onceproof has rolled them "
+                f"back before it reads the outputs: {len(left):,}"
             )
         with self._with_spark():
             say = self.progress.far

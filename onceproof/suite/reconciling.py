@@ -276,12 +276,17 @@ def prepared(
             f'"{wanted.expectation.compare}", which needs all inputs of a key; allowed: neither --since nor --until'
         )
     if until_ms and until_ms <= since_ms:
-        raise BadInput("reconcile: --until: it is not later than --since; allowed: an end that is after the start")
+        raise BadInput(
+            "reconcile: --until: this time is not later than --since; allowed: an end that is after the start"
+        )
     if target[1] and not target[0]:
         raise BadInput("reconcile: --output-command-config: allowed only with --output-bootstrap")
     acceptable = *ACCEPTABLE, *OF_HISTORIES
     if unknown := [each for each in options.accept if each not in acceptable]:
-        raise BadInput(f"reconcile: --accept: {unknown[0]!r:.60}; allowed: {', '.join(acceptable)}")
+        raise BadInput(
+            f"reconcile: --accept: {unknown[0]!r:.60} is not one of the things that you can accept; allowed: "
+            f"{', '.join(acceptable)}"
+        )
     for sink in wanted.sinks:
         stores.require(sink)
     preflight.machine(master)

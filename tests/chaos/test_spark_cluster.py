@@ -165,7 +165,7 @@ def test_a_folder_that_is_not_shared_is_refused(master: str, tmp_path: Path) -> 
     check = "executors.check_folder(spark.session(sys.argv[1]), Path(sys.argv[2]))"
     said = refused(check, master, str(tmp_path))
     assert (
-        said.startswith(f"{tmp_path}: executors wrote ")
+        said.startswith(f"{tmp_path}: Spark's executors do not share this folder")
         and "but only 0 arrived here; allowed: a folder on storage" in said
     )
     assert list(tmp_path.iterdir()) == []

@@ -327,7 +327,7 @@ def test_the_addresses_of_the_users_servers_are_replaced(typed, written):
 
 
 def test_a_placeholder_of_a_description_is_refused():
-    with pytest.raises(BadInput, match="finds out the names; allowed: the name itself"):
+    with pytest.raises(BadInput, match="finds out the names by watching your application; allowed: the name itself"):
         with_placeholders(Start(env={"SOURCE": "{topic:input}"}))
 
 

@@ -214,7 +214,7 @@ BROKEN_FILES = [
     ),
     ("a.jsonl", '{"a": {"b": 1}}\n{"a": {"c": 1}}', {"key_field": "a.b"}, "line 2: key_field 'a.b': no field 'b'; "),
     ("a.jsonl", GOOD, {"key_field": "a"}, "line 1: key_field and timestamp_field are for plain values"),
-    ("a.jsonl", GOOD, {"layout": "rows"}, "layout 'rows'; allowed: auto, records, values"),
+    ("a.jsonl", GOOD, {"layout": "rows"}, "layout 'rows' is unknown; allowed: auto, records, values"),
     ("a.jsonl", "\n", {}, "no records"),
     ("a.jsonl", GOOD.encode("utf-16-le"), {}, "begins with a null byte"),
     ("a.jsonl.gz", gzip.compress(GOOD.encode() * 3)[:-8], {}, "line 4: cannot be read from here on"),

@@ -122,7 +122,10 @@ def test_secrets_stay_in_their_file(capsys):
     own(OWN + SECRET.replace("7", "8"))
     assert meant(command)[0].client_config == loaded.client_config
     assert main(["run", str(copy), "--dry-run"]) == 2
-    assert "the values of ssl.key.password are not stored in it; give --secrets FILE" in capsys.readouterr().err
+    assert (
+        "the values of ssl.key.password are not stored in it, because they may be secrets; give --secrets FILE"
+        in capsys.readouterr().err
+    )
 
 
 def test_copies_are_no_scenarios_of_the_project():

@@ -85,7 +85,7 @@ def test_numbers_stay_as_they_are_spelled_and_a_schema_encodes_them(tmp_path, mo
     [
         (
             {"unique": ["json: $.number"]},
-            "json: $.number: no sample has a usable value there; allowed: a field with text or an integer",
+            "json: $.number: no sample has a usable value in this field; allowed: a field with text or an integer",
         ),
         ({"times": ["json: $.id"]}, "json: $.id: its value is not a time; allowed: ISO 8601"),
         ({"keys": ["customer"]}, "'customer': allowed: key, value, json: $.PATH"),

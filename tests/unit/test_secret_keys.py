@@ -175,7 +175,7 @@ def test_each_copy_gets_its_secrets_back():
     assert repeat.load(repeated, "app.toml") == replay.plan_of(Path(), explicit=loaded)[0] == loaded
     assert repeat.load(of_battery, "app.toml").model_copy(update={"name": loaded.name}) == loaded
     assert len([each for each in secrets if " " not in each]) == DESCRIPTION.count("Hunter") - 2  # the two settings
-    with pytest.raises(BadInput, match=r"app\.env\.DB_PASSWORD, .* are not stored in it; give --scenario FILE"):
+    with pytest.raises(BadInput, match=r"app\.env\.DB_PASSWORD, .* are not stored in it, .*; give --scenario FILE"):
         replay.plan_of(Path())
     with pytest.raises(BadInput, match=r"workload\.database, .*: \*\*\* stands for a secret"):
         preflight.check(scenario.load(of_battery), "copy")

@@ -200,7 +200,7 @@ def test_a_replay_takes_secrets_from_the_scenario(tmp_path: Path) -> None:
     run = GoodRun()
     run.raw["client"] = {"config": {"sasl.password": "secret"}}
     folder = run.write(tmp_path / "secret")
-    with pytest.raises(BadInput, match=r"sasl\.password are not stored in it; give --scenario FILE"):
+    with pytest.raises(BadInput, match=r"sasl\.password are not stored in it, .*; give --scenario FILE"):
         replay.plan_of(folder)
     explicit = parse(run.raw, where="test")
     made, _ = replay.plan_of(folder, explicit=explicit)

@@ -89,7 +89,7 @@ def test_the_release_is_that_of_the_jars(monkeypatch, tmp_path):
 
 def test_a_bad_variable_is_refused(monkeypatch):
     monkeypatch.setenv(shortcuts.VARIABLE, "yes")
-    with pytest.raises(BadInput, match=r"^ONCEPROOF_SPARK_SHORTCUTS: 'yes'; allowed: auto, on, off$"):
+    with pytest.raises(BadInput, match=r"^ONCEPROOF_SPARK_SHORTCUTS: 'yes' is not a valid .*; allowed: auto, on, off$"):
         shortcuts.taken()
 
 

@@ -107,7 +107,10 @@ def test_metadata_that_no_catalog_has_confirmed_is_undecided(tmp_path):
 def test_repeated_commits_can_be_accepted_and_damage_cannot(tmp_path):
     found = judged(evidence(tmp_path, accept=["repeated-commits"]))
     assert places(found) == [("corrupted", "lake, commit 1, b")]
-    assert [each.says for each in found.limits] == ["1 commit repeats an earlier one, which you have accepted"]
+    assert [each.says for each in found.limits] == [
+        "1 commit repeats an earlier commit of the table; this is not a finding, because you have accepted "
+        "repeated-commits"
+    ]
 
 
 def test_the_commits_of_one_batch_are_compared_by_their_rows(spark):

@@ -420,5 +420,5 @@ def test_a_reference_compares_keys_too(spark):
 
 @pytest.mark.parametrize("path", ["a.b", "$.a[", "$..a", "$[-1]", "$a"])
 def test_a_malformed_path_is_refused(path):
-    with pytest.raises(BadInput, match=r"^path .*: allowed: \$, then any of"):
+    with pytest.raises(BadInput, match=r"^path .*: this is not a valid path to a field; allowed: \$, then any of"):
         Locator("value", path)

@@ -168,7 +168,7 @@ def _say_what_is_missing(
     if offsets is not None and offsets.exists and not offsets.readable:
         copies.limits.append(
             Limit(
-                says=f"the markers of committed offsets are not judged: {acl(OFFSETS)} is missing from your "
-                "principal's permissions"
+                says=f"the markers of committed offsets are not judged, so a faulty transaction in {OFFSETS} would "
+                f"go unnoticed: {acl(OFFSETS)} is missing from your principal's permissions"
             )
         )

@@ -119,7 +119,8 @@ def of_run(folder: Path, start: Start) -> LogCopies:
     """Read the tables of a run's folder. Raises BadInput when they are missing or damaged."""
     if manifest.of_audit(folder):
         raise BadInput(
-            f"--run: {folder} is an audit's folder, which `onceproof verify` judges again; allowed: the folder of a run"
+            f"--run: {folder} is an audit's folder, not a run's; to judge it again, use `onceproof verify`; allowed: "
+            "the folder of a run"
         )
     batches, known = (folder / "tables" / f"{name}.parquet" for name in ("batches", "states"))
     for path in (batches, known):

@@ -52,7 +52,8 @@ def _load(name: str) -> Mistake:
     typed = isinstance(mistake.precedence, int) and isinstance(mistake.explains, tuple | list)
     if not typed or mistake.name != name or name in ADVICE:
         raise BadInput(
-            f"cause {name!r}: it is named {mistake.name!r}; allowed: a `name` that equals its entry point's and that "
+            f"cause {name!r}: a plug-in defines this cause wrongly; it is named {mistake.name!r}; allowed: a `name` "
+            "that equals its entry point's and that "
             "no built-in cause has, an integer as `precedence`, and a tuple of classes as `explains`"
         )
     return mistake

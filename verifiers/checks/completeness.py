@@ -45,7 +45,16 @@ def _judge(tables: Tables) -> Judged:
     ]
     compared = tables.sizes("partitions", "offsets", "batches", "commits")
     why = tables.snapshot.narrower
-    limits = [Limit(says=f"the proof uses only the client protocol, since {why}")] if why else []
+    limits = (
+        [
+            Limit(
+                says="only what Kafka clients can see was checked, not the coordinators' state or the followers' "
+                f"replicas, since {why}"
+            )
+        ]
+        if why
+        else []
+    )
     return Judged(compared=compared, reasons=reasons + _positions(tables), limits=limits)
 
 

@@ -144,7 +144,8 @@ _DECLARED = "check whether the application writes such rows at all, or send a lo
 _COPIED = Reason(
     kind="indeterminate",
     code="repeated-ids",
-    says="inputs share their ids, and most of them have an output each; say in a [model] whether they should: use "
+    says="several inputs share their ids, and most of them have an output each, so onceproof cannot tell whether "
+    "these outputs are duplicates; say in a [model] whether they should be there: use "
     "`SELECT number, … FROM inputs` if each input needs an output, or `SELECT min(number) AS number, … GROUP BY` the "
     "id if repeats must be removed",
 )
@@ -286,7 +287,9 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         classes = ["lost", "reset-skip", *(["duplicate", "reset-reprocess"] if sink.most > 1 else [])]
         hides = "a lost or a repeated output" if sink.most > 1 else "a lost output"
         yield Limit(
-            classes=classes, says=f"outputs.{sink.name}.each is {sink.least}..{sink.most}, a range that hides {hides}"
+            classes=classes,
+            says=f"outputs.{sink.name}.each is {sink.least}..{sink.most}, so the number of outputs for an input may "
+            f"vary, and {hides} may go unnoticed",
         )
     every = ["lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess", "reordered"]
     for name, numbers in blind_spots.inputs_without_id(tables).items():

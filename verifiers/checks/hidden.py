@@ -40,7 +40,8 @@ def _judge(tables: Tables) -> Judged:
             kind="indeterminate",
             code="hidden-records-differ",
             says=f"{each.name}: {aborted} aborted in the log, but a read_uncommitted reader saw {records} that are "
-            "not visible to a read_committed reader",
+            "not visible to a read_committed reader; these two counts of records should be equal, so one of them is "
+            "wrong",
             partitions=[each.place],
         )
         for each in tables.snapshot.partitions

@@ -38,7 +38,12 @@ _SEEN = ("log", "begin", "outcome")
 def _judge(tables: Tables) -> Judged:
     says = [*_gaps(tables), *_silent(tables), *_untold(tables)]
     reasons = [
-        Reason(kind="indeterminate", code="incomplete-history", says=f"the history is incomplete: {each}")
+        Reason(
+            kind="indeterminate",
+            code="incomplete-history",
+            says="the history is incomplete, so checks that rely on this record of the run's events may miss "
+            f"something: {each}",
+        )
         for each in says
     ]
     numbered = sum(map(len, tables.numbered.values()))

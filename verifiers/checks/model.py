@@ -217,7 +217,10 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         )
     compared = model_groups.comparisons(tables).values()
     for each in (it for it in compared if expectation.of_state and "number" in set(it.schema.names) - set(it.names)):
-        yield Limit(says=f"the model's column number is not compared, since no output of {each.sink.name} has it")
+        yield Limit(
+            says=f"the model's column `number` is not compared, since no output of {each.sink.name} has a field of "
+            "that name"
+        )
     if names := list(dict.fromkeys(name for each in compared for name in each.names)):
         mine = model_rows.rows(tables)
         [(total, *filled)] = rows(mine.agg(F.count("*"), *(F.count(mine[f"`{name}`"]) for name in names)))

@@ -46,7 +46,7 @@ def _unwatched(tables: Tables) -> list[Reason]:
             kind="vacuous",
             code="observer-saw-nothing",
             says=f"the live observer saw nothing of {tables.topic(topic)}, which has outputs, so what consumers saw "
-            "during the run was not checked",
+            "during the run was not checked (the observer is onceproof's own consumer)",
         )
         for topic in sorted(there - seen - set(tables.pipeline.outside_kafka))
     ]

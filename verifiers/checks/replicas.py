@@ -66,7 +66,8 @@ def _of_batches(tables: Tables) -> Judged:
         Reason(
             kind="stalled",
             code="replica-out-of-sync",
-            says=f"the replica of {each.name} on {broker} is not in the ISR",
+            says=f"the replica of {each.name} on {broker} is not in the ISR at the end of the run, so it may lack "
+            "records that the leader has",
             partitions=[each.place],
         )
         for each in tables.snapshot.partitions

@@ -45,8 +45,8 @@ def _judge(tables: Tables) -> Judged:
             those = counted(older, "acknowledged commit|commits is|are")
             limits.append(
                 Limit(
-                    says=f"{those} older than the history of {name}, so only the rows were checked, and not the "
-                    "commit log"
+                    says=f"{those} older than the history of {name} (the commits that the table still lists), so "
+                    "only the rows were checked, and not the commit log"
                 )
             )
         anomalies += [replace(it, details={**it.details, "committed_at": times.get(it.commit)}) for it in found]

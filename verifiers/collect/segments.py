@@ -76,5 +76,8 @@ def _line(replica: Replica) -> str:
     told = (replica.topic, replica.partition, replica.broker, int(replica.crcs), replica.folder.resolve())
     line = "\t".join(map(str, told))
     if line.count("\t") >= len(told) or len(line.splitlines()) > 1:
-        raise BadInput(f"{replica.folder}: allowed: a path without tabs and line breaks")
+        raise BadInput(
+            f"{replica.folder}: this partition's folder cannot be read, because its path has a tab or a line break; "
+            "allowed: a path without tabs and line breaks"
+        )
     return line

@@ -181,7 +181,8 @@ COORDINATOR_LOG = Need(
     since=7,
 )
 NUMBERED_EVENTS = Need(
-    says="the run was recorded by an older release, whose processes did not number their events",
+    says="the run was recorded by an older release, whose processes did not number their events, so a missing event "
+    "cannot be detected",
     met=lambda _: True,
     since=7,
 )
@@ -192,7 +193,8 @@ TRANSACTION_STATE = Need(
     internal=True,
 )
 INPUT_TOPIC = Need(
-    says="ledger mode does not read the input topic and trusts what the brokers acknowledged",
+    says="the run used ledger mode, which does not read the input topic and trusts what the brokers acknowledged to "
+    "the producer of the inputs",
     met=lambda tables: tables.full,
 )
 SOURCE_TOPIC = Need(says="no input is a topic", met=lambda tables: bool(tables.pipeline.input_topics))
@@ -235,7 +237,7 @@ KNOWN_TRANSACTIONS = Need(
     essential=True,
 )
 OBSERVER = Need(
-    says="no live observer read the outputs during the run",
+    says="no live observer (onceproof's own consumer) read the outputs during the run",
     met=lambda tables: (
         tables.observed is not None
         or (tables.plan.scenario.workload.observer and bool(tables.pipeline.judged))

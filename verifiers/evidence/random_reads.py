@@ -148,7 +148,8 @@ def _not_read(tables: Tables, done: list[dict[str, Any]]) -> list[Reason]:
                 Reason(
                     kind="indeterminate",
                     code="remote-index-undecided",
-                    says=f"{says}, which could not be read at the end of the run",
+                    says=f"{says}, which could not be read at the end of the run; so it is not known whether "
+                    "consumers get that aborted record",
                     partitions=[(each.topic, each.partition)],
                 )
             )

@@ -90,7 +90,10 @@ def _analyse_application(apart: SparkSession, pipeline: Pipeline, named_inputs: 
         return
     found = _analysed("model.", "sql", partial(model_query.query, pipeline, load, {}))
     if (deleted := pipeline.expectation.deleted) and dict(found.dtypes).get(deleted) != "boolean":
-        raise BadInput(f"model.deleted: {deleted}; allowed: a boolean column among {', '.join(found.columns)}")
+        raise BadInput(
+            f"model.deleted: {deleted} is not a boolean column of the query's result; allowed: a boolean column "
+            f"among {', '.join(found.columns)}"
+        )
     found = model_query.without_deleted(pipeline.expectation, found)
     in_topic = any(each.traits.changelog for each in pipeline.sinks if each.compared)
     needed = ["number"] if compare == "each" else ["number", "key"] if compare == "steps" else ["key"] * in_topic

@@ -154,7 +154,10 @@ def _limits(logs: TransactionLogs, matched: DataFrame, tally: Tally, recent: int
         yield Limit(says=f"{counted(before, 'transaction')} ended before the audited range: {why}")
     if after := tally.after + recent:
         those = counted(after, "transaction|transactions ends|end")
-        yield Limit(says=f"{those} after the audited range: still in flight when the logs were read")
+        yield Limit(
+            says=f"{those} after the audited range: such transactions were still in flight when the logs were read, "
+            "so their markers were not judged"
+        )
     if tally.aborted:
         first = matched.where("kind = 'aborted'").select(*_ORDER).orderBy(*_ORDER).limit(4)
         places = [f"{topic}/{number} offset {offset}" for topic, number, offset in rows(first)]

@@ -79,7 +79,8 @@ def check_folder(spark: SparkSession, folder: Path) -> None:
         shutil.rmtree(probe, ignore_errors=True)
     if seen < tasks:
         raise HarnessError(
-            f"{folder}: executors wrote {tasks} lines into a folder of this name, but only {seen} arrived here; "
+            f"{folder}: Spark's executors do not share this folder with the driver: as a test, executors wrote "
+            f"{tasks} lines into a folder of this name, but only {seen} arrived here; "
             "allowed: a folder on storage that has the same path on the driver and on every executor"
         )
 

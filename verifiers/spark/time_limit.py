@@ -175,5 +175,8 @@ def _of_rows(rows: int) -> float:
     except ValueError:
         seconds = -1.0
     if not 0 < seconds <= _MOST_S:
-        raise BadInput(f"{VARIABLE}: {told[:40]!r}; allowed: seconds, more than 0 and at most {_MOST_S:g}")
+        raise BadInput(
+            f"{VARIABLE}: {told[:40]!r} is not a valid time limit; allowed: seconds, more than 0 and at most "
+            f"{_MOST_S:g}"
+        )
     return seconds

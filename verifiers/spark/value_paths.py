@@ -34,5 +34,8 @@ def parse(path: str, roots: Sequence[str]) -> tuple[str, list[Step]]:
             steps.append(step["name"] or step["quoted"])
         at = step.end()
     if not root or at < len(path):
-        raise BadInput(f"path {path!r:.200}: allowed: {' or '.join(roots)}, then any of .NAME, ['NAME'], [INDEX], [*]")
+        raise BadInput(
+            f"path {path!r:.200}: this is not a valid path to a field; allowed: {' or '.join(roots)}, then any of "
+            ".NAME, ['NAME'], [INDEX], [*]"
+        )
     return root, steps

@@ -223,7 +223,10 @@ def _locator(column: str, locator: Locator) -> dict[str, Any]:
 
 def _matching(tolerance: float, repeats: bool) -> dict[str, Any]:
     if not 0 <= tolerance < math.inf:
-        raise BadInput(f"tolerance {tolerance}: allowed: a finite number, 0 or more")
+        raise BadInput(
+            f"tolerance {tolerance}: numbers cannot be compared with this tolerance; allowed: a finite number, 0 or "
+            "more"
+        )
     return {"tolerance": tolerance, "repeats": repeats}
 
 

@@ -97,7 +97,9 @@ def _split(file: TextFile, default_delimiter: str) -> Iterator[tuple[str, list[s
         for each in itertools.chain([first], lines):
             characters += len(each)
             if characters > ROW_CHARACTERS_MAX:
-                raise BadInput(f"{file.where(line)}: a row, or an unclosed quote, has {TOO_LONG}")
+                raise BadInput(
+                    f"{file.where(line)}: this row is too long, or a quote is never closed: it has {TOO_LONG}"
+                )
             yield each
 
     csv.field_size_limit(max(csv.field_size_limit(), ROW_CHARACTERS_MAX))  # one limit for the process; 128 KiB at first

@@ -26,7 +26,7 @@ def records(
     The iteration raises BadInput, with the line or row, at the first row that cannot be sent, and if there is none.
     """
     if layout not in get_args(Layout):
-        raise BadInput(f"{path}: layout {layout!r}; allowed: {', '.join(get_args(Layout))}")
+        raise BadInput(f"{path}: layout {layout!r} is unknown; allowed: {', '.join(get_args(Layout))}")
     form, rows = _rows(path)
     converter = Converter(Options(format=form, layout=layout, key_field=key_field, timestamp_field=timestamp_field))
     record = None

@@ -96,7 +96,10 @@ class ExportedOutput:
     def read(self, _spark: "SparkSession") -> Iterator[Row]:
         """Run the programs to their end, and return the rows."""
         if self._export.after_stop and self._running:
-            raise HarnessError(f"outputs.{self._place.name} cannot be read before the instances have stopped")
+            raise HarnessError(
+                f"outputs.{self._place.name} cannot be read before the instances have stopped, because it has "
+                "after_stop = true; remove that key if the store can be read while your application runs"
+            )
         return self._look()
 
     @property

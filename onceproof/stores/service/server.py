@@ -163,7 +163,10 @@ class Service:
 
     def _on_error(self, error: Exception) -> None:
         says = str(error) if isinstance(error, HarnessError | Unreadable) else type(error).__name__
-        self._failure = self._failure or HarnessError(f"outputs.{self._name}: a call cannot be judged: {says}")
+        self._failure = self._failure or HarnessError(
+            f"outputs.{self._name}: a call cannot be judged: onceproof failed to handle an HTTP request of your "
+            f"application: {says}"
+        )
         self._failed(self._failure)
 
     def _admit(self, worker: int, request: Request, client: Client) -> None:

@@ -41,7 +41,10 @@ class _Checked:
         if not (isinstance(case, Case) and isinstance(case.id, str)):
             raise BadInput(f"{_NEXT}: expected a Case, or a list of them; got {foreign.shown(case)}")
         if case.id in seen:  # its second outcome would replace its first
-            raise BadInput(f"{_NEXT}: the case {case.id!r:.60} comes twice; allowed: each id once in a call")
+            raise BadInput(
+                f"{_NEXT}: the case {case.id!r:.60} comes twice in what your strategy returned; allowed: each id "
+                "once in a call of next()"
+            )
         seen.add(case.id)
         if not case.skipped:
             foreign.call(f"case {case.id!r:.60}", lambda: self.description.under(case))

@@ -124,7 +124,8 @@ class Feeder:
 
     def _flush(self) -> None:
         if (left := self._producer.flush(_FLUSH_S)) or self._errors:
-            raise HarnessError(f"the inputs were not sent: {next(iter(self._errors), f'{left} are not acknowledged')}")
+            why = next(iter(self._errors), f"{left} are not acknowledged by the brokers after {_FLUSH_S:g} s")
+            raise HarnessError(f"the inputs were not sent: {why}")
 
 
 @cache

@@ -86,7 +86,10 @@ def _lines_of(path: Path) -> Generator[FileRecord, None, None]:
 def with_schema(samples: Samples, path: Path, *, message: str, registry: bool) -> Samples:
     """Return samples whose values are encoded with a schema. Raises BadInput if it is wrong, or one does not fit it."""
     if (form := _FORMATS.get(path.suffix.lower())) is None:
-        raise BadInput(f"--schema {path}: allowed: a file whose name ends with {', '.join(_FORMATS)}")
+        raise BadInput(
+            f"--schema {path}: the schema's format cannot be told from the file's name; allowed: a file whose name "
+            f"ends with {', '.join(_FORMATS)}"
+        )
     codec = schema_files.load(form, path, message, registry)
     encode = encoders.encoder(codec)
     for number, each in enumerate(samples.records, 1):

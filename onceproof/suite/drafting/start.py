@@ -90,8 +90,8 @@ def with_placeholders(given: Start) -> Start:
     def change(text: str) -> str:
         for name in (each for each in templates.placeholders(text) if each.startswith(_OF_A_DESCRIPTION)):
             raise BadInput(
-                f"{{{name}}}: this placeholder cannot be used with `init`, which finds out the names; allowed: the "
-                "name itself"
+                f"{{{name}}}: this placeholder cannot be used with `init`, which finds out the names by watching "
+                "your application; allowed: the name itself, as your application uses it"
             )
         text = templates.escaped(text, PLAIN)
         if given.compose:  # its addresses lead nowhere but to the run

@@ -114,7 +114,9 @@ def with_secrets(copy: Scenario, source: Scenario | None, *, where: str, remedy:
         else:
             missing.append(secret_keys.key_of(place))
     if missing:
-        raise BadInput(f"{where}: the values of {', '.join(missing)} are not stored in it; {remedy}")
+        raise BadInput(
+            f"{where}: the values of {', '.join(missing)} are not stored in it, because they may be secrets; {remedy}"
+        )
     return copy
 
 

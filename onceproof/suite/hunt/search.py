@@ -30,11 +30,14 @@ def new_hunt(kafka: str, previous: str | None, *, seed: int, tiered: bool = Fals
     jars.kafka(kafka)
     previous = jars.release(previous) if previous else jars.before(kafka)
     if versions.is_local(previous) or versions.order(previous) >= versions.order(kafka):
-        raise BadInput(f"--previous: {previous}; allowed: a published release before {kafka}")
+        raise BadInput(
+            f"--previous: {previous} cannot be the release from which the brokers are upgraded; allowed: a published "
+            f"release before {kafka}"
+        )
     if tiered and versions.numbers(previous) < TIERED_SINCE:
         raise BadInput(
-            f"--tiered: cannot be combined with an upgrade from {previous}; allowed: --kafka and --previous from "
-            "3.9.0 on"
+            f"--tiered: cannot be combined with an upgrade from {previous}, which is too old for tests of tiered "
+            "storage; allowed: --kafka and --previous from 3.9.0 on"
         )
     jars.kafka(previous)
     return Hunt(kafka=kafka, previous=previous, seed=seed, tiered=tiered)

@@ -41,7 +41,10 @@ def judge(evidence: Evidence) -> tuple[Judged, dict[str, str]]:
     limits = [it for location, history in histories.items() for it in commit_anomalies.limits(location, history)]
     if REPEATED_COMMITS in snapshot.accept and (repeats := sum(each.cls == "duplicate" for each in found)):
         limits.append(
-            Limit(says=f"{counted(repeats, 'commit|commits repeats|repeat')} an earlier one, which you have accepted")
+            Limit(
+                says=f"{counted(repeats, 'commit|commits repeats|repeat')} an earlier commit of the table; this is "
+                f"not a finding, because you have accepted {REPEATED_COMMITS}"
+            )
         )
         found = [each for each in found if each.cls != "duplicate"]
     doubts = (doubt(snapshot, *each) for each in histories.items() for doubt in (_unread, _unconfirmed))

@@ -37,7 +37,10 @@ def require_by_row(model: DataFrame) -> None:
     """Raise BadInput if the rows for one input can depend on another one."""
     plan: Any = model._jdf.queryExecution().analyzed()
     if step := next(_across_inputs(plan), ""):
-        raise BadInput(f"model.sql: its {step} combines several inputs; {_ALLOWED}")
+        raise BadInput(
+            f"model.sql: its {step} combines several inputs, so the query cannot be applied to the new records "
+            f"alone; {_ALLOWED}"
+        )
 
 
 def _children(plan: Any) -> list[Any]:
@@ -81,7 +84,10 @@ class LastValues:
         if (deleted := self._expectation.deleted) and (deleted, T.BooleanType()) not in (
             (it.name, it.dataType) for it in schema
         ):
-            raise BadInput(f"model.deleted: {deleted}; allowed: a boolean column of model.sql")
+            raise BadInput(
+                f"model.deleted: {deleted} is missing from the query's result, or is not boolean; allowed: a boolean "
+                "column of model.sql"
+            )
         others = [each for each in schema if each.name not in ("key", "topic", "number", deleted)]
         self._columns = [each for each in others if isinstance(each.dataType, _EXACT)]
         self.uncompared = [each.name for each in others if each not in self._columns]
@@ -148,7 +154,10 @@ class LastValues:
             rows = self._decided(self._query(self._sql, self._view(made_up, schemas))).where("NOT deletes")
             actual = rows.select("content")
             if not expected.exceptAll(actual).unionAll(actual.exceptAll(expected)).isEmpty():
-                raise BadInput(f"model.sql: a row depends on more than the last input with its id; {_ALLOWED}")
+                raise BadInput(
+                    "model.sql: a row depends on more than the last input with its id, so the query cannot be "
+                    f"applied to the new records alone; {_ALLOWED}"
+                )
 
 
 def _digest(*columns: Column) -> Column:

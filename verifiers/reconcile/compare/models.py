@@ -37,9 +37,15 @@ def rows(
     except PySparkException as error:
         raise BadInput(f"model.sql: {str(error).splitlines()[0][:300]}") from None
     if (needed := "key" if wanted.by_key else "number") not in found.columns:
-        raise BadInput(f"model.sql: it returns {', '.join(found.columns)}; allowed: also the column {needed}")
+        raise BadInput(
+            f"model.sql: a required column is missing: it returns {', '.join(found.columns)}; allowed: a query that "
+            f"also returns the column {needed}"
+        )
     if (deleted := wanted.expectation.deleted) and dict(found.dtypes).get(deleted) != "boolean":
-        raise BadInput(f"model.deleted: {deleted}; allowed: a boolean column of model.sql")
+        raise BadInput(
+            f"model.deleted: {deleted} is missing from the query's result, or is not boolean; allowed: a boolean "
+            "column of model.sql"
+        )
     found = model_query.without_deleted(wanted.expectation, found)
     return found if "topic" in found.columns else found.withColumn("topic", F.lit(wanted.sinks[0].name))
 

@@ -52,9 +52,14 @@ def of(snapshot: Snapshot, account: Account) -> tuple[list[Reason], list[Limit]]
         elif each.row in ("replayed", "erased"):
             limits.append(Limit(says=each.says))
         elif each.label in snapshot.outside:
-            limits.append(Limit(says=f"outside the examined range: {each.says}"))
+            limits.append(Limit(says=f"this is not judged, because it is outside the examined range: {each.says}"))
         elif each.acknowledged:
-            limits.append(Limit(says=f"acknowledged, and still watched: {each.says}"))
+            limits.append(
+                Limit(
+                    says="you have closed this with `onceproof acknowledge`, so it does not affect the verdict, but "
+                    f"it is still watched: {each.says}"
+                )
+            )
         elif snapshot.accepts(each.row, event=each.event) and each.label != explanations.SHORT:
             limits.append(Limit(says=f"accepted: {each.says}"))
         else:
@@ -186,8 +191,8 @@ def _unproved(snapshot: Snapshot, account: Account) -> Iterator[Limit]:
     each = account.comparison
     if beginning.replaced(snapshot.logs(each, inputs=True), account.learnt):
         yield Limit(
-            says="the checkpoint must have replaced an earlier one, since it begins after inputs that were already "
-            "processed"
+            says="your pipeline's checkpoint must have replaced an earlier one, since it begins after inputs that "
+            "were already processed"
         )
     if each.least < each.most and not snapshot.model:
         yield Limit(

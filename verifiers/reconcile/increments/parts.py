@@ -45,7 +45,7 @@ class Parts:
         except (OSError, pa.ArrowException):
             found = -1
         if found != (part.bytes or part.records):
-            says = f"{PARTS}/{part.name:.80} is damaged"
+            says = f"{PARTS}/{part.name:.80} is damaged, so the ledger (what earlier passes stored here) cannot be used"
             raise BadInput(f"--state {self._folder}: {says}; allowed: a complete ledger, or another folder")
 
     def read(self, spark: SparkSession, parts: Iterable[Part | None], columns: str) -> DataFrame:

@@ -62,7 +62,7 @@ class State:
         self.last_positions = LastPositions(self.stored)
         self._rows: TableRows | None = None
         if self.stored.digest not in (digest, former):
-            says = f"it has the ledger of another description ({self.stored.subject:.200})"
+            says = f"this folder stores the progress (the ledger) of another description ({self.stored.subject:.200})"
             raise BadInput(f"--state {folder}: {says}; allowed: the same topics, ids and shapes, or another folder")
         self.stored = replace(self.stored, digest=digest)
         for part in self.stored.parts:

@@ -185,7 +185,8 @@ def locked(folder: Path) -> Iterator[None]:
     """Hold a state's folder. Raises BadInput when it has other files, or another process holds it."""
     if not (folder / _LOCK).exists() and not (folder / FILE).exists() and any(folder.iterdir()):
         raise BadInput(
-            f"--state {folder}: the folder contains other files; allowed: a ledger, or a new or empty folder"
+            f"--state {folder}: the folder contains other files; allowed: a folder that an earlier `reconcile "
+            "--state` wrote, or a new or empty folder"
         )
     with (folder / _LOCK).open("a") as file:
         try:

@@ -73,7 +73,10 @@ def identified(
             }
         )
     except AnalysisException as error:
-        raise BadInput(f"the id of {endpoint.location}: {str(error).splitlines()[0][:300]}") from None
+        raise BadInput(
+            f"the id of {endpoint.location}: Spark cannot evaluate the expression that selects a record's id: "
+            f"{str(error).splitlines()[0][:300]}"
+        ) from None
 
 
 def _ids(frame: DataFrame, endpoint: Endpoint, selector: Selector, schemas: Schemas) -> DataFrame:

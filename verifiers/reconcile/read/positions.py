@@ -145,7 +145,10 @@ def _of_store(spark: SparkSession, sink: Sink, name: str) -> dict[Partition, int
         if isinstance(opened := stores.opened(sink), Positioned):
             return dict(opened.offsets(name))
         if not sink.url:  # on a server, another name is another table
-            raise BadInput(f"outputs.{sink.name}.offsets: allowed only for a Delta, Iceberg or database table")
+            raise BadInput(
+                f"outputs.{sink.name}.offsets: this kind of output has no table of offsets to read; allowed only for "
+                "a Delta, Iceberg or database table"
+            )
         params = {key: each for key, each in sink.params.items() if key not in ("table", "query")}
         try:
             found = [json.loads(each) for each in _values(spark, replace(sink, location=name, params=params))]

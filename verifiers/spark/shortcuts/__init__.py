@@ -27,7 +27,9 @@ def taken() -> bool:
     """Return whether this process takes the shortcuts. Raises BadInput for a bad variable."""
     told = os.environ.get(VARIABLE) or "auto"
     if told not in ("auto", "on", "off"):
-        raise BadInput(f"{VARIABLE}: {told[:40]!r}; allowed: auto, on, off")
+        raise BadInput(
+            f"{VARIABLE}: {told[:40]!r} is not a valid value of this environment variable; allowed: auto, on, off"
+        )
     return release() in TESTED if told == "auto" else told == "on"
 
 

@@ -100,8 +100,8 @@ class Explorer:
             return
         self.accept(trial)
         self.journal.say(
-            f"without faults: {state.headline}; {len(state.cells)} cases to try for the requests "
-            f"{', '.join(state.requests)}"
+            f"without faults: {state.headline}; {len(state.cells)} cases to try, each a fault at one of these Kafka "
+            f"requests: {', '.join(state.requests)}"
         )
         self.journal.save()
 
@@ -168,7 +168,10 @@ class Explorer:
         if repeat and not racy and trial.results.verdict == "valid":
             trial = self._run([case] * _REPEATS)
         if not trial.met:
-            raise HarnessError(f"{trial.folder}: the run ended before its fault: {trial.says}")
+            raise HarnessError(
+                f"{trial.folder}: the run ended before its fault was injected, so the exploration cannot continue: "
+                f"{trial.says}"
+            )
         met, kinds = trial.met[-1], {each.kind for each in trial.results.reasons}
         outcomes = [each.outcome for each in trial.met if each.outcome and not each.missing]
         if trial.results.findings:

@@ -100,8 +100,8 @@ class Search:
         if trial.had_neighbours and not self.disturbed:
             self.disturbed = True
             self._journal.say(
-                f"{trial.folder.name} gave this result while other runs were active: {results.headline}; continuing "
-                "with one run at a time"
+                f"{trial.folder.name} gave this result while other runs were active: {results.headline}; the other "
+                "runs may have disturbed it, so onceproof is continuing with one run at a time"
             )
         if (results.findings or not trial.had_neighbours) and trial.outcome not in unexplained:
             unexplained.append(trial.outcome)
