@@ -34,8 +34,9 @@ class Habits:
     - `sends_offsets`: whether the workers commit offsets in their transactions.
     - `in_group`: whether the workers are members of a group.
     - `assigned`: whether a group assigns partitions to the workers.
-    - `session_s`, `transaction_s`, `lock_s`: the workers' session time-out, transaction time-out and, in a share group,
-      lock duration.
+    - `session_s`: the workers' session time-out.
+    - `transaction_s`: the workers' transaction time-out.
+    - `lock_s`: how long a share group locks a record for a worker.
     """
 
     written: Sequence[str] | None = None
@@ -65,8 +66,9 @@ class Outcome(documents.Model):
     - `classes`: the classes of the case's findings, and the kinds of its reasons.
     - `says`: the full text of the findings and reasons with their advice, or why the case was skipped.
     - `issue`: the known gap in Kafka's protocol that the case has shown.
-    - `run`, `fault`: the folder of the run that decided the case, relative to this file, and the id of the case's last
-      fault in that run. A soak and a hunt remove the folders that they do not need.
+    - `run`: the folder of the run that decided the case, relative to this file. A soak and a hunt remove the folders
+      that they do not need.
+    - `fault`: the id of the case's last fault in that run.
     - `command`: the command that runs this case alone.
     - `shared`: if the case was decided in a run with other cases, the command that repeats that run.
     - `seconds`: the case's share of the duration of its run.
@@ -74,8 +76,8 @@ class Outcome(documents.Model):
     - `not_aimed`: why a kill may have missed the moment between a write and its checkpoint.
     - `without_session`: whether a paused instance was removed from its group before its session ended.
     - `lints`: the lints of the case's run, or null if its requests were not judged.
-    - `attempts`, `suspected`: how many shared runs did not decide the case, and how many had a finding while it was
-      active.
+    - `attempts`: how many shared runs did not decide the case.
+    - `suspected`: how many shared runs had a finding while the case was active.
     """
 
     case: str

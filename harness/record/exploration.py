@@ -67,8 +67,8 @@ class Cell(documents.Model):
     - `classes`: the classes of the findings that the case causes.
     - `issue`: the known gap in Kafka's protocol that the case has shown.
     - `recovery_s`: the time from the fault's first effect until all workers had committed again.
-    - `run`, `fault`: the folder of the run that decided the case, relative to this file, and the id of the case's fault
-      in that run.
+    - `run`: the folder of the run that decided the case, relative to this file.
+    - `fault`: the id of the case's fault in that run.
     - `scenario`, `command`: for a finding, the scenario file with only this case, and the command that repeats its run.
     - `attempts`: the number of shared runs that did not decide the case.
     - `suspected`: the number of shared runs that had a finding while this case was active.

@@ -100,7 +100,7 @@ class Finding:
 
     - `cls`: its class.
     - `count`: the number of occurrences.
-    - `says`: a sentence that describes the limit.
+    - `says`: a sentence that describes the finding.
     - `samples`: up to ten occurrences, each with its topic, partition and offset.
     - `cause`: why it happened, or null if the run has no evidence of that.
     - `inputs`: the number of different inputs that are affected, or null if they were not counted.
@@ -168,7 +168,7 @@ class Reason:
     """A reason why a run without findings is not `valid`.
 
     - `kind`: the kind of reason, as the verdict shows it.
-    - `says`: a sentence that describes the limit.
+    - `says`: a sentence that describes the reason.
     - `cause`: the mistake that explains a `stalled` or a `workload-error`, or null if the run has no evidence of a
       mistake.
     - `code`: a stable name for what went wrong, such as `open-transaction`; see [Reason codes](reasons.md). It is empty

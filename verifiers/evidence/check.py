@@ -227,7 +227,7 @@ HIDDEN_RECORDS = Need(
     met=lambda tables: tables.plan.scenario.collect.read_uncommitted,
 )
 REQUESTS = Need(
-    says="the scenario did not ask for the requests of the workers' clients",
+    says="the workers' Kafka requests were not recorded; set `requests = true` in `[collect]`",
     met=lambda tables: (tables.folder / "tables" / "requests.parquet").exists(),
 )
 DECODED_REQUESTS = Need(says="requests could not be decoded", met=lambda tables: not tables.undecodable, essential=True)

@@ -20,8 +20,8 @@ class FaultBegins(FaultEvent):
 
 
 class FaultTarget(FaultEvent):
-    """The target of a fault was chosen. The event has the role that the scenario names, and the node or worker that has
-    that role.
+    """The target of a fault was chosen. `role` is the target as the scenario names it, and `node` is the node or
+    worker that was chosen for it.
 
     Only some faults set the other keys. `incarnation` counts the worker's starts, `links` are the broken links,
     `partitions` the affected partitions, and `api` the API of the affected requests. `by` is the worker that replaces
