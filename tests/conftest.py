@@ -1,5 +1,6 @@
 """What all tests run with, and which of them `pytest -m chaos` selects."""
 
+import gc
 import signal
 from importlib.util import find_spec
 from pathlib import Path
@@ -47,6 +48,17 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items[:] = [item for item in items if item.get_closest_marker("quick")]
         config.hook.pytest_deselected(items=others)
         config.stash[_LEFT_OUT] = bool(others)
+
+
+def pytest_collection_finish():
+    """Keep the thousands of collected tests and modules out of every later pass of the garbage collector."""
+    gc.freeze()
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_handlecrashitem(crashitem):
+    """End the run. xdist would first let the other workers finish, which takes minutes."""
+    pytest.exit(f"a test worker died in {crashitem}", returncode=1)
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:
