@@ -55,7 +55,9 @@ def test_the_logs_of_a_recorded_run_are_audited(spark, unpack, capsys, tmp_path,
     assert ".txnindex was read" in next(tmp_path.glob("runs/audit-*/report.html")).read_text()
 
 
-@pytest.mark.parametrize(("release", "name"), EACH)
+@pytest.mark.parametrize(
+    ("release", "name"), [pytest.param(*each, marks=() if each in GATE else pytest.mark.long) for each in EACH]
+)
 def test_a_record_is_traced(unpack, release, name):
     path = unpack(release) / "tests/mutants/runs" / name
     folder = Folder(path)

@@ -92,6 +92,7 @@ if "battery" in sys.argv:  # and not in the process that tries the file first
 """
 
 
+@pytest.mark.long
 def test_onceproof_gets_only_the_first_signal_of_a_cancelled_job(workspace):
     (workspace / "slow.py").write_text(SLOW_WORKLOAD)
     (workspace / "app.toml").write_text('name = "slow"\nabout = "Slow."\n[workload]\nname = "slow.py:SLOW"\n')

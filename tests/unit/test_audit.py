@@ -53,6 +53,7 @@ def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("name", gate.only(_ONE_OF_EACH_CLASS, _BY_THE_LOG))
+@pytest.mark.long
 def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tmp_path: Path) -> None:
     run, expected = MUTANTS[name].make()
     done = audit.audit(copies.of_run(bare(run.write(tmp_path / "run"), tmp_path / "bare"), session))
@@ -212,6 +213,7 @@ def test_a_partition_with_damaged_bytes_is_not_judged(tmp_path: Path) -> None:
     assert places == [] and any("out/0 offset 10: the batch does not match its CRC" in each for each in reasons)
 
 
+@pytest.mark.long
 def test_sequence_numbers_are_judged(tmp_path: Path) -> None:
     """A batch that repeats, and one behind a gap; the zombie's batch of an older epoch is neither."""
     for name, sequence, cls in (("gap", 25, "lost"), ("again", 0, "duplicate")):

@@ -105,7 +105,7 @@ def test_replicas_are_compared_as_far_as_two_of_them_reach(tmp_path: Path) -> No
     for path in (one, other, behind):
         (path / "replication-offset-checkpoint").unlink()
     places, reasons = judged(one, other, behind, stopped=False)
-    assert places == [] and len(reasons) == 3 and "undecided" in reasons[0]
+    assert places == [] and len(reasons) == 3 and "cannot be decided" in reasons[0]
     assert "out/0 on broker 2 offset 22: the batch does not match its CRC" in reasons
     assert any(each.startswith("replicas of 2 partitions were not compared") for each in reasons)
 

@@ -44,6 +44,7 @@ def places(done):
         ),
     ],
 )
+@pytest.mark.long
 def test_healthy_histories_that_are_cut_and_compacted_anywhere(tmp_path, seed, live, timed, skewed):
     done = judged(aged_logs.cluster(tmp_path / "b1", seed, live=live, timed=timed, skewed=skewed), stopped=not live)
     assert done.findings == []
@@ -93,6 +94,7 @@ def test_an_abort_by_hand_is_a_finding_only_in_a_transaction_that_was_committed(
     assert [each.rpartition(": ")[2] for each in notes(done)] == ["hung/0 offset 12"]
 
 
+@pytest.mark.long
 def test_hung_transactions_and_a_topic_that_was_made_again(tmp_path, capsys):
     (hung, *of_hung), (aborted, *of_aborted), (again, *of_again) = map(history, ("hung", "aborted", "again"))
     hung.batch(0, *of_hung)

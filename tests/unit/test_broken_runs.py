@@ -94,6 +94,7 @@ FACTS = list(_facts())
 
 
 @pytest.mark.parametrize("case", FACTS, ids=[each.name for each in FACTS])
+@pytest.mark.long
 def test_damaged_facts_are_refused(
     judged: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str], case: Broken
 ) -> None:
@@ -230,7 +231,7 @@ RESULTS = [
     _of("results.json", "counts.a", put({"a": "b"}, "counts")),
     _of("results.json", "counts", put([], "counts"), "a list"),
     _of("results.json", "seed", put("x", "seed")),
-    _of("results.json", "verdict", put("invalid", "verdict")),
+    _of("results.json", "the stored verdict", put("invalid", "verdict")),
 ]
 
 

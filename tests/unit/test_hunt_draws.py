@@ -55,6 +55,7 @@ def test_an_old_release_gets_no_consumer_protocol_and_a_candidate_a_published_cl
     assert {each.cluster.version for each in runs} == {"4.5.0+3f9c01ab", "4.4.0"}
 
 
+@pytest.mark.long
 def test_share_groups_retention_and_faults_of_the_start_are_drawn_where_they_can_run():
     runs = [each for each, _ in drawn(200)]
     assert {part for each in runs for part in each.cluster.aged} >= {"retention-time", "retention-size"}

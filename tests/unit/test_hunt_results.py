@@ -365,6 +365,7 @@ def reworded(value):
     return list(map(reworded, value)) if isinstance(value, list) else value
 
 
+@pytest.mark.long
 def test_rewording_every_message_changes_no_recognition(runs):
     def recognised(run):
         found = known.sightings(run).items()

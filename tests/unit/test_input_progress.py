@@ -63,6 +63,7 @@ def test_the_comparison(spark):
     ("state", "lost", "reasons"),
     [("processed", [7], []), ("pending", [], ["unprocessed-inputs"]), ("rejected", [], [])],
 )
+@pytest.mark.long
 def test_an_input_without_an_output_is_lost_only_if_its_range_is_processed(spark, tmp_path, state, lost, reasons):
     """Later inputs of its partition are processed in each case."""
     run = GoodRun()

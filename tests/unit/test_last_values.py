@@ -61,6 +61,7 @@ def outcomes():
     }
 
 
+@pytest.mark.long
 def test_each_outcome_of_a_missed_marker_or_tombstone(tmp_path, capsys):
     cleaned_logs.write(tmp_path / "logs", outcomes())
     assert main.main(["audit", str(tmp_path / "logs"), "--runs", str(tmp_path / "runs")]) == 1

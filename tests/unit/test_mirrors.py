@@ -79,6 +79,7 @@ def test_nothing_is_kept_of_a_pinned_set_with_a_wrong_jar(listed, tmp_path, cont
     assert not list((tmp_path / "home").rglob("*.jar"))
 
 
+@pytest.mark.long
 def test_ivy_is_asked_when_only_java_may_reach_maven_central(mirror, listed, tmp_path, monkeypatch):
     def refused(*_):
         raise HarnessError("its certificate is refused")
@@ -101,6 +102,7 @@ def test_a_password_of_netrc_does_not_follow_a_redirect(mirror, tmp_path, monkey
 
 
 @pytest.mark.parametrize("protected", [True, False], ids=["with a password", "without"])
+@pytest.mark.long
 def test_maven_central_is_reached_through_a_proxy(mirror, tmp_path, monkeypatch, protected):
     monkeypatch.delenv(VARIABLE)
     with serving(tmp_path, leads_to=mirror.server_port) as proxy:
@@ -132,6 +134,7 @@ def test_a_wrong_password_is_tried_once_and_not_printed(mirror, monkeypatch, cap
         ("base/1.0/base-1.0.jar", b"blocked", "the file base-1.0.jar from .* is not a valid jar"),
     ],
 )
+@pytest.mark.long
 def test_nothing_is_kept_of_a_mirror_that_is_incomplete(mirror, tmp_path, file, content, says):
     path = tmp_path / "served/maven2/org/shop" / file
     right = path.rename(tmp_path / "right")

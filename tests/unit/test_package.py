@@ -125,6 +125,7 @@ def test_the_wheel_holds_each_file_of_its_folders_and_no_other(wheel: Path) -> N
     assert found == wanted
 
 
+@pytest.mark.long
 def test_the_source_distribution_builds_the_same_wheel(wheel: Path, tmp_path: Path) -> None:
     with tarfile.open(build("sdist", ROOT, tmp_path / "sdist")) as packed:
         assert len(packed.getnames()) == len(set(packed.getnames()))

@@ -79,6 +79,7 @@ def test_a_marker_alone_runs_nothing(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("folder", "says"), [(".", "recrods"), ("beside", "recrods"), ("elsewhere", "and no scenario has that name")]
 )
+@pytest.mark.long
 def test_a_string_in_a_call_is_looked_for_as_that_of_a_marker(tmp_path, folder, says):
     for each in ("beside", "elsewhere"):
         (tmp_path / each).mkdir()

@@ -76,18 +76,15 @@ def used():
     """The codes in the source, each with its kind, or with None if the place does not say it."""
     folders = ("harness", "faults", "workloads", "verifiers", "onceproof")
     paths = {it.resolve() for each in folders for it in (ROOT / each).rglob("*.py")}
-    trees = {
-        path: ast.parse(path.read_text())
-        for path in paths
-        if not {"compat", "applications"} & {*path.relative_to(ROOT).parts}
-    }
+    paths = {each for each in paths if not {"compat", "applications"} & {*each.relative_to(ROOT).parts}}
     found, indirect = set(), set()
-    for path, tree in trees.items():
-        for code, kind in given(tree):
+    for path in paths:
+        for code, kind in given(ast.parse(path.read_text())):
             found |= {(each, kind) for each in words(code)}
             if not words(code):
-                indirect |= {path, *(each for each in trees if each.name == INDIRECT.get(path.name))}
-    found |= {each for path in indirect for each in tabled(trees[path]) if each[0] not in get_args(FindingClass)}
+                indirect |= {path, *(each for each in paths if each.name == INDIRECT.get(path.name))}
+    listed = (each for path in indirect for each in tabled(ast.parse(path.read_text())))
+    found |= {each for each in listed if each[0] not in get_args(FindingClass)}
     rows = {each.name for each in (*explanations.OF_INPUTS, *explanations.OF_OUTPUTS) if each.says} - ONLY_NOTES
     return found | {(each.replace(":", "-"), "indeterminate") for each in rows} | {("stalled", "stalled")}
 

@@ -97,6 +97,7 @@ def long(*values):
         long({"lost": [9_000, 12_000], "repeated": [9_000, 21_000]}, {"lost": 1, "undecided": 1}),
     ],
 )
+@pytest.mark.long
 def test_the_suspects_show_what_all_records_do(spark, tmp_path, monkeypatch, traits, rows):
     found = pipeline(tmp_path, **traits)
     closely, examined = judged(spark, found, tmp_path)

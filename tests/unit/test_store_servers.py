@@ -78,6 +78,7 @@ def described(tmp_path, text, placeholders="{s3_endpoint}"):
 
 
 @RACES
+@pytest.mark.long
 def test_one_of_simultaneous_conditional_puts_wins_and_is_kept(servers, writers, rounds):
     program = f"""
 import threading
