@@ -66,6 +66,12 @@ COMMANDS = {
     **dict.fromkeys(["matrix", "merge"], "shards:"),
     "watch": "watch:",
 }
+# Too slow for `make test`, and no release goes without them.
+APPLICATIONS = [
+    "app:an_instance_is_killed_at_a_phase_of_its_transaction[before-commit]",
+    "deployed:services_of_two_kinds_are_judged_apart",
+    "existing_clusters:a_dropped_and_a_doubled_record_are_found_while_the_pipeline_runs[3000]",
+]
 
 
 def node_id(name):
@@ -83,6 +89,7 @@ def by_part():
         "stores": STORES.values(),
         "faults": [*SCENARIOS, *OTHER_FAULTS.values()],
         "commands": COMMANDS.values(),
+        "applications": APPLICATIONS,
     }
     first = {name: part for part, names in reversed(named.items()) for name in names}
     return {part: sorted(node_id(name) for name, its in first.items() if its == part) for part in named}

@@ -67,15 +67,10 @@ def test_a_right_application_is_valid_when_an_instance_is_killed(chaos: Chaos) -
     assert results.counts["worker_restarts"] == 1
 
 
-PHASES = [
-    pytest.param("begun", marks=pytest.mark.long),
-    pytest.param("produced", marks=pytest.mark.long),
-    pytest.param("offsets-sent", marks=pytest.mark.long),
-    "before-commit",
-    pytest.param("after-commit", marks=pytest.mark.long),
-]
+PHASES = ["begun", "produced", "offsets-sent", "before-commit", "after-commit"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("phase", PHASES)
 def test_an_instance_is_killed_at_a_phase_of_its_transaction(chaos: Chaos, phase: str) -> None:
     when = {"worker": 0, "phase": phase, "count": 6}

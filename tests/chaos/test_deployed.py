@@ -29,6 +29,7 @@ def assert_valid(results):
     assert {each.name for each in results.lints} <= {"unnamed-topic"}  # a changelog that was never read
 
 
+@pytest.mark.long
 def test_services_of_two_kinds_are_judged_apart(chaos):
     results = chaos.run(services("two-kinds", KILLED | {"target": "worker-1"}))
     assert_valid(results)

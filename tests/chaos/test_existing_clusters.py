@@ -120,7 +120,8 @@ def ids(document, cls):
     return [json.loads(each)["id"] for each in pq.read_table(table)["value"].to_pylist()] if table.exists() else []
 
 
-@pytest.mark.parametrize("records", [3_000, pytest.param(1_000_000, marks=LONG)])
+@LONG
+@pytest.mark.parametrize("records", [3_000, 1_000_000])
 def test_a_dropped_and_a_doubled_record_are_found_while_the_pipeline_runs(theirs, tmp_path, records):
     with billing(theirs, f"wrong{records}", records, "o1234", "o2345") as topics:
         found = reconciled(tmp_path, *access(theirs), *topics, "--group", f"wrong{records}")

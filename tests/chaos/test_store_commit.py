@@ -36,6 +36,7 @@ def course(events, fault):
     return delivered and delivered.status, answered.status, successor.status
 
 
+@pytest.mark.long
 def test_a_lost_answer_makes_deltalake_commit_a_file_twice(chaos):
     results, events, [fault] = run_with(chaos, "plain", {"action": "lose-answer", "commit": "first"})
     assert course(events, fault) == (200, None, 412)
