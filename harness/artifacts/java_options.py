@@ -4,6 +4,7 @@ Trust stores, proxies and Kerberos are set by properties, which are passed on. A
 ours: a JVM that is given two garbage collectors ends its process. Applications get the variables as they are.
 """
 
+import gc
 import os
 import re
 from collections.abc import Iterator
@@ -25,7 +26,11 @@ def only_properties() -> dict[str, str]:
 
 @contextmanager
 def in_this_process() -> Iterator[None]:
-    """Have `only_properties` in the environment while a JVM starts in this process."""
+    """Have `only_properties` in the environment while a JVM starts in this process.
+
+    JPype's hook on Python's garbage collector is removed afterwards. It calls mallinfo at every collection, which walks
+    the whole heap, and so makes a large process many times slower. The JVM still collects when its own heap is full.
+    """
     given, own = {name: os.environ[name] for name in _VARIABLES if name in os.environ}, only_properties()
     for name in given:
         del os.environ[name]
@@ -34,3 +39,4 @@ def in_this_process() -> Iterator[None]:
         yield
     finally:
         os.environ.update(given)
+        gc.callbacks[:] = [each for each in gc.callbacks if getattr(each, "__module__", "") != "_jpype"]

@@ -1,5 +1,6 @@
 """The choice of one Java runtime, among programs that answer as those of other machines do."""
 
+import gc
 import logging
 import os
 import shutil
@@ -13,6 +14,7 @@ import pytest
 
 from onceproof.harness.artifacts import conda_forge, java, java_network
 from onceproof.harness.base.errors import Unavailable
+from onceproof.harness.cluster.admin_api import admin
 from tests import fresh
 
 
@@ -154,3 +156,8 @@ def test_a_java_that_cannot_start_under_a_limit_is_not_taken_for_a_missing_one()
     done = subprocess.run(limited, capture_output=True, text=True, timeout=60, check=False)
     assert "under `ulimit -v 1500000`; lift that limit" in done.stderr.splitlines()[-1]
     assert "allowed: Java" not in done.stderr
+
+
+def test_a_jvm_in_this_process_does_not_slow_down_garbage_collection():
+    admin.start_jvm()
+    assert [each for each in gc.callbacks if "_collect" in repr(each)] == []
