@@ -92,7 +92,7 @@ def test_an_output_without_records_is_not_tried(described):
     [
         ("throttle:rows", "throttle:rows: no such plan; allowed: throttle, throttle:mails"),
         ("rebalances:rows", "rebalances:rows: no such plan; allowed: rebalances"),
-        ("late-commits", "late-commits: no input suits it"),
+        ("late-commits", "late-commits: this plan cannot run here: no input suits it"),
     ],
 )
 def test_a_plan_for_the_wrong_subject(described, name, says):
