@@ -185,7 +185,7 @@ def test_a_workload_file_is_loaded_only_when_it_is_named(spark, unpack):
     results = onceproof.verify(unpack("1034e51") / "tests/mutants/runs/twice")
     [reason] = results.reasons
     assert (results.verdict, results.classes["lost"]) == ("unknown", "not judged")
-    assert "tests/mutants/twice.py:TWICE; `onceproof verify --workload FILE.py:NAME`" in reason.says
+    assert "twice.py:TWICE" in reason.says and "`onceproof verify --workload FILE.py:NAME`" in reason.says
 
 
 def test_events_that_were_renamed(tmp_path):

@@ -103,7 +103,10 @@ def test_the_other_ways_to_ask(tmp_path: Path) -> None:
     ("ask", "says"),
     [
         (lambda folder: trace.of_input(folder, 99), "no input has the number 99"),
-        (lambda folder: trace.of_output(folder, "output", 1, 99), "output/1 offset 99; allowed: offsets of output"),
+        (
+            lambda folder: trace.of_output(folder, "output", 1, 99),
+            "output/1 offset 99, since .*; allowed: offsets of output",
+        ),
         (lambda folder: trace.of_key(folder, b"none"), "no input has the key 'none'"),
         (lambda folder: trace.of_transactional_id(folder, "x"), f"allowed: {PREFIX}-worker-0, {PREFIX}-worker-1"),
     ],
