@@ -191,7 +191,7 @@ class FaultContext:
         try:
             return topology.broker(described())
         except AdminError as error:
-            if str(error).startswith("TimeoutException") or "shared" not in self.cluster.system.capabilities:
+            if error.is_timeout or "shared" not in self.cluster.system.capabilities:
                 raise
         number = plain_requests.coordinator(self.cluster.bootstrap(topology.OBSERVER_LANE), key_type, key)
         return None if number is None else topology.broker(number)

@@ -203,12 +203,17 @@ def _requests(symptom: Symptom) -> Sequence[Batch | Commit | None]:
     return [symptom.commit] if isinstance(symptom, Gap) else [symptom.batch, symptom.commit]
 
 
+def _follows_a_late_request(run: Run, symptom: Symptom) -> bool:
+    """Return whether a late EndTxn, marker or TxnOffsetCommit explains it, which is no mistake of the application."""
+    return (
+        any(each and each.transaction and each.transaction.overruled for each in _requests(symptom))
+        or (isinstance(symptom, Gap) and run.is_overruled(symptom))
+        or (isinstance(symptom, Surplus) and run.is_moved_back(symptom))
+    )
+
+
 def _of_symptom(run: Run, symptom: Symptom) -> Cause | None:
-    if any(each and each.transaction and each.transaction.overruled for each in _requests(symptom)):
-        return None
-    if isinstance(symptom, Gap) and run.is_overruled(symptom):
-        return None
-    if isinstance(symptom, Surplus) and run.is_moved_back(symptom):
+    if _follows_a_late_request(run, symptom):
         return None
     repeat = run.repeat_behind(symptom) if isinstance(symptom, Surplus) else None
     return _first(run, partial(_episode, run, repeat or symptom))

@@ -47,6 +47,11 @@ class AdminError(HarnessError):
         """Whether the broker does not implement the request."""
         return str(self).startswith("UnsupportedVersionException")
 
+    @property
+    def is_timeout(self) -> bool:
+        """Whether no answer came in time."""
+        return str(self).startswith("TimeoutException")
+
 
 def start_jvm() -> None:
     """Start this process's JVM with the Java client of the default Kafka version, unless it is running.
