@@ -4,13 +4,13 @@ import json
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 from pyspark.sql import SparkSession
 
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import HarnessError
 from onceproof.verifiers.judge import judge
 from onceproof.verifiers.spark import executors, master, reading, settings
@@ -100,7 +100,7 @@ def test_what_is_read_is_told(spark: SparkSession, monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(reading, "_EVERY_S", 0.1)
     told: list[str] = []
     with reading.told(spark, told.append, total=10):
-        time.sleep(0.5)
+        until("a line", lambda: told, deadline_s=20)
     assert told[-1] == "0 of 10 records, 0/s"
     assert reading.said(5_000_000, 20_000_000, 10.0) == "5,000,000 of 20,000,000 records, 500,000/s, 30 s left"
     assert reading.said(5_000, 0, 10.0) == "5,000 records, 500/s"

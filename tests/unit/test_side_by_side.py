@@ -1,7 +1,7 @@
 """Which runs are executed at the same time, and what is reported of them; with runs that only wait."""
 
 import threading
-import time
+from concurrent import futures
 from contextlib import closing, suppress
 from dataclasses import replace
 from types import SimpleNamespace
@@ -19,7 +19,7 @@ from onceproof.run import failed, spark_warmup
 from onceproof.run.run import Run
 from onceproof.suite.campaigns.campaign import Campaign
 from onceproof.suite.campaigns.journal import Journal
-from onceproof.suite.execution import sharing
+from onceproof.suite.execution import sharing, side_by_side
 from onceproof.suite.execution.runner import Runner
 from tests.plans import text_of
 
@@ -28,26 +28,31 @@ OF_LANES, OF_NODES = load_scenario("copy-rebalances"), load_scenario("copy-broke
 
 
 class Machine:
-    """`verdict` gets the seed of a run, and the seeds of those that it has met. `met` has both, for each run."""
+    """`verdict` gets the seed of a run, and the seeds of those that it has met. `met` has both, for each run.
+
+    Its time passes only while the runner waits, until the next run ends. The run with seed 2 is the longest.
+    """
 
     def __init__(self, folder):
         self.folder, self.verdict, self.group = folder, lambda *_: "valid", "op-1-group"
         self.met, self.running, self.lock, self.interrupted = [], {}, threading.Lock(), []
+        self.now, self.ends = 0, {}
         (folder / "run" / "tables").mkdir(parents=True)
 
     def new_run(self, loaded, seed, _cluster, progress, _upstreams):
-        met, planned = set(), plan.make(loaded, seed)
+        met, planned, ended = set(), plan.make(loaded, seed), threading.Event()
         with self.lock:
             for other, its in self.running.items():
                 its.add(seed)
                 met.add(other)
             self.running[seed] = met
             self.met.append((seed, met))
+            self.ends[seed] = (self.now + (5 if seed == 2 else 2), seed, ended)
 
         def record(**_):
-            time.sleep(0.5 if seed == 2 else 0.2)
+            assert threading.current_thread() is threading.main_thread() or ended.wait(60)
             with self.lock:
-                del self.running[seed]
+                del self.running[seed], self.ends[seed]
 
         def judge(*_):
             word = self.verdict(seed, met)
@@ -64,12 +69,19 @@ class Machine:
             record=record,
             judge=judge,
             all=lambda: judge(record()),
-            interrupt=lambda: self.interrupted.append(seed),
+            interrupt=lambda: (self.interrupted.append(seed), ended.set()),
             workers=SimpleNamespace(tracker=tracker),
             names=SimpleNamespace(prefix="op-1", groups=[]),
             context=SimpleNamespace(created=SimpleNamespace(seen_topics=[])),
             new_ports=[],
         )
+
+    def wait(self, results, _timeout, until=futures.ALL_COMPLETED):
+        with self.lock:
+            if self.ends:
+                self.now, _, ended = min(self.ends.values())
+                ended.set()
+        futures.wait(results, 60, until)
 
     def run(self, *scenarios, jobs=2, then=lambda: None, **options):
         ended, wanted = [], [(each, seed) for seed, each in enumerate(scenarios, 1)]
@@ -88,6 +100,8 @@ def machine(tmp_path, monkeypatch):
     monkeypatch.setattr(Clusters, "borrow", lambda _, spec: SimpleNamespace(spec=spec, used_up=False))
     monkeypatch.setattr(spark_warmup, "start_spark", lambda *_: lambda: None)
     monkeypatch.setattr(sharing, "clusters_max", lambda _: 1)
+    waiting = SimpleNamespace(wait=made.wait, FIRST_COMPLETED=futures.FIRST_COMPLETED)
+    monkeypatch.setattr(side_by_side, "futures", waiting)
     return made
 
 

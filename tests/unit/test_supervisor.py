@@ -82,12 +82,12 @@ def test_a_command_that_ends_by_itself(tmp_path: Path) -> None:
 
 
 def test_a_command_that_is_asked_to_end(tmp_path: Path) -> None:
-    ends = "import signal, sys; signal.signal(signal.SIGTERM, lambda *_: sys.exit(print('ends'))); signal.pause()"
-    one = Instance(tmp_path, sys.executable, "-u", "-c", ends)
+    ends = "import signal, sys, time; signal.signal(signal.SIGTERM, lambda *_: sys.exit(print('ends')))"
+    one = Instance(tmp_path, sys.executable, "-u", "-c", f"{ends}; print('listens'); time.sleep(60)")
     one.spawned()
-    time.sleep(0.5)
+    until("the handler of the signal", lambda: one.log() == "listens\n", deadline_s=20)
     one.child.send("stop")
-    assert (one.ended(), one.log()) == (0, "ends\n")
+    assert (one.ended(), one.log()) == (0, "listens\nends\n")
 
 
 def test_what_does_not_end_is_killed(tmp_path: Path) -> None:
