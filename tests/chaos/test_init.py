@@ -101,7 +101,9 @@ def test_samples_and_their_schema_come_from_a_topic(tmp_path, name, schema, mess
         assert not producer.flush(30)
         access = ["--sample-topic=orders", f"--bootstrap={bootstrap}", f"--schema-registry={registry.url}"]
         others = [each for each in arguments if not each.startswith(("--sample=", "--schema=", "--message="))]
-        drafted, groups = onceproof(folder, "init", tmp_path / "chaos", *access, *others), staging.admin.groups()
+        earlier = staging.admin.groups()  # of the runs on this kept cluster
+        drafted = onceproof(folder, "init", tmp_path / "chaos", *access, *others)
+        groups = staging.admin.groups() - earlier
         staging.admin.delete_topics(["orders"])
     registry.close()
     with pool.lease(ClusterSpec(), keep=False):  # one kept cluster is enough
