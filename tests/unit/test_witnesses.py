@@ -123,6 +123,18 @@ def test_a_refused_copy_of_an_aborted_record_does_not_begin_the_next_transaction
     assert told.differences() == []
 
 
+@pytest.mark.parametrize("at", [2.000_000_4, 2.000_000_6])
+def test_a_transaction_that_begins_with_its_first_record(told, at):
+    """With transaction version 2, the history has the rounded time of an application's Produce as the beginning."""
+    told.transaction(1, 1.0, 0)
+    told.transaction(2, 1.8, 10)
+    told.rows = [each for each in told.rows if each["api"] != ADD]
+    [*_, produce] = (each for each in told.rows if each["api"] == PRODUCE)
+    [*_, begin] = (each for each in told.events if each["event"] == "begin")
+    produce["at"], begin["t"] = at, round(at, 6)
+    assert told.differences() == []
+
+
 def test_a_commit_that_no_broker_acknowledged(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.rows[-1].update(answered=None, response=None)

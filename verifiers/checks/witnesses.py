@@ -69,7 +69,8 @@ def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
         transaction = tracker.on_request(row, body := json.loads(row["request"]))
         if transaction and transaction.number > writing.get(transaction.process, 0) and _may_have_written(row):
             worker, incarnation, writing[transaction.process] = transaction.owner
-            told = {"incarnation": incarnation, "transaction": transaction.number, "t": row["at"]}
+            at = round(row["at"], 6)  # as in the history, where a transaction may begin with this very request
+            told = {"incarnation": incarnation, "transaction": transaction.number, "t": at}
             found.append((worker, {"event": "writes", **told}))
         if row["answered"] is not None:
             answer = partial(tracker.on_response, row, body, json.loads(row["response"]), transaction)
