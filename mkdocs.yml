@@ -77,6 +77,7 @@ nav:
       - Install onceproof: how-to/install.md
       - A service that you already have: how-to/your-service.md
       - A Compose project: how-to/compose.md
+      - A Docker image: how-to/image.md
       - Spring with Avro and PostgreSQL: how-to/spring.md
       - Kafka Streams: how-to/kafka-streams.md
       - A Flink jar: how-to/flink.md
@@ -84,6 +85,7 @@ nav:
       - A Spark job: how-to/spark.md
       - A sink into Iceberg or Delta: how-to/lake.md
       - A database sink: how-to/database.md
+      - Calls of an HTTP API: how-to/http.md
       - On your own cluster: how-to/existing-cluster.md
       - Every error of every request: how-to/explore.md
       - From pytest: how-to/pytest.md

@@ -1,6 +1,8 @@
 """The how-to pages for a program that the reader already has: their files and commands work on a real one."""
 
+import os
 import shutil
+import subprocess
 import zipfile
 from pathlib import Path
 
@@ -9,6 +11,7 @@ import pytest
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base import paths
 from tests import tutorial
+from tests.chaos import kfake_broker
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 PROGRAMS = Path(__file__).with_name("how_to")
@@ -87,9 +90,24 @@ def test_a_spark_job(tmp_path, follow, page):
     follow(page)
 
 
-@pytest.mark.parametrize("page", ["database", "explore", "extend", "write-a-scenario"])
+@pytest.mark.parametrize("page", ["database", "explore", "extend", "http", "write-a-scenario"])
 def test_a_page_that_has_its_own_program(follow, page):
     follow(page)
+
+
+@pytest.mark.containers
+@kfake_broker.needs_go
+def test_an_image(tmp_path, follow):
+    (context := tmp_path / "image").mkdir()
+    build, static = ["go", "build", "-o", context / "copier", "."], os.environ | {"CGO_ENABLED": "0"}
+    subprocess.run(build, cwd=paths.applications_dir() / "franz-go", env=static, check=True, timeout=600)
+    (context / "Dockerfile").write_text('FROM scratch\nCOPY copier /\nENTRYPOINT ["/copier"]\n')
+    assert not subprocess.run(["docker", "image", "ls", "-q", "billing:test"], capture_output=True, check=True).stdout
+    subprocess.run(["docker", "build", "--tag", "billing:test", context], check=True, timeout=120)
+    try:
+        follow("image")
+    finally:
+        subprocess.run(["docker", "image", "rm", "billing:test"], check=True, timeout=60)
 
 
 def test_the_page_of_pytest(tmp_path, follow):
