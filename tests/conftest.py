@@ -40,8 +40,20 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if other and _only_quick(config) else None
 
 
+def _group(items: list[pytest.Item]) -> None:
+    """Give each file to one worker of xdist, and all files that need Spark to the same one.
+
+    A second Spark would compile the same code again, and a second worker would fill a file's caches again.
+    """
+    with_spark = {item.path for item in items if "spark" in getattr(item, "fixturenames", ())}
+    for item in (each for each in items if not each.get_closest_marker("xdist_group")):
+        item.add_marker(pytest.mark.xdist_group("spark" if item.path in with_spark else item.path.stem))
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]):
+    if getattr(config.option, "loadgroup", False):
+        _group(items)
     yield
     if _only_quick(config):
         others = [item for item in items if not item.get_closest_marker("quick")]

@@ -71,6 +71,7 @@ APPLICATIONS = [
     "app:an_instance_is_killed_at_a_phase_of_its_transaction[before-commit]",
     "deployed:services_of_two_kinds_are_judged_apart",
     "existing_clusters:a_dropped_and_a_doubled_record_are_found_while_the_pipeline_runs[3000]",
+    "runtimes:the_main_job_as_processes",
 ]
 
 

@@ -38,6 +38,7 @@ def assert_each_pair_has_its_link(cluster):
 
 
 @pytest.mark.chaos
+@pytest.mark.long
 def test_the_main_job_as_processes(chaos, chaos_clusters):
     chaos_clusters.close()  # they would take time from this one
     with runtimes.given("local"):
@@ -53,10 +54,9 @@ def test_the_main_job_as_processes(chaos, chaos_clusters):
 
 
 @pytest.mark.chaos("copy-under-fire")
-@pytest.mark.containers
-def test_the_main_job_in_containers(chaos):
+def test_the_main_job_on_this_machines_runtime(chaos):
     results = chaos.check()
-    assert (results.headline, results.versions["runtime"]) == ("valid", "docker")
+    assert (results.headline, results.versions["runtime"]) == ("valid", runtimes.of(ClusterSpec()).name)
 
 
 def listens(address):
