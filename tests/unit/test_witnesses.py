@@ -135,6 +135,15 @@ def test_a_transaction_that_begins_with_its_first_record(told, at):
     assert told.differences() == []
 
 
+def test_another_producer_of_the_process_begins_before_the_first_record(told):
+    told.transaction(1, 1.0, 0)
+    first = len(told.rows)
+    told.transaction(2, 1.15, 10)
+    for each in told.rows[first:]:
+        each["request"] = each["request"].replace('"app"', '"other"')
+    assert told.differences() == []
+
+
 def test_a_commit_that_no_broker_acknowledged(told: Told) -> None:
     told.transaction(1, 1.0, 0)
     told.rows[-1].update(answered=None, response=None)

@@ -8,9 +8,10 @@ The history has the worker's word; the requests that the proxy recorded tell the
     worker 0: transaction 7 read input/3 up to 44    TxnOffsetCommit has 44
 
 Where the two differ, the history is no witness, and the verdict is `unknown` at best. A transaction of the requests is
-the one that its process began last before its first record or offset. That may be later than its first request:
-librdkafka aborts without an EndTxn while AddPartitionsToTxn is unanswered, and the next transaction goes on from there.
-A worker's transaction of which no request was sent is not compared.
+the one that its process began last before its first request. If that one is over before the first record or offset is
+sent, it is the one that began last before these: librdkafka aborts without an EndTxn while AddPartitionsToTxn is
+unanswered, and the next transaction goes on from there. A worker's transaction of which no request was sent is not
+compared.
 """
 
 import json
@@ -69,8 +70,7 @@ def _narrated(tables: Tables) -> Iterator[tuple[int, dict[str, Any]]]:
         transaction = tracker.on_request(row, body := json.loads(row["request"]))
         if transaction and transaction.number > writing.get(transaction.process, 0) and _may_have_written(row):
             worker, incarnation, writing[transaction.process] = transaction.owner
-            at = round(row["at"], 6)  # as in the history, where a transaction may begin with this very request
-            told = {"incarnation": incarnation, "transaction": transaction.number, "t": at}
+            told = {"incarnation": incarnation, "transaction": transaction.number, "t": row["at"]}
             found.append((worker, {"event": "writes", **told}))
         if row["answered"] is not None:
             answer = partial(tracker.on_response, row, body, json.loads(row["response"]), transaction)
@@ -96,10 +96,11 @@ def _judge(tables: Tables) -> Judged:
     seen, of = SpilledDict[Key, dict[str, dict[str, Any]]](), SpilledDict[Key, Key | None]()
     for worker, event in (each for each in _narrated(tables) if each[1]["event"] in _OF_A_TRANSACTION):
         mine = worker, event["incarnation"], event["transaction"]
-        if event["event"] in ("begin", "writes"):  # its first event is `begin`
+        kind = event["event"]  # its first event is `begin`
+        if kind == "begin" or (kind == "writes" and _is_over(theirs, of[mine], event["t"])):
             of[mine] = _own(began, worker, event)
         if (key := of[mine]) is not None:
-            seen.setdefault(key, {})[event["event"]] = event
+            seen.setdefault(key, {})[kind] = event
     says = [
         f"the requests of worker-{worker}.{incarnation} have a transaction {number}, which the worker never reported "
         "to have begun"
@@ -135,6 +136,14 @@ def _reported(tables: Tables) -> tuple[_Began, SpilledDict[Key, dict[str, Any]]]
         elif isinstance(each, Invoked | Outcome):
             ends.setdefault((each.worker, each.incarnation, each.transaction), {})[each.kind] = each
     return began, ends
+
+
+def _is_over(theirs: SpilledDict[Key, dict[str, Any]], key: Key | None, at: float) -> bool:
+    """Return whether a worker had reported the outcome of a transaction at that time, or had begun none."""
+    if key is None:
+        return True
+    outcome = theirs.get(key, {}).get("outcome")
+    return outcome is not None and outcome.t < at
 
 
 def _own(began: _Began, worker: int, event: dict[str, Any]) -> Key | None:
