@@ -45,8 +45,8 @@ def block(language):
     return re.search(rf"```{language}\b[^\n]*\n(.*?)```", PAGE, re.DOTALL)[1]
 
 
-def last_line(folder, plans=("--quick", "--first")):
-    return onceproof(folder, "battery", "app.toml", *plans, "--quiet").stdout.splitlines()[-1]
+def last_line(folder, plans="--quick"):
+    return onceproof(folder, "battery", "app.toml", plans, "--quiet").stdout.splitlines()[-1]
 
 
 @pytest.fixture
@@ -136,9 +136,8 @@ def test_a_draft_gets_the_verdict_of_the_written_description(tmp_path, descripti
     file = ROOT / "applications" / f"{description}.toml"
     drafted = onceproof(file.parent, "init", tmp_path / "chaos", *deployed.arguments(file, tmp_path))
     assert drafted.returncode in (0, 1), drafted.stderr
-    is_slow = word == "PASSED" and "java" in (tmp_path / "chaos" / "app.toml").read_text()  # a minute for each kill
-    line = last_line(tmp_path / "chaos", ["--only=kill-worker"]) if is_slow else last_line(tmp_path / "chaos")
-    assert line.startswith(word)
+    is_quick = description.startswith(("confluent-kafka", "franz-go"))  # the others take a minute for each fault
+    assert last_line(tmp_path / "chaos", "--quick" if is_quick else "--only=kill-worker").startswith(word)
 
 
 @pytest.mark.parametrize(
