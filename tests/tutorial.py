@@ -76,15 +76,21 @@ class Reader:
         self._inputs = {}
         self._environment = {**os.environ, "PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}
 
-    def follow(self, step):
-        """Run a step, and fail unless it ends and prints as the page says."""
-        if step.command.startswith("cd "):
-            self.folder /= step.command.removeprefix("cd ")
-            return
-        command = re.sub(r"(?<=--input )\d+", lambda number: self._inputs.get(number[0], number[0]), step.command)
-        status, printed = self._run(command)
-        assert (status, missing(step.shown, printed)) == (step.status, None), f"$ {command}\n{printed}"
-        self._inputs |= dict(zip(_INPUT.findall("\n".join(step.shown)), _INPUT.findall(printed), strict=False))
+    def follow(self, *steps):
+        """Run steps, and fail unless they end and print as the page says. Only a wrong status ends them early."""
+        wrong = []
+        for step in steps:
+            if step.command.startswith("cd "):
+                self.folder /= step.command.removeprefix("cd ")
+                continue
+            command = re.sub(r"(?<=--input )\d+", lambda number: self._inputs.get(number[0], number[0]), step.command)
+            status, printed = self._run(command)
+            if (line := missing(step.shown, printed)) or status != step.status:
+                wrong.append(f"$ {command}\n{printed}status: {status}; not printed: {line}")
+            if status != step.status:
+                break
+            self._inputs |= dict(zip(_INPUT.findall("\n".join(step.shown)), _INPUT.findall(printed), strict=False))
+        assert not wrong, "\n".join(wrong)
 
     def _run(self, command):
         with subprocess.Popen(

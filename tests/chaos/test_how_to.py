@@ -39,8 +39,7 @@ def follow(tmp_path, chaos_clusters):
         tutorial.write_files(page, tmp_path)
         reader, steps = tutorial.Reader(tmp_path), tutorial.steps_of(page)
         assert steps
-        for step in steps:
-            reader.follow(step)
+        reader.follow(*steps)
 
     return follow_page
 

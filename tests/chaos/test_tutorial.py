@@ -15,8 +15,7 @@ def test_the_tutorial(tmp_path, chaos_clusters):
     chaos_clusters.close()  # the commands start a cluster of their own
     reader = tutorial.Reader(tmp_path)
     try:
-        for step in tutorial.steps():
-            reader.follow(step)
+        reader.follow(*tutorial.steps())
     except AssertionError:
         with pool.lease(ClusterSpec(), keep=False):  # removes the kept cluster, as the last command would have
             pass
@@ -26,8 +25,7 @@ def test_the_tutorial(tmp_path, chaos_clusters):
 def test_the_guide_to_state(tmp_path, chaos_clusters):
     chaos_clusters.close()
     reader = tutorial.Reader(tmp_path)
-    for step in tutorial.steps("state"):
-        reader.follow(step)
+    reader.follow(*tutorial.steps("state"))
 
 
 def test_the_guide_to_reconcile(tmp_path, chaos_clusters):
@@ -35,8 +33,7 @@ def test_the_guide_to_reconcile(tmp_path, chaos_clusters):
     shutil.copytree(tutorial.DOCS / "examples", tmp_path / "docs" / "examples")
     reader = tutorial.Reader(tmp_path)
     try:
-        for step in tutorial.steps("pipeline"):
-            reader.follow(step)
+        reader.follow(*tutorial.steps("pipeline"))
     finally:
         with pool.lease(ClusterSpec(), keep=False):  # removes the kept cluster
             pass

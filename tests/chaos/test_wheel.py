@@ -33,8 +33,7 @@ def test_each_command(programs, tmp_path, chaos_clusters):
     shutil.copy(tutorial.DOCS / "examples/lossy_pipeline.py", tmp_path)
     reader = tutorial.Reader(tmp_path, programs)
     reader.follow(tutorial.Step("python -c 'import onceproof; print(onceproof)'", [f"…{programs.parent}/lib/…"]))
-    for step in guided_tour.STEPS:
-        reader.follow(step)
+    reader.follow(*guided_tour.STEPS)
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
 
