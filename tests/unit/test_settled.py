@@ -92,6 +92,7 @@ def test_an_application_is_done_when_nothing_has_been_written_for_long_enough(
     ("by", "what"),
     [("quiet: 5s", "no new output for 5 s"), ("sentinel", "an output of the last input of each partition on every")],
 )
+@pytest.mark.usefixtures("spark")
 def test_what_shows_that_an_application_is_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str, what: str
 ) -> None:
