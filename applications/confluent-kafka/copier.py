@@ -49,8 +49,10 @@ def main() -> None:
         }
     )
     name = os.environ["TRANSACTIONAL_ID"]
-    open_ms = os.environ.get("TRANSACTION_TIMEOUT_MS", "6000")
-    producer = Producer({**common, "transactional.id": name, "transaction.timeout.ms": open_ms})
+    open_ms = int(os.environ.get("TRANSACTION_TIMEOUT_MS", "6000"))
+    # It gives up a record in time to abort. A producer whose transaction has timed out is fenced, and must exit.
+    timeouts = {"transaction.timeout.ms": open_ms, "message.timeout.ms": open_ms * 2 // 3}
+    producer = Producer({**common, **timeouts, "transactional.id": name})
     producer.init_transactions(30)
     consumer.subscribe([SOURCE])
     while not stopping:
