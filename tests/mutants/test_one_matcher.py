@@ -103,8 +103,8 @@ def planted(dice, plant, version):
     return run, batch["partition"], plant(run, batch, version)
 
 
-@pytest.mark.parametrize("seed", [1, *(pytest.param(each, marks=LONG) for each in range(2, 12))])
-@pytest.mark.long
+@pytest.mark.parametrize("seed", range(1, 12))
+@LONG
 def test_both_name_the_offset_of_a_planted_fault(spark, tmp_path, seed):
     dice, runs, expected = random.Random(seed), [], set()
     for case, (plant, version) in enumerate(

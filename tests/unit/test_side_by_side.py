@@ -178,7 +178,6 @@ def test_an_interruption_ends_the_other_runs(machine):
 
 @pytest.mark.parametrize(("app", "result"), [(False, "failed"), (True, "undecided")])
 @pytest.mark.parametrize("interrupted", [True, False])
-@pytest.mark.long
 def test_a_finding_beside_others_counts_whether_or_not_it_was_repeated_alone(machine, app, result, interrupted):
     def verdict(seed, met):
         if seed == 2 and not met and interrupted:
