@@ -5,29 +5,22 @@ with kfake_broker.started(kfake_broker.build(folder), folder, one=True) as kfake
 """
 
 import os
-import shutil
 import socket
-import subprocess
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-import pytest
-
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.cluster.admin_api import plain_requests
-from tests.chaos import broker_process
+from tests.chaos import broker_process, go_programs
 
-needs_go = pytest.mark.skipif(shutil.which("go") is None, reason="the Go toolchain is not installed")
 _NAME = "brokers"  # of the one process that has all of them
 _PORTS = range(29_400, 29_700, 3)  # below those that the system gives to clients, so they are free after a kill
 
 
 def build(folder):
     """Return the program, which is built in this folder."""
-    program = folder / "kfake"
-    subprocess.run(["go", "build", "-o", program, "."], cwd=Path(__file__).parent / "kfake", check=True, timeout=600)
-    return program
+    return go_programs.build(Path(__file__).parent / "kfake", folder / "kfake")
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,5 @@
 """An application that knows nothing of onceproof is judged by its requests and the logs."""
 
-import shutil
 import sys
 import tomllib
 from collections.abc import Iterator
@@ -21,6 +20,7 @@ from onceproof.harness.record import history
 from onceproof.harness.record.events import AtPhase, Outcome, Spawned, WentOn
 from onceproof.harness.record.results import Results
 from onceproof.pytest_plugin import Chaos
+from tests.chaos import go_programs
 from tests.unit.test_frameworks import BUGS
 
 pytestmark = pytest.mark.chaos
@@ -322,14 +322,14 @@ def test_a_bug_of_a_framework(chaos, monkeypatch, bug, twin, result):
 
 
 @pytest.mark.long
-@pytest.mark.skipif(shutil.which("go") is None, reason="the Go toolchain is not installed")
+@go_programs.needs_go
 def test_an_application_in_go(chaos: Chaos, monkeypatch: pytest.MonkeyPatch) -> None:
     results = chaos.run(described("franz-go", "app.toml", monkeypatch, KILLED))
     assert (results.headline, results.reasons) == ("valid", [])
 
 
 @pytest.mark.long
-@pytest.mark.skipif(shutil.which("go") is None, reason="the Go toolchain is not installed")
+@go_programs.needs_go
 @pytest.mark.parametrize(("name", "result"), [("franz-go-1217", "proved"), ("franz-go-1217-fixed", "refuted")])
 def test_a_bug_of_franz_go(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, name: str, result: str) -> None:
     assert chaos.run(described("franz-go", f"{name}.toml", monkeypatch)).result == result

@@ -18,9 +18,9 @@ from onceproof.harness.cluster.admin_api import plain_requests
 from onceproof.harness.cluster.external.commanded_nodes import CommandedNodes
 from onceproof.harness.cluster.external.downed_brokers import recorded
 from onceproof.harness.model.spec import CommandsSpec
-from tests.chaos import kfake_broker
+from tests.chaos import go_programs, kfake_broker
 
-pytestmark = [pytest.mark.long, kfake_broker.needs_go]
+pytestmark = [pytest.mark.long, go_programs.needs_go]
 COPY = 'name = "copy"\nabout = "x"\n[workload]\nname = "copy"\nworkers = 2\nrecords = 300\nrecords_per_s = 100\n'
 
 

@@ -10,9 +10,9 @@ import tomli_w
 from onceproof.cli import main
 from onceproof.harness.base import paths
 from onceproof.harness.cluster.external import consent
-from tests.chaos import kfake_broker, their_cluster
+from tests.chaos import go_programs, kfake_broker, their_cluster
 
-pytestmark = [pytest.mark.long, kfake_broker.needs_go]
+pytestmark = [pytest.mark.long, go_programs.needs_go]
 NARROWER = "(by the client protocol)"
 OF_INTERNALS = {"coordinator", "offsets", "protection", "replicas", "zombies"}
 KILLED = '[[faults]]\nname = "kill-worker"\ntarget = "worker-0"\nwhen = { worker = 0, phase = "produced", count = 4 }\n'

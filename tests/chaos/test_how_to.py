@@ -1,6 +1,5 @@
 """The how-to pages for a program that the reader already has: their files and commands work on a real one."""
 
-import os
 import shutil
 import subprocess
 import zipfile
@@ -11,7 +10,7 @@ import pytest
 from onceproof.harness.artifacts import jars
 from onceproof.harness.base import paths
 from tests import tutorial
-from tests.chaos import kfake_broker
+from tests.chaos import go_programs
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 PROGRAMS = Path(__file__).with_name("how_to")
@@ -95,11 +94,10 @@ def test_a_page_that_has_its_own_program(follow, page):
 
 
 @pytest.mark.containers
-@kfake_broker.needs_go
+@go_programs.needs_go
 def test_an_image(tmp_path, follow):
     (context := tmp_path / "image").mkdir()
-    build, static = ["go", "build", "-o", context / "copier", "."], os.environ | {"CGO_ENABLED": "0"}
-    subprocess.run(build, cwd=paths.applications_dir() / "franz-go", env=static, check=True, timeout=600)
+    go_programs.build(paths.applications_dir() / "franz-go", context / "copier")
     (context / "Dockerfile").write_text('FROM scratch\nCOPY copier /\nENTRYPOINT ["/copier"]\n')
     assert not subprocess.run(["docker", "image", "ls", "-q", "billing:test"], capture_output=True, check=True).stdout
     subprocess.run(["docker", "build", "--tag", "billing:test", context], check=True, timeout=120)

@@ -14,7 +14,6 @@ from onceproof.cli import commands, main
 from onceproof.harness.base import coordinators
 from onceproof.verifiers.audit import audit, copies
 from onceproof.verifiers.spark.session import session
-from tests import gate
 from tests.kafka_writer import batch, marker, plain_batch, transaction_state, transactional_id
 from tests.mutants import of_coordinators, of_sequences, of_zombies
 from tests.mutants.catalogue import MUTANTS, RUNS
@@ -29,7 +28,6 @@ _BY_THE_LOG = sorted(
     if each.change.__module__ == of_coordinators.__name__
     or each.change in (of_zombies.older_epoch_committed, *(getattr(of_sequences, name) for name in _SEQUENCES))
 )
-_ONE_OF_EACH_CLASS = ("commit-marker-that-nobody-decided", "decision-without-its-marker", "older-epoch-committed")
 
 
 def bare(folder: Path, target: Path) -> Path:
@@ -52,7 +50,7 @@ def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> 
     assert {row["state"] for row in done.ids} <= {"Empty", "CompleteCommit", "CompleteAbort"}
 
 
-@pytest.mark.parametrize("name", gate.only(_ONE_OF_EACH_CLASS, _BY_THE_LOG))
+@pytest.mark.parametrize("name", _BY_THE_LOG)
 @pytest.mark.long
 def test_what_the_coordinators_decided_is_judged_by_the_logs_alone(name: str, tmp_path: Path) -> None:
     run, expected = MUTANTS[name].make()
@@ -230,7 +228,7 @@ def test_an_empty_replica_has_no_batch_that_the_other_one_has(tmp_path: Path) ->
     assert judged(one, other) == ([], [])
 
 
-@pytest.mark.parametrize("reaches", gate.only([2], range(4)))
+@pytest.mark.parametrize("reaches", range(4))
 @pytest.mark.long
 def test_a_damaged_replica_is_not_replaced_by_a_shorter_one(tmp_path: Path, reaches: int) -> None:
     """The other replica has so many of the three transactions. It is judged if it has all of them."""

@@ -76,25 +76,21 @@ def judged(spark, found, folder):
     return (result, tables.examination), examined
 
 
-def long(*values):
-    return pytest.param(*values, marks=pytest.mark.long)
-
-
 @pytest.mark.parametrize(
     ("traits", "rows"),
     [
         ({"lost": [20_000], "cut": (0, 2_000), "pending": 30}, {"lost": 1, "in-flight": 30, "expired": None}),
-        long({"lost": [15_000]}, {"lost": 1}),
-        long({"lost": range(15_000, 15_600), "tracked": []}, {"lost": 600}),
-        long({"again": range(5_000, 5_200), "late": 0.03}, {"duplicate": 200}),
-        long({"again": range(15_000, 15_050), "since_ms": NOW - 8_000 * STEP_MS}, {}),
+        ({"lost": [15_000]}, {"lost": 1}),
+        ({"lost": range(15_000, 15_600), "tracked": []}, {"lost": 600}),
+        ({"again": range(5_000, 5_200), "late": 0.03}, {"duplicate": 200}),
+        ({"again": range(15_000, 15_050), "since_ms": NOW - 8_000 * STEP_MS}, {}),
         # The oldest output that one partition has left is a late event.
-        long({"lost": [3_500], "cut": (0, 2_000), "late": 0.03}, {"lost": 1, "expired": None}),
-        long({"lost": [3_500], "cut": (2_000, 500)}, {"lost": 1}),
-        long({"cut": (0, 2_100), "delays": _IN_BATCHES, "lost": [20_000]}, {"lost": 1, "expired": None}),
-        long({"lost": range(900)}, {"before-pipeline": 900}),
-        long({"aborted": range(7_000, 7_020), "pending": 3_000}, {"stalled": None, "in-flight": None}),
-        long({"lost": [9_000, 12_000], "repeated": [9_000, 21_000]}, {"lost": 1, "undecided": 1}),
+        ({"lost": [3_500], "cut": (0, 2_000), "late": 0.03}, {"lost": 1, "expired": None}),
+        ({"lost": [3_500], "cut": (2_000, 500)}, {"lost": 1}),
+        ({"cut": (0, 2_100), "delays": _IN_BATCHES, "lost": [20_000]}, {"lost": 1, "expired": None}),
+        ({"lost": range(900)}, {"before-pipeline": 900}),
+        ({"aborted": range(7_000, 7_020), "pending": 3_000}, {"stalled": None, "in-flight": None}),
+        ({"lost": [9_000, 12_000], "repeated": [9_000, 21_000]}, {"lost": 1, "undecided": 1}),
     ],
 )
 @pytest.mark.long

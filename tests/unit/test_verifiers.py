@@ -224,7 +224,7 @@ print(judge.judge(Path(sys.argv[1])).headline)
 """
 
 
-@pytest.mark.parametrize("how", ["killed", pytest.param("stopped", marks=pytest.mark.long)])
+@pytest.mark.parametrize("how", ["killed", "stopped"])
 @pytest.mark.long
 def test_a_spark_session_that_ends_in_the_middle_is_never_valid(good_run: GoodRun, tmp_path: Path, how: str) -> None:
     """Between two checks its JVM is killed, or the context in it ends, as it does when it is out of memory; the verdict
