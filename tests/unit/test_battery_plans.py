@@ -55,7 +55,7 @@ def test_each_output_fails_in_each_way_that_it_can(described):
 def test_what_the_description_excludes_is_listed_with_its_reason(described):
     _, loaded = described(load={"never": ["tombstone", "aborted"]})
     assert reasons(battery_plans.exclusion, loaded) == {
-        "answer-lost": 'mode: answer-lost; allowed only with workload.database = "postgresql"',
+        "answer-lost": 'allowed only with workload.database = "postgresql"',
         "aborted-inputs": '`never` of input lists "aborted"',
         "tombstones": '`never` of input lists "tombstone"',
     }

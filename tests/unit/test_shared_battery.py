@@ -328,6 +328,15 @@ def test_a_finding_that_no_plan_has_alone_is_kept(paper):
     assert re.search(
         r"# lost × 1: an input is lost\n# No single plan .* had: .*refuse-writes.*\n\$ again shared-", done.page()
     )
+    assert "--first" not in done.page()
+
+
+def test_a_quick_battery_that_blames_no_plan_says_how_to_try_each_alone(paper):
+    paper.bad, paper.finding, paper.only_shared = ["refuse-writes"], UNCAUSED, True
+    done = paper.battery(jobs=1, quick=True)
+    [options] = re.findall(r"^--first --only (.*)$", done.page(brief=True), re.MULTILINE)
+    assert "refuse-writes" in options.split(" --only ") == done.suspects
+    assert set(done.suspects) <= set(done.plans_of[done.unexplained[0].run])
 
 
 @pytest.mark.parametrize("outcome", [{"missing": "nothing was refused"}, {"reason": "no commit of worker-0"}])

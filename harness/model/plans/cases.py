@@ -29,6 +29,7 @@ Keys = dict[str, Any]
 Command = Literal["battery", "explore", "hunt"]
 QUICK_WAIT_MAX_S = 15.0  # how long a quick battery waits for a time-out of the application's own
 _AT_S = 3
+_KEY = re.compile(r"^(?:mode|kind): [\w-]+[;:] ")  # of a fault, which the case has written and the user has not
 _PLAN = r"[a-z0-9][a-z0-9@-]{0,39}"
 
 
@@ -102,7 +103,7 @@ class Case:
     def refusal(self, scenario: Scenario) -> str:
         """Return why a scenario cannot have its faults; empty if it can."""
         refusals = (
-            agreement.wrong_fault(scenario, each).removeprefix("name: ").removeprefix(f"{each.name}: ")
+            _KEY.sub("", agreement.wrong_fault(scenario, each).removeprefix("name: ").removeprefix(f"{each.name}: "))
             for each in self.specs
         )
         return next(filter(None, refusals), "")

@@ -90,8 +90,8 @@ MISTAKES = (
     Mistake(
         name="inputs-reapplied",
         about="The model reproduces the wrong rows if it gets a range of inputs twice.",
-        advice="Save the position in the same transaction as the rows. Or store the last input's offset in each row, "
-        "and ignore inputs that the row has already seen.",
+        advice="Save the position, which is the last offset plus one, in the same transaction as the rows. In that "
+        "transaction, skip inputs below the saved position, because a paused instance may write after its successor.",
         explains=("wrong-aggregate",),
         precedence=480,
         otherwise=partial(_episode, happened=["repeated"]),

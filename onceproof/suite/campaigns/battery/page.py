@@ -111,6 +111,12 @@ class Battery:
         return not self.has_failed and all(lint.waived for lint in self.all_lints)
 
     @property
+    def suspects(self) -> list[str]:
+        """Return the plans of the unexplained runs that a quick battery has not tried alone."""
+        had = {plan for each in self.unexplained for plan in self.plans_of.get(each.run, ())}
+        return [plan for plan in self.left if plan in had]
+
+    @property
     def left_line(self) -> str:
         """Return the plans that a quick battery has left to the whole one, in words."""
         return f"left to the whole battery: {', '.join(self.left) or 'nothing'}"
