@@ -54,7 +54,7 @@ from onceproof.harness.context.fault import (
     When,
     until,
 )
-from onceproof.harness.model.stores.databases import OF_THE_RUN, SQLITE
+from onceproof.harness.model.stores.databases import SQLITE
 from onceproof.harness.record.events import FaultInjected, FaultTarget, Outcome, ZombieLate
 
 # The phases at which its offsets are pending.
@@ -242,7 +242,7 @@ class Zombie:
         past, fenced = chance.dice.choice(ways)
         app, phase = chance.scenario.app, "produced"
         if chance.scenario.workload.database == SQLITE:
-            if app is not None and app.names(OF_THE_RUN):
+            if app is not None and app.names_database:
                 return None
             if app is None and chance.workload.outside_kafka:
                 # Only a position in the database fences it. With one in the group, it commits what it has deduplicated.

@@ -75,6 +75,18 @@ def test_totals_are_compared_and_not_only_the_ids_that_were_seen(shop):
     assert "sum(" in tomllib.loads((shop / "chaos" / "app.toml").read_text())["model"]["sql"]
 
 
+@pytest.mark.parametrize(
+    ("path", "fixed", "word"), [("{database_file}", "yes", "PASSED"), ("{state}/a.db", "", "FAILED")]
+)
+def test_totals_in_sqlite(shop, path, fixed, word):
+    program = ["python", Path(__file__).with_name("sqlite_totals.py"), path, *filter(None, [fixed])]
+    drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", *program)
+    assert drafted.returncode == 0, drafted.stdout + drafted.stderr
+    found = tomllib.loads((shop / "chaos" / "app.toml").read_text())
+    assert (found["app"]["command"][2], [*found["outputs"]]) == ("{database_file}", ["totals"])
+    assert last_line(shop / "chaos", "--only=kill-worker").startswith(word)
+
+
 def test_a_program_that_does_not_start_leaves_only_its_output(shop):
     refused = onceproof(
         shop, "init", "chaos", "--quiet", "--sample", "orders.jsonl", "--", "python", "-c", "import shop"

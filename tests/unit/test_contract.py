@@ -142,6 +142,10 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         "app: {database}: sqlite; allowed with image: postgresql, or an address",
     ),
     (
+        {"app": {"command": ["x", "{database_file}"]}, "workload": {"database": "postgresql"}},
+        'app: {database_file}: allowed only with workload.database = "sqlite"',
+    ),
+    (
         {"app": {"command": ["x", "{database_port}"]}},
         'app: {database_port}: allowed only with workload.database = "postgresql"',
     ),

@@ -1,11 +1,13 @@
 """The description that follows from a trial. A trial is simulated here by a function from inputs to outputs."""
 
 import json
+import sqlite3
 import time
 import tomllib
 import uuid
 import zlib
 from collections import Counter
+from contextlib import closing
 from dataclasses import asdict, replace
 from decimal import Decimal
 from pathlib import Path
@@ -14,7 +16,7 @@ import pytest
 
 from onceproof import BadInput, SampleLoad
 from onceproof.harness.codecs.encoders import json_text
-from onceproof.suite.drafting import draft, samples
+from onceproof.suite.drafting import draft, samples, table_reads
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.offers import Taken
@@ -291,6 +293,24 @@ def test_a_program_without_outputs_gets_the_choices_as_comments(trial):
     assert found["outputs"] == {"output": {}}
     assert "# service = true" in trial.text
     assert "no topic and to no table" in trial.choices[0]
+
+
+def test_the_tables_of_sqlite_are_read_as_a_run_reads_them(tmp_path):
+    with closing(sqlite3.connect(tmp_path / "shop.db")) as database:
+        database.executescript("""
+            CREATE TABLE "odd ""name" (n INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT UNIQUE, ok BOOL, doc JSON, b BLOB);
+            INSERT INTO "odd ""name" VALUES (NULL, 'a', 1, '{"x": 2}', x'0001');
+            CREATE TABLE totals (customer INTEGER PRIMARY KEY, euros REAL, a, b, UNIQUE (a, b));
+            INSERT INTO totals (customer, euros) VALUES (17, 12.1);
+            CREATE TABLE alembic_version (version TEXT);
+        """)
+    found = table_reads.tables(f"jdbc:sqlite:{tmp_path / 'shop.db'}")
+    assert {name: (each.unique, each.numbered) for name, each in found.items()} == {
+        'odd "name': (["json: $.n", "json: $.id"], ["json: $.n"]),
+        "totals": (["json: $.customer"], []),
+    }
+    assert [*found['odd "name'].items[0].fields.values()] == [1, "a", True, 2, "AAE="]
+    assert found["totals"].items[0].fields["json: $.euros"] == Decimal("12.1")
 
 
 def test_a_users_text_stays_text(trial):

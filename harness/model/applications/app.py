@@ -40,6 +40,7 @@ from onceproof.harness.model.applications.endpoints import Name
 from onceproof.harness.model.pipelines.pipeline import Guarantee, Pipeline
 from onceproof.harness.model.spec import AS_TEXT, Extended, Strict
 from onceproof.harness.model.stores import store_servers
+from onceproof.harness.model.stores.databases import OF_THE_RUN, SQLITE_URL
 from onceproof.harness.model.stores.store_servers import CatalogSpec, S3ServerSpec
 from onceproof.harness.model.stores.store_traits import Server
 from onceproof.harness.model.workload import Claim
@@ -52,6 +53,7 @@ PLAIN = (
     "build",
     "classpath",
     "database",
+    "database_file",
     "database_port",
     "group",
     "instance",
@@ -256,13 +258,13 @@ class AppSpec(Extended):
       which all generated names of this run begin. `{state}` is a folder for each instance. `{build}` is the folder of
       `build`, and `{classpath}` the class path of `java`. `{python}` is the interpreter of `python`, or else the one
       that runs `onceproof`. `{database}` is the JDBC URL of `workload.database`, `{database_port}` its port if it is
-      `postgresql`, and `{table:NAME}` the name of a table. `{file:NAME}` is the path of an entry of `files`, or of an
-      input or output that is a file. `{service:NAME}` is the URL of an output that is an HTTP endpoint, and
-      `{store:NAME}` the location of an output in any store. `{schema_registry}` is the URL of the Schema Registry. If
-      you use `{s3_endpoint}`, `{s3_bucket}`, `{s3_prefix}`, `{s3_region}`, `{s3_access_key}` or `{s3_secret_key}`, the
-      run starts an S3 server. If you use `{iceberg_catalog}`, it also starts a REST catalog. `{secret}` is a random
-      word that only this run knows. Write `{{word}}` to get the text `{word}`. Other braces, as in `${HOME}` or in
-      JSON, are left as they are.
+      `postgresql`, and `{database_file}` its path if it is `sqlite`. `{table:NAME}` is the name of a table.
+      `{file:NAME}` is the path of an entry of `files`, or of an input or output that is a file. `{service:NAME}` is the
+      URL of an output that is an HTTP endpoint, and `{store:NAME}` the location of an output in any store.
+      `{schema_registry}` is the URL of the Schema Registry. If you use `{s3_endpoint}`, `{s3_bucket}`, `{s3_prefix}`,
+      `{s3_region}`, `{s3_access_key}` or `{s3_secret_key}`, the run starts an S3 server. If you use
+      `{iceberg_catalog}`, it also starts a REST catalog. `{secret}` is a random word that only this run knows. Write
+      `{{word}}` to get the text `{word}`. Other braces, as in `${HOME}` or in JSON, are left as they are.
     - `files`: configuration files to generate. Each entry maps a name to a template file, relative to `folder`. A
       template may use the same placeholders as `env`, and is filled in for each instance. `{file:NAME}` is the path of
       the result.
@@ -523,9 +525,14 @@ class AppSpec(Extended):
         return any(place.strip("{}") in templates.placeholders(text) for text in self.texts())
 
     @property
+    def names_database(self) -> bool:
+        """Whether it is told where the database of the run is."""
+        return any(map(self.names, (OF_THE_RUN, "{database_file}", "{database_port}")))
+
+    @property
     def has_store(self) -> bool:
         """Whether it is given a folder, a database, a bucket or other services, in which it may keep inputs."""
-        return bool(self.compose) or any(map(self.names, ("{state}", "{database}", "{database_port}", "{s3_bucket}")))
+        return bool(self.compose) or self.names_database or any(map(self.names, ("{state}", "{s3_bucket}")))
 
     @property
     def users_s3(self) -> S3ServerSpec | None:
@@ -572,6 +579,7 @@ class AppSpec(Extended):
             "build": str(builds.folder(self.build, self.place)) if self.build else "",
             "classpath": self.java.classpath(self.place, self.python) if self.java else "",
             "database": database,
+            "database_file": database.removeprefix(SQLITE_URL) * database.startswith(SQLITE_URL),
             "database_port": "".join(re.findall(r"^jdbc:postgresql://[\d.]+:(\d+)/", database)),
             "group": pipeline.stage_of(instance).group,
             "instance": str(instance),

@@ -175,7 +175,7 @@ def _check_described(scenario: _Scenario, where: str) -> None:
 def uses_database(app: AppSpec, loads: Mapping[str, LoadSpec], outputs: Mapping[str, OutputSpec]) -> bool:
     """Return whether an application is told the database of the run, or has an input or an output in it."""
     tables = [each.in_database_of_run for each in (*loads.values(), *outputs.values())]
-    return any(tables) or app.names(OF_THE_RUN) or app.names("{database_port}")
+    return any(tables) or app.names_database
 
 
 def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
@@ -187,6 +187,8 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
             f"outputs.{fixed[0]}.table: allowed only with workload.database {POSTGRESQL} or {SQLITE}, since those "
             "databases begin empty"
         )
+    if app is not None and app.names("{database_file}") and database != SQLITE:
+        return f'app: {{database_file}}: allowed only with workload.database = "{SQLITE}"'
     if app is not None and app.compose is not None:
         if scenario.cluster.bootstrap:
             return "app.compose: cannot be combined with cluster.bootstrap; allowed: a cluster that the run starts"
@@ -196,7 +198,7 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
         says = f'app: {{database_port}}: allowed only with workload.database = "{POSTGRESQL}"'
         return "" if database == POSTGRESQL else says
     if database == SQLITE:
-        in_container = app is not None and any(each.image and each.names(OF_THE_RUN) for each in app.programs)
+        in_container = app is not None and any(each.image and each.names_database for each in app.programs)
         return f"app: {OF_THE_RUN}: {SQLITE}; allowed with image: {POSTGRESQL}, or an address" if in_container else ""
     if workload.outside_kafka if app is None else app.names(OF_THE_RUN):
         return ""

@@ -9,8 +9,9 @@ A URL may name environment variables, since a scenario, its plan and its report 
 import os
 import re
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from importlib import import_module
+from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput, HarnessError
@@ -22,6 +23,7 @@ OTHER_DATABASE = (
     'for an output in another database, write store = { name = "jdbc", url = "…", driver = "GROUP:NAME:VERSION" }'
 )
 _TIMEOUT_S = 30
+_SQLITE_HEADER = b"SQLite format 3\0"
 # As `context.databases.url` gives it.
 _OF_A_CLUSTER = re.compile(r"jdbc:postgresql://127\.0\.0\.1:\d{4}5/postgres\?user=postgres(&password=[0-9a-f]{32})?")
 QUALIFIED = re.compile(r'"(?:[^"]|"")+"\."(?:[^"]|"")+"')
@@ -53,6 +55,15 @@ def variables_in(*texts: str) -> list[str]:
 def is_variable(text: str) -> bool:
     """Return whether a text is `{env:NAME}` and nothing else."""
     return bool(_ENVIRONMENT.fullmatch(text))
+
+
+def is_sqlite_file(path: Path) -> bool:
+    """Return whether a path is that of a SQLite database that can be read."""
+    with suppress(OSError):
+        if path.is_file():
+            with path.open("rb") as file:
+                return file.read(len(_SQLITE_HEADER)) == _SQLITE_HEADER
+    return False
 
 
 def quoted(name: str) -> str:

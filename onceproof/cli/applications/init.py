@@ -149,7 +149,8 @@ def _draft(options: argparse.Namespace) -> int:
     for choice in drafted.choices:
         commands.say(f"not decided: {choice}")
     batteries = (f"onceproof battery {each} --quick" for each in drafted.descriptions)
-    commands.say(f"to test it: {_inside(options.folder)}{' && '.join(batteries)}")
+    when = " once you have chosen" * bool(drafted.choices)
+    commands.say(f"to test it{when}: {_inside(options.folder)}{' && '.join(batteries)}")
     return commands.NOT_AS_EXPECTED if drafted.choices else commands.AS_EXPECTED
 
 

@@ -32,7 +32,8 @@ from onceproof.stores.exported.program import Program
 
 _ALWAYS = ("python", "store:")
 _OF_AN_INSTANCE = ("state", "instance")
-_OF_A_RUN = ("store:", "table:", "prefix", "database", "database_port", "state")  # these differ from run to run
+# These differ from run to run.
+_OF_A_RUN = ("store:", "table:", "prefix", "database", "database_file", "database_port", "state")
 _IN_A_RUN = (*_ALWAYS, *_OF_A_RUN, "instance", "topic:", "group", "build", "classpath")
 
 
@@ -48,8 +49,9 @@ class CommandSpec(ExportSpec):
 
     - `command`: the program that prints the rows, with its arguments. Give a list, or a string that is split as a shell
       would split it; no shell runs it. You can use the placeholders `{env:NAME}`, `{python}` and `{store:NAME}`. In a
-      run, you can also use `{prefix}`, `{group}`, `{topic:NAME}`, `{table:NAME}`, `{database}`, `{database_port}`,
-      `{build}` and `{classpath}`. If you use `{state}` or `{instance}`, the command is run once for each instance.
+      run, you can also use `{prefix}`, `{group}`, `{topic:NAME}`, `{table:NAME}`, `{database}`, `{database_file}`,
+      `{database_port}`, `{build}` and `{classpath}`. If you use `{state}` or `{instance}`, the command is run once for
+      each instance.
     - `prepare`: a command that creates or empties the store. A run executes it before the instances start.
     - `after_stop`: whether the store can be read only after the instances have stopped, as is the case with an embedded
       database.

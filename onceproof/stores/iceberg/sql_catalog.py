@@ -9,8 +9,8 @@ from contextlib import closing, suppress
 from pathlib import Path
 
 from onceproof.harness.context.lakes.storage import normal
+from onceproof.harness.model.stores.databases import is_sqlite_file
 
-_MAGIC = b"SQLite format 3\0"
 _LOCKED_S = 5.0
 
 
@@ -23,12 +23,7 @@ def current(folder: Path, root: str) -> str:
 def _locations(folder: Path) -> Iterator[str]:
     for path in folder.rglob("*"):
         with suppress(OSError, sqlite3.Error):  # it is gone, or another database
-            if path.is_file() and _is_sqlite(path):
+            if is_sqlite_file(path):
                 with closing(sqlite3.connect(f"{path.as_uri()}?mode=rw", timeout=_LOCKED_S, uri=True)) as database:
                     found = database.execute("SELECT metadata_location FROM iceberg_tables").fetchall()
                 yield from (normal(each) for (each,) in found if isinstance(each, str))
-
-
-def _is_sqlite(path: Path) -> bool:
-    with path.open("rb") as file:
-        return file.read(len(_MAGIC)) == _MAGIC

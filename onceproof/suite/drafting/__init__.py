@@ -4,6 +4,7 @@
     samples, sample_topic        the user's records, and which of their fields a load varies
     trial                        starts the program, creates the topics that it asks for, and sends it some inputs
     traffic, footprint, written  what the trial sees: requests; ports and files; the records and rows that result
+    topic_reads, table_reads     how these records and rows are read
     behaviour, comparison        the keys of `[app]`, and those of `[outputs]` and `[model]`, that follow from that
     draft, text                  all steps in their order, and the file with its comments
 

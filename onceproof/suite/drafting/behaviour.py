@@ -72,7 +72,7 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> None:
     topics = [each.name for each in seen.outputs if not each.is_table]
     transactional = bool(traffic.in_transactions.intersection(topics))
     if not transactional:
-        app.set("transactional", False, "it wrote its outputs without a Kafka transaction")
+        app.set("transactional", False, "it wrote its outputs without a Kafka transaction" * bool(seen.outputs))
     elif outside := [each for each in topics if each not in traffic.in_transactions]:
         app.choose(
             f"It wrote to {', '.join(outside)} outside its transactions, which a run reports as a mistake. "

@@ -47,7 +47,7 @@ def describe(part: Sequence[Explained], seen: Observation, tables: Tables) -> No
 
 def _place(table: Table, output: Output, seen: Observation) -> None:
     if output.is_table:
-        table.set("jdbc", "{database}", "a table of the run's PostgreSQL")
+        table.set("jdbc", "{database}", f"a table of the run's {'PostgreSQL' if seen.has_database else 'SQLite file'}")
         if output.table:
             table.set("table", output.table, "a topic has this name too")
     elif seen.partitions[output.name] != PARTITIONS:
@@ -59,8 +59,9 @@ def _place(table: Table, output: Output, seen: Observation) -> None:
 
 def _without_outputs(tables: Tables) -> None:
     tables.of("outputs", "output").choose(
-        "It wrote to no topic and to no table of PostgreSQL. Check that it can use the samples. "
-        "If it writes elsewhere, say where, and give it the placeholder:",
+        "It wrote to no topic and to no table. Check that it can use the samples. If it writes to SQLite, run "
+        "`onceproof init` again, and pass it {database_file} as the path. If it writes elsewhere, give it one of "
+        "the placeholders in this table, and enable that line, such as:",
         "service = true                # an HTTP service at {service:output}",
         'file = "jsonl"                # a folder at {file:output}',
         'input = "json: $.id"          # the field that has the id of the input',

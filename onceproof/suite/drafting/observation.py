@@ -21,7 +21,8 @@ class Observation:
     `calls` are the servers that it called beside the run's. `folder` and `prefix` are those of the trial's run.
     `dead_letters` has the topics that got a record only for a poison record, and whether that was passed on unchanged.
     `given_topics` were created because it asked for them, and `assigned` are those that a group assigned to it.
-    `has_temporary_stores` is whether it kept state among its temporary files.
+    `has_database` is whether it used PostgreSQL, and `has_temporary_stores` whether it kept state among its
+    temporary files.
     """
 
     start: Start

@@ -5,6 +5,7 @@ The request proxy holds each question about a topic until that exists, so a prog
 
 import os
 import queue
+import re
 import shutil
 import threading
 import time
@@ -26,11 +27,11 @@ from onceproof.harness.context.logged_errors import last_error, tail
 from onceproof.harness.judge import contradictions
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.model.stores.databases import POSTGRESQL
+from onceproof.harness.model.stores.databases import POSTGRESQL, SQLITE_URL, is_sqlite_file
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.run import ready
 from onceproof.run.run import Run
-from onceproof.suite.drafting import feeding, topic_reads, written
+from onceproof.suite.drafting import feeding, table_reads, topic_reads, written
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.offers import Offers, Server
@@ -47,6 +48,7 @@ _QUIET_S, _QUIET_WITHOUT_OFFSETS_S, _NO_OUTPUT_S, _DEAD_LETTER_S = 2.0, 6.0, 15.
 _LOOK_S = 0.5
 _RECORDS_MAX = 20_000
 _STOP_S = 5
+_IN_STATE = re.compile(r"\{state\}/([^?]+)")
 
 
 def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path) -> Observation:
@@ -136,7 +138,7 @@ class _Trial:
         run = self._run
         run.progress.phase("start")
         run.prepare()
-        if databases.of_cluster(run.plan):
+        if databases.of_cluster(run.plan) or self._start.names("database_file"):
             self._database = databases.url(run.plan, run.cluster, run.folder)
         self._admit([each.topic for each in samples if each.topic])
         self._instances.prepare()
@@ -156,7 +158,7 @@ class _Trial:
         rate = feeding.rate(sum(len(each.items) for each in sent), began, ended, self._changes)
         outputs = [self._output(each) for each in self._traffic.written if not is_of_framework(each)]
         outputs += [each for name, each in self._read_tables().items() if each.items and each != before.get(name)]
-        outputs = written.named_apart(outputs, list(inputs))
+        outputs = written.named_apart(outputs or self._tables_in_state(), list(inputs))
         self._say(f"it writes {', '.join(each.name for each in outputs) or 'no topic and no table'}")
         assigned = self._assigned()
         dead_letters = self._dead_letters(feeder, sent[0])
@@ -276,8 +278,21 @@ class _Trial:
 
     def _read_tables(self) -> dict[str, Output]:
         with suppress(HarnessError):  # a migration has locked a table
-            return written.tables(self._database) if self._database else {}
+            return table_reads.tables(self._database) if self._database else {}
         return self._tables
+
+    def _tables_in_state(self) -> list[Output]:
+        """Return the tables of a SQLite file that a setting puts into `{state}`, and make that the run's database.
+
+        This is for a program that writes nothing else. Otherwise the file is taken for its private state.
+        """
+        for name, value in self._start.settings():
+            found = _IN_STATE.search(value)
+            if found and not self._database and is_sqlite_file(path := self._instances.state_folder(0) / found[1]):
+                self._start = self._start.with_value(name, value, value.replace(found[0], "{database_file}"))
+                self._database = f"{SQLITE_URL}{path}"
+                return [each for each in self._read_tables().values() if each.items]
+        return []
 
     def _output(self, topic: str) -> Output:
         records = topic_reads.last_records(self._admin, self._run.cluster.reading(), topic, _RECORDS_MAX)
@@ -330,7 +345,7 @@ class _Trial:
             assigned=assigned,
             groups=sorted(self._tracker.profile.groups.get(0, ())),
             protocols=set(self._tracker.memberships.protocols.values()),
-            has_database=bool(self._database),
+            has_database=bool(self._database) and not self._database.startswith(SQLITE_URL),
             has_temporary_stores=has_stores,
             records_per_s=rate,
         )

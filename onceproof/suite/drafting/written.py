@@ -1,29 +1,13 @@
 """The inputs that a trial has sent, and what the program has written: records of topics and rows of tables."""
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from onceproof.harness.codecs.codec import Codec
-from onceproof.harness.model.stores.databases import transaction
 from onceproof.suite.drafting import samples
 from onceproof.suite.drafting.samples import Samples, Varied
 from onceproof.suite.drafting.topic_reads import Read
-from onceproof.workloads.sample_load import Content, document
-
-_ROWS_MAX = 20_000
-_OF_MIGRATIONS = re.compile(r"flyway_\w+|databasechangelog\w*|alembic_version|\w*_?migrations(_lock)?|goose_db_version")
-_TABLES = """
-SELECT n.nspname, c.relname,
-  ARRAY(SELECT attname::text FROM pg_attribute a JOIN pg_index i ON i.indrelid = c.oid AND a.attnum = ANY(i.indkey)
-        WHERE a.attrelid = c.oid AND i.indisunique AND i.indnatts = 1 ORDER BY i.indisprimary DESC),
-  ARRAY(SELECT attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
-        AND pg_get_serial_sequence(c.oid::regclass::text, attname) IS NOT NULL)
-FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)'
-ORDER BY c.oid
-"""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -91,26 +75,3 @@ def named_apart(outputs: Sequence[Output], inputs: Sequence[str]) -> list[Output
         replace(each, name=f"{each.name}-table", table=each.name) if each.is_table and each.name in topics else each
         for each in outputs
     ]
-
-
-def tables(url: str) -> dict[str, Output]:
-    """Return the tables of a PostgreSQL database, without those of migration tools. Raises HarnessError."""
-    from psycopg import sql
-
-    found = {}
-    with transaction(url) as cursor:
-        cursor.execute("SET LOCAL lock_timeout = 2000")
-        for schema, table, unique, numbered in cursor.execute(_TABLES).fetchall():
-            if not _OF_MIGRATIONS.fullmatch(table):
-                query = sql.SQL("SELECT to_jsonb(whole_row)::text FROM {} whole_row LIMIT {}")
-                rows = cursor.execute(query.format(sql.Identifier(schema, table), _ROWS_MAX)).fetchall()
-                name = table if schema == "public" else f"{schema}.{table}"
-                items = [Item(fields=_fields(document(each.encode()))) for (each,) in sorted(rows)]
-                of_columns = {"unique": unique, "numbered": numbered}
-                selectors = {key: list(_fields(dict.fromkeys(its, 0))) for key, its in of_columns.items()}
-                found[name] = Output(name=name, items=items, is_table=True, **selectors)  # type: ignore[arg-type]
-    return found
-
-
-def _fields(row: Mapping[str, Any]) -> dict[str, Any]:
-    return samples.fields(Content(key=None, value=row, headers={}))

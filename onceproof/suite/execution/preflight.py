@@ -302,11 +302,10 @@ def _program(scenario: Scenario) -> str:
     """Prepare an application, and return whether its program is missing. Raises BadInput as `AppSpec.prepare` does."""
     if scenario.app is None:
         return ""
-    if (project := scenario.app.project) and scenario.workload.database == databases.POSTGRESQL:
-        is_told = scenario.app.names("{database}") or scenario.app.names("{database_port}")
-        if project.database() is None and not is_told:
-            allowed = ", ".join(project.others) or "a project with PostgreSQL"
-            return f"app.compose.database: missing, and no service has an image of PostgreSQL; allowed: {allowed}"
+    needs_service = scenario.workload.database == databases.POSTGRESQL and not scenario.app.names_database
+    if needs_service and (project := scenario.app.project) and project.database() is None:
+        allowed = ", ".join(project.others) or "a project with PostgreSQL"
+        return f"app.compose.database: missing, and no service has an image of PostgreSQL; allowed: {allowed}"
     if not any(each.in_container for each in scenario.app.programs):  # else its build may make an image
         scenario.app.prepare()
     if scenario.app.port:
