@@ -333,6 +333,7 @@ def test_a_finding_that_no_plan_has_alone_is_kept(paper):
 
 def test_a_quick_battery_that_blames_no_plan_says_how_to_try_each_alone(paper):
     paper.bad, paper.finding, paper.only_shared = ["refuse-writes"], UNCAUSED, True
+    paper.placed = False
     done = paper.battery(jobs=1, quick=True)
     [options] = re.findall(r"^--first --only (.*)$", done.page(brief=True), re.MULTILINE)
     assert "refuse-writes" in options.split(" --only ") == done.suspects
