@@ -279,7 +279,9 @@ class Chaos:
         with _failing_in_one_line():
             loaded = self._checked(named, runner)
             cluster = self._clusters.borrow(loaded.cluster)
-        return runner.new_run(loaded, self.seed, cluster)
+        run = runner.new_run(loaded, self.seed, cluster)
+        self.folder = run.folder
+        return run
 
     def _runner(self, named: Scenario | Path, *, faults: bool = True) -> Runner:
         from onceproof.suite.execution.runner import Runner
@@ -321,9 +323,7 @@ class Chaos:
                 if found := self._plans.take(self._scenario, self.seed, runner, self._checked):
                     self.started, (self.folder, results) = True, found
                     return results
-            run = self.start(scenario)
-            self.folder = run.folder
-            return run.all(at_rest)
+            return self.start(scenario).all(at_rest)
 
     def check(self, scenario: Scenario | Path | str | None = None) -> Results:
         """Run to the verdict, and fail with the findings and the path of the report if it is not as expected."""

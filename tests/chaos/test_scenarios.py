@@ -49,8 +49,10 @@ def test_scenario(chaos: Chaos, name: str) -> None:
 )
 def test_without_its_faults_nothing_is_shown(chaos: Chaos, name: str, headline: str) -> None:
     """Without its faults, a run shows only what its wiring leaves unprotected: that needs no failure."""
-    results = chaos.start(ALL[name], faults=False).all()
+    run = chaos.start(ALL[name], faults=False)
+    results = run.all()
     assert results.headline == headline
+    assert str(run.folder / "report.html") in chaos.explain(results)
     assert "left out" in " ".join(reason.says for reason in results.reasons)
 
 
