@@ -14,7 +14,6 @@ from tests import aged_logs
 from tests.aged_logs import STATES, History
 
 pytestmark = pytest.mark.usefixtures("spark")
-LONG = pytest.mark.long
 
 
 def judged(path, *, stopped=True):
@@ -34,10 +33,10 @@ def places(done):
     ("seed", "live", "timed", "skewed"),
     [
         (1, False, True, False),
-        pytest.param(2, True, True, False, marks=LONG),
-        pytest.param(3, True, False, False, marks=LONG),
+        (2, True, True, False),
+        (3, True, False, False),
         *(
-            pytest.param(seed, live, timed, skewed, marks=LONG)
+            (seed, live, timed, skewed)
             for seed in (4, 5)
             for live in (False, True)
             for timed, skewed in ((True, False), (True, True), (False, False))
@@ -49,7 +48,7 @@ def test_healthy_histories_that_are_cut_and_compacted_anywhere(tmp_path, seed, l
     done = judged(aged_logs.cluster(tmp_path / "b1", seed, live=live, timed=timed, skewed=skewed), stopped=not live)
     assert done.findings == []
     assert done.compared["spans"] > 2_000
-    undecided = [each for each in done.reasons if "undecided" in each.says]
+    undecided = [each for each in done.reasons if each.code == "clocks-disagree"]
     assert bool(undecided) == (skewed or not timed) and (live or done.reasons == undecided)
 
 
@@ -215,7 +214,7 @@ def test_a_clock_that_is_off_by_the_time_between_two_commits(tmp_path):
     done = judged(written(tmp_path / "b1", [*healthy, (skewed("uncut", [100] * 40), 0), *wrong]))
     assert places(done) == [("hung-transaction", "missing", 59), ("torn-transaction", "late", 41)]
     assert [sample.get("or_earlier") for each in done.findings for sample in each.samples] == [True, None]
-    assert any("in ahead/0, back/0, behind/0, …; " in each.says for each in done.reasons)
+    assert any("in ahead/0, back/0, behind/0, …: " in each.says for each in done.reasons)
 
 
 def test_a_topic_that_was_made_again_under_a_producer_that_begins_at_0(tmp_path):
