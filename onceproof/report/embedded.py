@@ -39,7 +39,11 @@ def of_run(run: StoredRun, totals: curves.Totals | None = None, commit_lanes: It
         "faults": [{"id": each.id, "begin": ms(each.begin), "end": ms(each.end), "note": each.note} for each in spans],
         "ticks": list(timeline.ticks(events)),
         "curves": curves.of(events, totals or told),
-        "words": {"no_output": trace.NO_OUTPUT, "no_input": trace.NO_INPUT, "not_covered": trace.NOT_COVERED},
+        "words": {
+            "no_output": trace.without_output(run),
+            "no_input": trace.NO_INPUT,
+            "not_covered": trace.NOT_COVERED,
+        },
     }
     packer, left_out = zlib.compressobj(4, wbits=_GZIP), []
     packed = packer.compress(b"{" + b"".join(_members(data)))

@@ -48,6 +48,12 @@ class Story:
     steps: Sequence[Step]
 
 
+def without_output(folder: StoredRun) -> str:
+    """Return what it means in a run that no output names an input."""
+    is_described = folder.plan.scenario.app and folder.has_tables  # a run that did not start has no pipeline
+    return NO_IDS if is_described and not any(each.input for each in folder.pipeline.sinks) else NO_OUTPUT
+
+
 def of_input(folder: StoredRun, number: int) -> Story:
     """Return the story of an input. Raises BadInput when no input has this number."""
     mine = ds.field("number") == number
@@ -62,8 +68,7 @@ def of_input(folder: StoredRun, number: int) -> Story:
         steps += [_step(fact) for fact in of_place if fact.witness != "group"]
     outputs = folder.rows("tables/outputs.parquet", mine, ("topic", "partition", "offset"))
     if not outputs:
-        is_traceable = not folder.plan.scenario.app or any(each.input for each in folder.pipeline.sinks)
-        steps.append(Step(witness="outputs", says=NO_OUTPUT if is_traceable else NO_IDS))
+        steps.append(Step(witness="outputs", says=without_output(folder)))
     for row in outputs:
         steps += _output(folder, row)
     for of_place in told:
