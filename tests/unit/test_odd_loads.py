@@ -206,9 +206,8 @@ def test_an_input_that_a_model_only_joins_to_the_first_gets_no_hint(sql, hinted)
 @pytest.mark.long
 def test_check_prints_the_hint(tmp_path, capsys):
     file = tmp_path / "two.toml"
-    file.write_text(
-        'name = "x"\nabout = "x"\n[app]\ncommand = ["true", "{bootstrap}"]\n[inputs.a]\n[inputs.b]\n[outputs.c]\n'
-    )
+    app = '[app]\ncommand = ["true", "{bootstrap}"]\nnames = "fixed"\n'
+    file.write_text(f'name = "x"\nabout = "x"\n{app}[inputs.a]\n[inputs.b]\n[outputs.c]\n')
     assert main(["check", str(file)]) == 0
     assert (
         f"{file}: ok\n{file}: hint: once it has `input`, outputs.c is compared with a only" in capsys.readouterr().out
