@@ -145,7 +145,8 @@ def _look_up_in(successors: "Sequence[ModuleType]", module: "ModuleType") -> Non
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
     def listed() -> list[str]:
-        return sorted({*vars(module), *renamed, *vars(module).get("__all__", ())})
+        public = (name for each in successors for name in dir(each) if not name.startswith("_"))
+        return sorted({*vars(module), *renamed, *vars(module).get("__all__", ()), *public})
 
     vars(module).update(__getattr__=look_up, __dir__=listed)
 

@@ -29,6 +29,11 @@ def test_an_old_module_has_the_names_of_its_successors(old):
     assert set(names) <= set(dir(module))
 
 
+def test_an_old_package_lists_a_module_that_is_imported_later():
+    program = "import onceproof.suite.explore as old, onceproof.suite.campaigns.explore.cells; print(dir(old))"
+    assert "'cells'" in subprocess.check_output([sys.executable, "-c", program], text=True, timeout=60)
+
+
 @pytest.mark.parametrize("module", NAMES)
 def test_every_old_name_stands_for_something(module):
     for old in NAMES[module]:
