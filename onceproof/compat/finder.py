@@ -67,8 +67,8 @@ class Finder:
         if len(successors) == 1 and old not in NAMES and not hasattr(module, "__path__"):
             sys.modules[module.__name__] = successors[0]
             return
-        public = {name for each in successors for name in dir(each) if not name.startswith("_")}
-        vars(module).update(__doc__=successors[0].__doc__, __all__=sorted(public | _old_names(module).keys()))
+        names = _public(successors) | _old_names(module).keys()
+        vars(module).update(__doc__=successors[0].__doc__, __all__=sorted(names))
         _look_up_in(successors, module)
 
 
@@ -127,6 +127,10 @@ def _old_names(module: "ModuleType") -> dict[str, str]:
     return {old: target for old, target in names.items() if "." not in old}
 
 
+def _public(modules: "Sequence[ModuleType]") -> set[str]:
+    return {name for each in modules for name in dir(each) if not name.startswith("_")}
+
+
 def _look_up_in(successors: "Sequence[ModuleType]", module: "ModuleType") -> None:
     """Let a module answer its old names, and then the names of its successors."""
     renamed = _old_names(module)
@@ -145,8 +149,7 @@ def _look_up_in(successors: "Sequence[ModuleType]", module: "ModuleType") -> Non
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
     def listed() -> list[str]:
-        public = (name for each in successors for name in dir(each) if not name.startswith("_"))
-        return sorted({*vars(module), *renamed, *vars(module).get("__all__", ()), *public})
+        return sorted({*vars(module), *renamed, *vars(module).get("__all__", ()), *_public(successors)})
 
     vars(module).update(__getattr__=look_up, __dir__=listed)
 
