@@ -164,10 +164,19 @@ def _unusable(kind: Kind, name: str) -> str:
     return f"{kind} {name!r}: it cannot be used"
 
 
-@cache
 def _get(kind: Kind, name: str) -> Any:
-    if ":" in name:
-        return _from_file(kind, name)
+    if ":" not in name:
+        return _registered(kind, name)
+    try:
+        file = Path(name.rpartition(":")[0]).resolve()
+        file.exists()  # only this refuses a name that is too long
+    except (OSError, RuntimeError, ValueError) as error:  # too long, in a loop of links, or with a null character
+        raise BadInput(f"{kind} {name[:80]!r}: not the name of a Python file: {str(error)[:60]}") from None
+    return _from_file(kind, name, file)
+
+
+@cache
+def _registered(kind: Kind, name: str) -> Any:
     found = _entries(kind).get(name)
     if found is None:
         alike = suggestion(name, names(kind))
@@ -186,9 +195,11 @@ def _entries(kind: Kind) -> Mapping[str, EntryPoint]:
     return found
 
 
-def _from_file(kind: Kind, name: str) -> Any:
+@cache
+def _from_file(kind: Kind, name: str, file: Path) -> Any:
+    """Return a part of `file`, which is what the name means in the current folder."""
     path, _, attribute = name.rpartition(":")
-    module = _module(kind, name, path)
+    module = _module(kind, name, path, file)
     none = object()
     found = foreign.call(_unusable(kind, name), lambda: getattr(module, attribute, none))
     if found is none:
@@ -198,19 +209,15 @@ def _from_file(kind: Kind, name: str) -> Any:
     return found
 
 
-def _module(kind: Kind, name: str, path: str) -> Any:
+def _module(kind: Kind, name: str, path: str, file: Path) -> Any:
     """Load a Python file once, so that all names in it refer to the same objects.
 
     Before that, another process does what will be done here, since a file may end the process that loads it
     (`os._exit`), or never return.
     """
-    try:
-        resolved, there = str(Path(path).resolve()), Path(path).is_file()
-    except (OSError, ValueError) as error:  # too long, in a loop of links, or with a null character
-        raise BadInput(f"{kind} {name[:80]!r}: not the name of a Python file: {str(error)[:60]}") from None
-    key = f"onceproof_user_{Path(path).stem}_{abs(hash(resolved)):x}"
+    key = f"onceproof_user_{Path(path).stem}_{abs(hash(file)):x}"
     spec = importlib.util.spec_from_file_location(key, path)
-    if spec is None or spec.loader is None or not there:
+    if spec is None or spec.loader is None or not file.is_file():
         looked = "" if Path(path).is_absolute() else f", seen from the current folder {Path.cwd()}"
         raise BadInput(f"{kind} {name!r}: no Python file at {path}{looked}")
     if problem := _trial(kind, name):

@@ -20,7 +20,7 @@ def install(tmp_path, monkeypatch):
     """Register entry points as an installed package does; `mine:MISTAKE` is the expression that is given."""
 
     def forget():
-        for cached in (catalogue.installed, registry.names, registry._entries, registry._get):
+        for cached in (catalogue.installed, registry.names, registry._entries, registry._registered):
             cached.cache_clear()
 
     def register(*entries, mistake="None", package="mine"):

@@ -98,6 +98,24 @@ def test_two_packages_with_one_name_are_refused(tmp_path: Path) -> None:
     assert run.stderr.count("\n") == 1
 
 
+def test_a_relative_name_means_the_file_of_the_current_folder(tmp_path, monkeypatch):
+    for folder in ("first", "second"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "loads.py").write_text(f"def order(n):\n    return {folder!r}\n")
+    found = []
+    for folder in ("first", "second", "first"):
+        monkeypatch.chdir(tmp_path / folder)
+        found.append(registry.get("load", "loads.py:order"))
+    assert [each(0) for each in found] == ["first", "second", "first"]
+    assert found[0] is found[2]
+
+
+def test_a_loop_of_links_is_refused(tmp_path):
+    (tmp_path / "loads.py").symlink_to("loads.py")
+    with pytest.raises(BadInput, match="Python file"):
+        registry.get("load", f"{tmp_path}/loads.py:order")
+
+
 def test_a_missing_file_is_refused_with_the_folder_that_was_searched(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with pytest.raises(BadInput) as relative:
