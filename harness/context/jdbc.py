@@ -19,8 +19,8 @@ from onceproof.harness.base.redaction import Redaction, secrets_in, without_pass
 from onceproof.harness.model.stores.databases import (
     OTHER_DATABASE,
     QUALIFIED,
-    SQLITE_URL,
     address,
+    is_sqlite,
     spellings,
     variables_in,
 )
@@ -48,11 +48,6 @@ class Table:
     sql: str
     types: Mapping[str, str]
     scales: Mapping[str, int] = field(default_factory=dict)
-
-
-def is_sqlite(url: str) -> bool:
-    """Return whether a URL is that of SQLite. Any other is taken for PostgreSQL's."""
-    return address(url).startswith(SQLITE_URL)
 
 
 def options(url: str) -> dict[str, str]:

@@ -15,7 +15,7 @@ from onceproof.harness.cluster.admin_api.admin import Admin, AdminError
 from onceproof.harness.cluster.admin_api.described import INTERNAL_TOPICS, Partition
 from onceproof.harness.cluster.external.creations import Creations
 from onceproof.harness.context import prepared_transactions
-from onceproof.harness.model.stores.databases import SQLITE_URL, address, transaction
+from onceproof.harness.model.stores.databases import is_sqlite, transaction
 from onceproof.harness.record.apis import OFFSET_FETCH
 
 _PRODUCE, _CREATE_TOPICS = 0, 19
@@ -154,7 +154,7 @@ class OwnedResources:
 
 def _drop(url: str, table: str) -> None:
     """Drop a table of the run. A prepared transaction that has used it is the application's, and is rolled back."""
-    in_postgresql = not address(url).startswith(SQLITE_URL)
+    in_postgresql = not is_sqlite(url)
     if in_postgresql:
         prepared_transactions.roll_back(url, table=table)
     with transaction(url) as cursor:

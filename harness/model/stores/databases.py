@@ -57,6 +57,11 @@ def is_variable(text: str) -> bool:
     return bool(_ENVIRONMENT.fullmatch(text))
 
 
+def is_sqlite(url: str) -> bool:
+    """Return whether a URL is that of SQLite. Any other is taken for PostgreSQL's."""
+    return address(url).startswith(SQLITE_URL)
+
+
 def is_sqlite_file(path: Path) -> bool:
     """Return whether a path is that of a SQLite database that can be read."""
     with suppress(OSError):
@@ -84,7 +89,7 @@ def spellings(table: str) -> Iterator[str]:
 def in_sql(url: str, table: str) -> str:
     """Return the spelling of a table that exists, or else the first. Raises HarnessError as `transaction` does."""
     first, *others = spellings(table)
-    if not others or address(url).startswith(SQLITE_URL):
+    if not others or is_sqlite(url):
         return first
     with transaction(url) as cursor:
         there = (each for each in (first, *others) if cursor.execute("SELECT to_regclass(%s)", [each]).fetchone()[0])

@@ -5,7 +5,7 @@ from typing import Any
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.stores.databases import SQLITE_URL, address, transaction
+from onceproof.harness.model.stores.databases import is_sqlite, transaction
 from onceproof.harness.model.stores.input_store import Stored
 from onceproof.stores.table.late_rows import LateRows
 
@@ -25,7 +25,7 @@ class InputTable:
     def __init__(self, source: Mapping[str, Any]) -> None:
         self._source = source
         self._rows: list[tuple[int, str | None, str | None]] = []
-        self._sqlite, self._in_doubt = address(source["url"]).startswith(SQLITE_URL), ""
+        self._sqlite, self._in_doubt = is_sqlite(source["url"]), ""
         places = ", ".join(["?" if self._sqlite else "%s"] * 3)
         self._insert = f'INSERT INTO "{source["input"]}" (number, key, value) VALUES ({places})'
         self._late: list[LateRows] = []

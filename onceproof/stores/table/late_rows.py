@@ -14,7 +14,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
 
-from onceproof.harness.model.stores.databases import SQLITE_URL, address, transaction
+from onceproof.harness.model.stores.databases import is_sqlite, transaction
 
 _EVERY_S = 1.0
 _LATE_S = 3.0
@@ -46,7 +46,7 @@ class LateRows:
     def hold(self, offset: int, row: Sequence[Any]) -> None:
         """Begin the transaction of a row. Raises HarnessError when the database refuses."""
         with ExitStack() as stack:
-            if not address(self._url).startswith(SQLITE_URL):
+            if not is_sqlite(self._url):
                 stack.enter_context(transaction(self._url)).execute(self._insert, row)
             self._overtaken, self._next_at = threading.Event(), time.monotonic() + _EVERY_S
             self._commits[offset] = self._threads.submit(self._commit, stack.pop_all(), row, self._overtaken)
@@ -72,6 +72,6 @@ class LateRows:
         with begun:
             if overtaken.wait(_OVERTAKEN_DEADLINE_S):
                 time.sleep(_LATE_S)
-            if address(self._url).startswith(SQLITE_URL):
+            if is_sqlite(self._url):
                 begun.enter_context(transaction(self._url)).execute(self._insert, row)
         return overtaken.is_set()

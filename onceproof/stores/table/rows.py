@@ -15,6 +15,7 @@ from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 
 from onceproof.harness.context import jdbc
+from onceproof.harness.model.stores.databases import is_sqlite
 from onceproof.stores.table import row_json, sqlite_rows
 
 _DOCUMENTS = ("json", "jsonb", "_json", "_jsonb")  # the name of the type of an array begins with _
@@ -34,7 +35,7 @@ _SELECTED = {
 def read(spark: SparkSession, url: str, table: str) -> DataFrame:
     """Return the rows of a table, which may be `schema.table`, as `key` and `value`. Raises as `jdbc.find` does."""
     found = jdbc.find(spark, url, table)
-    frame = (sqlite_rows.read if jdbc.is_sqlite(url) else _of_postgresql)(spark, url, found)
+    frame = (sqlite_rows.read if is_sqlite(url) else _of_postgresql)(spark, url, found)
     return frame.withColumn("value", F.col("value").cast("binary"))
 
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, StoreSpec, StoreTraits
 from onceproof.harness.model.applications.endpoints import Jdbc
-from onceproof.harness.model.stores.databases import OF_THE_RUN, SQLITE_URL, address, in_sql, transaction
+from onceproof.harness.model.stores.databases import OF_THE_RUN, address, in_sql, is_sqlite, transaction
 from onceproof.harness.model.stores.input_store import Owner
 from onceproof.stores.table import disturbances, inputs
 
@@ -76,7 +76,7 @@ class _Table:
         return disturbances.of_table(address(self._url), self.place.location, mode, fault)
 
     def locks(self) -> bool:
-        return address(self._url).startswith(SQLITE_URL)
+        return is_sqlite(self._url)
 
 
 class TableStore:

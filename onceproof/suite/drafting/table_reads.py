@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 from typing import Any, NamedTuple
 
-from onceproof.harness.model.stores.databases import SQLITE_URL, quoted, transaction
+from onceproof.harness.model.stores.databases import is_sqlite, quoted, transaction
 from onceproof.suite.drafting import samples
 from onceproof.suite.drafting.written import Item, Output
 from onceproof.workloads.sample_load import Content, document
@@ -42,7 +42,7 @@ class _Table(NamedTuple):
 def tables(url: str) -> dict[str, Output]:
     """Return the tables of a database, without those of migration tools. Raises HarnessError."""
     with transaction(url) as cursor:
-        found = list((_of_sqlite if url.startswith(SQLITE_URL) else _of_postgresql)(cursor))
+        found = list((_of_sqlite if is_sqlite(url) else _of_postgresql)(cursor))
     return {
         each.name: Output(
             name=each.name,

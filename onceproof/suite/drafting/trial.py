@@ -27,7 +27,7 @@ from onceproof.harness.context.logged_errors import last_error, tail
 from onceproof.harness.judge import contradictions
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.model.stores.databases import POSTGRESQL, SQLITE_URL, is_sqlite_file
+from onceproof.harness.model.stores.databases import POSTGRESQL, SQLITE_URL, is_sqlite, is_sqlite_file
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.run import ready
 from onceproof.run.run import Run
@@ -345,7 +345,7 @@ class _Trial:
             assigned=assigned,
             groups=sorted(self._tracker.profile.groups.get(0, ())),
             protocols=set(self._tracker.memberships.protocols.values()),
-            has_database=bool(self._database) and not self._database.startswith(SQLITE_URL),
+            has_database=bool(self._database) and not is_sqlite(self._database),
             has_temporary_stores=has_stores,
             records_per_s=rate,
         )
