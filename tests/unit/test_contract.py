@@ -142,6 +142,10 @@ WRONG: list[tuple[dict[str, Any], str]] = [
         "app: {database}: sqlite; allowed with image: postgresql, or an address",
     ),
     (
+        {"app": {"command": ["{database_file}"], "image": "rows"}},
+        "app: {database_file}: sqlite; allowed with image: postgresql, or an address",
+    ),
+    (
         {"app": {"command": ["x", "{database_file}"]}, "workload": {"database": "postgresql"}},
         'app: {database_file}: allowed only with workload.database = "sqlite"',
     ),

@@ -199,7 +199,8 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
         return "" if database == POSTGRESQL else says
     if database == SQLITE:
         in_container = app is not None and any(each.image and each.names_database for each in app.programs)
-        return f"app: {OF_THE_RUN}: {SQLITE}; allowed with image: {POSTGRESQL}, or an address" if in_container else ""
+        named = "{database_file}" if app is not None and app.names("{database_file}") else OF_THE_RUN
+        return f"app: {named}: {SQLITE}; allowed with image: {POSTGRESQL}, or an address" if in_container else ""
     if workload.outside_kafka if app is None else app.names(OF_THE_RUN):
         return ""
     says = (
