@@ -112,9 +112,10 @@ def _commits(totals: Totals) -> Json:
     """Return the committed records a second and the latencies of commits, by second or by a longer interval."""
     width, records, spent = totals.width, totals.records, totals.spent
     buckets = range(max(records) + 1) if records else range(0)
+    told = any(records.values())  # the requests of a program that commits no offsets do not say how many inputs
     found: Json = {
         "at": [ms(bucket * width) for bucket in buckets],
-        "records": [round(records.get(bucket, 0) / width) for bucket in buckets],
+        "records": [round(records.get(bucket, 0) / width) if told else None for bucket in buckets],
     }
     for percent in (50, 95, 99):
         found[f"p{percent}"] = [_percentile(spent.get(bucket, ()), percent) for bucket in buckets]

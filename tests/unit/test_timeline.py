@@ -1,5 +1,6 @@
 """What the chart of a report shows: lanes, outcomes, the first commit after a fault, and what explains a finding."""
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -42,6 +43,14 @@ def test_transactions_that_overlap_have_lanes_of_their_own(good_run: GoodRun, tm
     told = timeline.transactions(events)
     assert timeline.lanes(events, told) == [("worker-0", 0), ("worker-0", 1), ("worker-1", 0)]
     assert max(curves.of(events, told)["open"]["count"]) >= 2
+
+
+def test_commits_that_name_no_inputs_give_no_curve_of_zeros(good_run: GoodRun, tmp_path: Path) -> None:
+    events = events_of(good_run, tmp_path / "run")
+    told = timeline.transactions(events)
+    for records, known in ((20, True), (0, False)):
+        curve = curves.of(events, [replace(each, records=records) for each in told])["commits"]["records"]
+        assert {each is not None for each in curve} == {known}
 
 
 def test_the_first_commit_after_a_fault() -> None:

@@ -312,6 +312,7 @@ function bar(pen, kind, left, top, wide, high) {
 function titleOf(data, index) {
   const {transactions: all, lanes} = data, [name] = lanes[all.lane[index]];
   const begin = all.begin[index], end = all.end[index];
+  const inputs = all.records[index] ? `${all.records[index].toLocaleString("en")} inputs, ` : "";
   return `${name}.${all.incarnation[index]} transaction ${all.number[index]}: ${OUTCOMES[all.outcome[index]]}, ` +
-    `${all.records[index].toLocaleString("en")} inputs, ${seconds(begin)} to ${seconds(end)} s`;
+    `${inputs}${seconds(begin)} to ${seconds(end)} s`;
 }
