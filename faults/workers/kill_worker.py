@@ -27,7 +27,7 @@ a write and the checkpoint or offset commit that covers it:
 - Otherwise, the kill comes when new rows are visible and no file in the instance's `{state}` folder has changed since.
   To catch that moment, the instance runs in steps of a few milliseconds while the others are paused.
 
-If no such moment comes, the instance is killed anyway, and the verdict line says `not aimed`.
+If no such moment comes, the instance is killed anyway, and a verdict that is not `invalid` says `not aimed`.
 """
 
 import signal

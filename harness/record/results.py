@@ -336,7 +336,7 @@ class Results:
         A valid run below level 2 is `valid at level 0` or 1. For a scenario about a bug, the line begins with the issue
         and whether it is proved or refuted. It ends with what the verdict rests on, in parentheses: a weaker
         guarantee, a reference run, ledger mode, the client protocol alone, a documented limit of Kafka, or a kill that
-        was not aimed.
+        was not aimed. A finding holds whether the kill was aimed or not, so an invalid run does not say that.
         """
         word: str = self.verdict
         if word == "valid" and self.level < 2:
@@ -350,7 +350,7 @@ class Results:
         rests = {self.guarantee: weaker, "by a reference run": self.reference, "ledger mode": self.mode == "ledger"}
         rests[BY_PROTOCOL] = self.proof == "client-protocol"
         rests["a documented limit"] = is_limit(self.findings)
-        rests["not aimed"] = bool(self.not_aimed)
+        rests["not aimed"] = bool(self.not_aimed) and self.verdict != "invalid"
         said = ", ".join(what for what, applies in rests.items() if applies)
         return about + word + (f" ({said})" if said else "")
 

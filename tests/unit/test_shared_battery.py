@@ -365,6 +365,10 @@ def test_nothing_is_shared_if_the_run_without_faults_is_not_valid(paper):
     assert paper.run_alone == ["no-faults", *EVERY]
 
 
+def test_a_finding_does_not_rest_on_the_aim_of_a_kill():
+    assert replace(results("a", [LOST]), not_aimed={"kill": "no write came"}).headline == "invalid: lost"
+
+
 def test_a_kill_that_was_not_aimed_is_told_of_its_plan_alone(paper, monkeypatch):
     plain = paper.trial
 
