@@ -11,6 +11,7 @@ import importlib.metadata
 import logging
 import sys
 from collections.abc import Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Literal
 
@@ -34,6 +35,7 @@ def family(client: str) -> Family:
     return "java" if client.startswith("java") else "librdkafka"
 
 
+@cache
 def ours(client: str) -> str:
     """Return the version of a client that a worker uses if the scenario names none."""
     return DEFAULT_JAVA if family(client) == "java" else importlib.metadata.version("confluent-kafka")
