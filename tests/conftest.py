@@ -22,6 +22,7 @@ _LEFT_OUT = pytest.StashKey[bool]()
 def pytest_configure(config: pytest.Config) -> None:
     """Heed SIGINT. A shell starts what runs in the background with SIGINT ignored, and every process that a test starts
     would inherit that."""
+    gc.set_threshold(20_000)  # with the default of 700, collecting takes much of the time of tests that parse or load
     config.addinivalue_line("markers", "containers: a test that is skipped unless the runtime is docker")
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)

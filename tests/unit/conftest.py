@@ -20,6 +20,8 @@ def _hunted_runs(tmp_path_factory):
 
 
 @pytest.fixture
-def hunted_runs(_hunted_runs, tmp_path):
-    """A folder with a copy of each recorded run of a hunt."""
-    return shutil.copytree(_hunted_runs, tmp_path, dirs_exist_ok=True)
+def hunted_runs(request, _hunted_runs, tmp_path):
+    """A folder with a copy of each recorded run of a hunt, or only of the one in the test's parameter `name`."""
+    only = request.getfixturevalue("name") if "name" in request.fixturenames else ""
+    shutil.copytree(_hunted_runs / only, tmp_path / only, dirs_exist_ok=True)
+    return tmp_path

@@ -5,7 +5,9 @@ module of its package is imported. So this one is read from the source.
 """
 
 import ast
+import copy
 import os
+from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from importlib.util import resolve_name
 from pathlib import Path
@@ -40,6 +42,7 @@ def packages_around(module):
     return {module[:index] for index, letter in enumerate(module) if letter == "."}
 
 
+@cache
 def imports_of(root):
     """Return the modules that each module imports: those that it names, and the packages that it enters for them."""
     files, graph = files_of(root), {}
@@ -52,7 +55,7 @@ def imports_of(root):
 
 def circles(root):
     """Return circles as `a → b → a`, each from its least name. Without their last imports, no circle is left."""
-    graph, found = imports_of(root), []
+    graph, found = copy.deepcopy(imports_of(root)), []
     while True:
         try:
             TopologicalSorter(graph).prepare()
