@@ -70,8 +70,10 @@ COMMANDS = {
 APPLICATIONS = [
     "app:an_instance_is_killed_at_a_phase_of_its_transaction[before-commit]",
     "deployed:services_of_two_kinds_are_judged_apart",
+    "drawn_applications:totals_that_survive_a_kill_are_valid_and_those_that_count_a_batch_twice_are_explained",
     "existing_clusters:a_dropped_and_a_doubled_record_are_found_while_the_pipeline_runs[3000]",
     "runtimes:the_main_job_as_processes",
+    "wire:",
 ]
 
 

@@ -41,6 +41,7 @@ def test_no_right_application_is_invalid_and_none_that_did_damage_is_valid(run):
     assert len(outcomes) == len(numbers)
 
 
+@pytest.mark.long
 def test_totals_that_survive_a_kill_are_valid_and_those_that_count_a_batch_twice_are_explained(run):
     (wrong, right), lacks = run(0, [9, 24])
     assert lacks == []

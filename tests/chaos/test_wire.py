@@ -88,6 +88,7 @@ def test_held_past_the_clients_patience_it_arrives_when_it_is_released(lane: Lan
     assert {event["client"] for event in lane.events("matched")} == {"lane-test"}
 
 
+@pytest.mark.long
 def test_only_the_first_is_held_when_one_is_meant(lane: Lane) -> None:
     lane.rule("hold")
     assert lane.produce() is None
@@ -103,6 +104,7 @@ def test_a_dropped_response_is_asked_for_again(lane: Lane) -> None:
     assert lane.records() == 1
 
 
+@pytest.mark.long
 def test_what_is_closed_is_never_delivered(lane: Lane) -> None:
     lane.rule("close", requests=0)
     assert lane.produce() == "_MSG_TIMED_OUT"
@@ -110,6 +112,7 @@ def test_what_is_closed_is_never_delivered(lane: Lane) -> None:
     assert lane.records() == 0
 
 
+@pytest.mark.long
 def test_a_delay_is_kept(lane: Lane) -> None:
     lane.rule("delay", delay_ms=500)
     started = time.monotonic()
@@ -117,6 +120,7 @@ def test_a_delay_is_kept(lane: Lane) -> None:
     assert time.monotonic() - started >= 0.5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("other", [{"client": "somebody-else"}, {"links": ["lane1->broker1"]}])
 def test_others_are_left_alone(lane: Lane, other: dict[str, Any]) -> None:
     lane.wire.rule("the-rule", **{"links": lane.links, "action": "hold", "api": "Produce", "requests": 0, **other})
@@ -173,6 +177,7 @@ def test_a_request_of_an_older_epoch_begins_no_transaction(lane):
     assert [each["transaction"] for each in lane.events("stopped")] == [2]
 
 
+@pytest.mark.long
 def test_runs_that_share_a_cluster_have_rules_and_links_of_their_own(chaos_cluster):
     held, free = (Lane(LaneShare(chaos_cluster, lanes)) for lanes in ((1, 2, 3, 4), (5, 6, 7, 8)))
     try:

@@ -59,6 +59,7 @@ def test_a_bad_input_is_refused_before_anything_is_downloaded(workspace, inputs,
     assert (job.used, job.log.count("\n")) == ({}, 1)
 
 
+@pytest.mark.long
 def test_what_onceproof_refuses_is_in_the_summary(workspace):
     (workspace / "chaos").mkdir()
     (workspace / "chaos" / "the app.toml").write_text("name = \n")
@@ -69,12 +70,14 @@ def test_what_onceproof_refuses_is_in_the_summary(workspace):
     assert job.used[SAVE] == {key: job.used[RESTORE][key] for key in ("path", "key")}
 
 
+@pytest.mark.long
 def test_arguments_are_split_as_by_a_shell_and_not_expanded(workspace):
     job = installed(workspace, {"arguments": '--first \\\n  --seed\n"$HOME *"', "cache": "false"})
     assert_refused(job, "argument --seed: '$HOME *': allowed: a whole number")
     assert job.used == {}
 
 
+@pytest.mark.long
 def test_a_job_in_which_no_battery_has_run_does_not_pass(workspace):
     assert_refused(installed(workspace, {"arguments": "-h"}), "no battery has run")
 
@@ -110,6 +113,7 @@ def test_onceproof_gets_only_the_first_signal_of_a_cancelled_job(workspace):
     )
 
 
+@pytest.mark.long
 def test_an_installation_that_fails_is_in_the_summary_and_not_saved(workspace):
     job = installed(workspace, {}, skipped=(), ONCEPROOF_RUNTIME="podman")
     assert_refused(job, "the installation failed: ONCEPROOF_RUNTIME: 'podman'; allowed: ")

@@ -63,6 +63,7 @@ def test_a_stall_breaks_no_guarantee_and_holds_none(mistakes, tmp_path):
     in_order(text, "No run shows that a guarantee holds.", "stopped making progress", "*Failed:* in 1 run")
 
 
+@pytest.mark.long
 def test_of_many_late_requests_the_one_in_the_anomaly_is_named(tmp_path):
     for each in unpacked("unit/hunted_runs", tmp_path).glob("mistake-*"):  # these have a loss that is new
         shutil.rmtree(each)

@@ -25,6 +25,7 @@ def cell(claim: str, before: float, after: float, **setting: int) -> Cell:
     return Cell(claim=claim, client="java", setting=setting, pairs=[(before, after)] * 6, peaks=peaks)
 
 
+@pytest.mark.long
 def test_tables_and_plots_of_every_claim(tmp_path: Path) -> None:
     cells = [
         cell("throughput", 1000.0, 970.0, bytes=1000, interval_ms=100),

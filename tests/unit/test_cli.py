@@ -157,6 +157,7 @@ def test_reconcile_names_the_option_of_a_bad_selector(option: str, capsys: pytes
     assert f"reconcile: {option}: '$.id': allowed: key, value, json: $.PATH" in refused(capsys, *good, option, "$.id")
 
 
+@pytest.mark.long
 def test_a_reader_that_has_read_enough_is_no_error():
     read, write = os.pipe()
     os.close(read)

@@ -58,6 +58,7 @@ def test_javas_syntax_gives_tls_to_both_clients(saved, text):
     assert reached.java()["security.protocol"].upper() == reached.librdkafka()["security.protocol"] == "SSL"
 
 
+@pytest.mark.long
 @settings(max_examples=300)
 @given(st.text("ab=: #!\\\n\r\t\f", max_size=30))
 def test_any_text_is_read_as_java_reads_it(saved, text):

@@ -55,6 +55,7 @@ def test_a_signal_that_is_ignored_does_not_end_it() -> None:
     assert (done.returncode, done.stderr) == (0, b"") and b"copy-broker-killed" in done.stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "environment", [{"PYTHONIOENCODING": "ascii"}, {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}]
 )
@@ -76,6 +77,7 @@ def test_a_stream_that_is_closed_is_no_error(closed: str, status: int) -> None:
     assert (b"bank" in done.stdout) == (closed == "2>&-")
 
 
+@pytest.mark.long
 def test_an_error_on_a_closed_stderr_keeps_its_status() -> None:
     line = f"{shlex.join((*_COMMAND, 'run', 'no-such-scenario'))} 2>&-"
     done = subprocess.run(["sh", "-c", line], capture_output=True, timeout=_DEADLINE_S, check=False)

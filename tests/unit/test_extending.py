@@ -80,6 +80,7 @@ def test_an_installed_package_is_listed(tmp_path: Path) -> None:
     assert {("fault", "roll-segments"), ("check", "sequences"), ("workload", "invoices")} <= names
 
 
+@pytest.mark.long
 def test_two_packages_with_one_name_are_refused(tmp_path: Path) -> None:
     other = tmp_path / "other-1.0.dist-info"
     other.mkdir()

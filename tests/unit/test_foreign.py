@@ -149,6 +149,7 @@ if "ONCEPROOF_FILES_TRIED" not in os.environ:
 """
 
 
+@pytest.mark.long
 def test_a_signal_ends_the_command_while_a_file_is_loaded(tmp_path: Path) -> None:
     there = tmp_path / "there"
     path = tmp_path / "x.toml"

@@ -80,6 +80,7 @@ def test_a_start_or_a_retention_that_cannot_be_had_is_refused(keys, says):
         scenario.parse({"name": "a", "about": "b", "workload": {"name": "copy"}, **keys}, where="a.toml")
 
 
+@pytest.mark.long
 def test_what_is_avoided_is_drawn_apart_only():
     avoided = {"transaction version: 1", "reset: EndTxn of clients"}
     together = Counter(frozenset(avoided.intersection(chosen)) for _, chosen in drawn(60, avoided=[[*avoided]]))
@@ -161,6 +162,7 @@ def drawn_on(cluster, count=40, **features):
         yield each
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("commands", "of_nodes"),
     [

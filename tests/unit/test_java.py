@@ -87,6 +87,7 @@ def test_a_shim_is_followed_to_its_runtime(machine: Path) -> None:
     assert java.program() == real
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("script", "says"),
     [
@@ -139,6 +140,7 @@ def test_the_proxy_of_the_machine(monkeypatch: pytest.MonkeyPatch, proxy: str, e
     assert java_network.proxy_options("repo.central.test") == options
 
 
+@pytest.mark.long
 def test_options_of_the_environment_do_not_end_the_jvm_of_this_process():
     program = """
 import jpype, os

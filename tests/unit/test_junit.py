@@ -13,6 +13,7 @@ from onceproof.report.junit import Case, junit
 from onceproof.report.report import _case
 
 
+@pytest.mark.long
 @given(st.text(), st.text(), st.text())
 def test_any_text_gives_well_formed_xml(name: str, failure: str, text: str) -> None:
     suite = ElementTree.fromstring(junit("onceproof", [Case(name=name, failure=failure, text=text)]).encode())

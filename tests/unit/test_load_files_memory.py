@@ -40,6 +40,7 @@ def write(path, head, row, rows, tail=""):
         file.write(tail)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "head", "row", "tail"),
     [

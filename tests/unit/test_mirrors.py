@@ -42,6 +42,7 @@ def orders():
 ORDERS = {"orders-1.9.jar": JAR, "base-1.0.jar": jar(b"of base")}
 
 
+@pytest.mark.long
 def test_jars_and_versions_come_from_the_mirror(mirror):
     assert orders() == ORDERS
     assert jars.newest("org.shop:orders:latest.release") == "1.10"
@@ -113,6 +114,7 @@ def test_maven_central_is_reached_through_a_proxy(mirror, tmp_path, monkeypatch,
     assert {headers["Proxy-Authorization"] for _, headers in mirror.seen} == {None}
 
 
+@pytest.mark.long
 def test_a_wrong_password_is_tried_once_and_not_printed(mirror, monkeypatch, capfd):
     monkeypatch.setenv(VARIABLE, mirror.url.replace("://", "://builder:hushed@"))
     assert main.main(["run", "copy-broker-killed", "--dry-run"]) == 3
@@ -204,6 +206,7 @@ def test_what_other_programs_say_loses_its_credentials(said, shown):
     assert without_credentials(said) == shown
 
 
+@pytest.mark.long
 def test_a_cache_of_another_path_and_python_needs_no_mirror(mirror, tmp_path, monkeypatch):
     (index := tmp_path / "served/simple/till").mkdir(parents=True)
     with zipfile.ZipFile(index / "till-1-py3-none-any.whl", "w") as wheel:

@@ -223,6 +223,7 @@ def test_of_chaos(number, request):
 """
 
 
+@pytest.mark.long
 def test_chaos_tests_run_in_one_process_beside_others(site: Path, project: Path) -> None:
     (project / "test_it.py").write_text(_TOGETHER)
     done = run(site, project, *_PYTEST, *_IN_GROUPS)
@@ -232,6 +233,7 @@ def test_chaos_tests_run_in_one_process_beside_others(site: Path, project: Path)
     assert done.stdout.count(f"\nonceproof: --chaos-seed={seed}\n") == 1
 
 
+@pytest.mark.long
 def test_chaos_tests_are_not_spread_over_groups(site: Path, project: Path) -> None:
     (project / "test_it.py").write_text(f'{_TOGETHER}\npytestmark = pytest.mark.xdist_group("mine")\n')
     done = run(site, project, *_PYTEST, *_IN_GROUPS)
@@ -245,6 +247,7 @@ def test_the_plugin_is_light(site: Path, project: Path) -> None:
     assert run(site, project, "-c", code).stdout == "[]\n"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("options", "says"),
     [

@@ -24,6 +24,7 @@ def test_mended():
 """
 
 
+@pytest.mark.long
 def test_only_what_has_not_passed_is_run_again(tmp_path, capsys):
     (tmp_path / "test_a.py").write_text(TESTS)
     two = {"a": [*parts.PYTEST, "-c", "/dev/null", "--rootdir", tmp_path, tmp_path], "b": ["mkdir", tmp_path / "b"]}
@@ -71,9 +72,11 @@ def test_a_release_has_a_live_run_of_each_fault_store_and_command():
     assert live_runs.COMMANDS.keys() == set(re.findall(r"^  ([a-z]+)  ", parser().format_help(), re.MULTILINE))
     tests = [each for part in live_runs.by_part().values() for each in part]
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *tests]
-    assert f"{len(set(tests))} tests collected" in subprocess.check_output(command, cwd=parts.ROOT, text=True)
+    collected = subprocess.check_output(command, cwd=parts.ROOT, text=True).splitlines()
+    assert [each for each in tests if not any(line.startswith(each) for line in collected)] == []
 
 
+@pytest.mark.long
 def test_a_release_fails_with_a_live_test_that_is_skipped_or_a_part_that_is_left(tmp_path):
     skipping = TESTS.replace('assert (HERE / "mended").exists()', '(HERE / "mended").exists() or pytest.skip()')
     (tmp_path / "test_a.py").write_text(f"import pytest{skipping}")

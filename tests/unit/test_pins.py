@@ -79,6 +79,7 @@ def test_a_jar_that_a_known_release_does_not_contain_is_refused(central: Path, m
         jars.compiler()
 
 
+@pytest.mark.long
 def test_a_jar_of_an_unknown_release_that_others_have_as_well_is_compared(central: Path) -> None:
     for name in ("kafka_2.13", "kafka-tools"):
         publish(central, "org.apache.kafka", name, "3.99.0")
@@ -88,6 +89,7 @@ def test_a_jar_of_an_unknown_release_that_others_have_as_well_is_compared(centra
         jars.kafka("3.99.0")
 
 
+@pytest.mark.long
 def test_a_release_that_is_not_known_works(
     central: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

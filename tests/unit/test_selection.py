@@ -34,6 +34,7 @@ def test_the_quick_ones_and_the_rest_are_all_chaos_tests():
     assert sorted(quick + rest) == sorted(collected("tests/chaos")[0])
 
 
+@pytest.mark.long
 def test_the_quick_ones_need_only_the_packages_of_make_chaos():
     of_runs = OF_RUNS | {"onceproof"}
     absent = [
@@ -50,6 +51,7 @@ def test_the_quick_ones_need_only_the_packages_of_make_chaos():
     assert (done.returncode, done.stdout.count("::test_scenario[")) == (0, len(QUICK)), done.stdout + done.stderr
 
 
+@pytest.mark.long
 def test_a_file_that_is_named_is_run_whole_and_has_the_marker():
     tests, last = collected("-m", "chaos", "tests/chaos/test_sasl.py")
     assert tests and "deselected" not in last

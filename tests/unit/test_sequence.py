@@ -148,6 +148,7 @@ def test_what_an_application_names_is_escaped(recorded):
     assert "<script>alert" not in page
 
 
+@pytest.mark.long
 @in_a_browser
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_a_browser_draws_it(browser, recorded, scheme):  # noqa: F811

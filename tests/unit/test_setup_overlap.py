@@ -127,6 +127,7 @@ def test_apt_is_waited_for(tmp_path, capfd):
     assert (tmp_path / "installed").exists() and capfd.readouterr().out.count("waiting for an engine") == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL], ids=lambda each: each.name)
 def test_a_signal_to_setup_leaves_nothing_running(tmp_path, number):
     command = [sys.executable, "-c", _SETUP, _PROGRAM.format(tmp_path / "id")]
@@ -151,6 +152,7 @@ def test_a_log_says_how_far_each_task_is_and_what_is_left(capfd, monkeypatch):
     assert "\x1b" not in printed and "\r" not in printed
 
 
+@pytest.mark.long
 def test_a_terminal_has_a_row_for_each_task():
     ours, theirs = pty.openpty()
     environment = {**os.environ, "TERM": "xterm", "COLUMNS": "100"}

@@ -37,6 +37,7 @@ def cell(result, name="s", **more):
     return replace(made, result=result, as_expected=ran, status=status, shard="2/2" * (status == "other-shard"), **more)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("count", [1, 2, 4, 7])
 def test_the_shards_of_a_night_take_equally_long_and_start_few_clusters(count):
     files = [each for name in ("bugs", "pipelines", "faults") for each in (paths.scenarios_dir() / name).glob("*.toml")]
@@ -235,6 +236,7 @@ def nightly(tmp_path):
     )
 
 
+@pytest.mark.long
 def test_the_script_merges_a_shard_only_once(nightly, tmp_path):
     folder = tmp_path / "runs" / "nightly"
     leave(folder / "quick-shards" / "1", cell("lost"))

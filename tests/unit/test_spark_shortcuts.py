@@ -110,6 +110,7 @@ def test_the_plain_path_refuses_what_sends_pyspark_to_spark_connect(monkeypatch)
         user_session.check()
 
 
+@pytest.mark.long
 def test_the_launcher_says_when_its_jvm_does_not_start():
     program = """
 from pyspark import SparkConf

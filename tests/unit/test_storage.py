@@ -77,6 +77,7 @@ def test_nothing_else_is_replaced_by_a_copy(spark: SparkSession, run: Path, tmp_
     assert files(tmp_path) == before
 
 
+@pytest.mark.long
 def test_storage_that_refuses_is_an_error_in_one_line(spark: SparkSession, run: Path, tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     uri = f"file://{tmp_path}/file/run"
@@ -91,6 +92,7 @@ def test_storage_that_refuses_is_an_error_in_one_line(spark: SparkSession, run: 
         Storage("local[2]", "s3a://bucket/run").put(run)
 
 
+@pytest.mark.long
 def test_storage_that_is_silent_is_not_waited_for(
     spark: SparkSession, run: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

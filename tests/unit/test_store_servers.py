@@ -103,6 +103,7 @@ print(json.dumps(rounds))
     assert all(statuses[kept] == 200 for statuses, kept in raced)
 
 
+@pytest.mark.long
 @RACES
 def test_one_of_simultaneous_commits_to_the_catalog_wins_and_is_kept(servers, writers, rounds):
     catalog, gate, winners = servers.catalog(), threading.Barrier(writers), []
@@ -136,6 +137,7 @@ def test_the_catalog_tells_its_clients_the_region(servers):
     assert ask(f"{servers.catalog().proxy.url(1)}/v1/config")[1]["defaults"]["s3.region"] == servers.s3().region
 
 
+@pytest.mark.long
 def test_the_proxy_passes_what_boto3_sends(servers):
     program = """
 import io

@@ -14,6 +14,7 @@ from onceproof.report.stored_run import StoredRun
 from onceproof.report.story import Story
 from onceproof.suite.hunt import known
 from onceproof.suite.hunt.kafka_ticket import KafkaTicket
+from tests import gate
 from tests.unit.analysed import analysis, in_order, run_of, unpacked
 from tests.unit.test_hunt_results import SHOWN
 
@@ -41,7 +42,9 @@ def reported_later(folder, kinds, by_s=0.05):
     return folder
 
 
-@pytest.mark.parametrize("kinds", [DELIVERIES, WITH_ANSWERS], ids=["deliveries", "with-answers"])
+@pytest.mark.parametrize(
+    "kinds", gate.only([WITH_ANSWERS], [DELIVERIES, WITH_ANSWERS]), ids=["deliveries", "with-answers"]
+)
 @pytest.mark.parametrize(("archive", "name"), LATE)
 def test_all_name_the_same_late_request_although_it_is_reported_late(tmp_path, capsys, archive, name, kinds):
     signature, api, sent, whose = LATE[archive, name]
@@ -72,6 +75,7 @@ def test_a_lag_of_the_proxy_changes_no_result_of_a_hunt(hunted_runs, name):
     assert explained(StoredRun(reported_later(hunted_runs / name, WITH_ANSWERS))) == before
 
 
+@pytest.mark.long
 def test_a_story_names_no_late_request_that_the_hunt_does_not_blame(hunted_runs):
     named = 0
     for run in (StoredRun(hunted_runs / name) for name in SHOWN if name != "share-start"):  # it has no transactions

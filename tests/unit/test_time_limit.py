@@ -212,6 +212,7 @@ def process() -> Iterator[subprocess.Popen[bytes]]:
         end(me)
 
 
+@pytest.mark.long
 def test_a_second_signal_ends_at_once(process: subprocess.Popen[bytes]) -> None:
     assert process.stdout is not None
     assert process.stdout.readline() == b"working\n"

@@ -78,17 +78,20 @@ def test_each_disagreement_is_found_on_its_replica_and_again_in_the_folder(tmp_p
     assert again.checks[0].compared["transaction indexes"] == 2 * (len(INDEXES) - 1)
 
 
+@pytest.mark.long
 def test_the_end_of_the_index_of_a_running_broker_is_undecided(tmp_path):
     done = onceproof.audit(written(tmp_path, clean=False))
     assert places(done) == [each for each in WRONG if each[0] != "last-missing"]
     assert undecided(done) == [{"last-missing"}, STRAY]
 
 
+@pytest.mark.long
 def test_the_index_of_the_active_segment_of_a_crashed_broker_is_undecided(tmp_path):
     done = onceproof.audit(written(tmp_path, clean=False), stopped=True)
     assert (places(done), undecided(done)) == ([], [{each[0] for each in WRONG}])
 
 
+@pytest.mark.long
 def test_a_marker_that_the_cleaner_has_emptied_ends_no_transaction(tmp_path):
     log = Log().abort(1, a="1").commit(1, b="2").abort(1, c="3")
     [folder] = cleaned_logs.write(tmp_path, {"t": [[log[0], replace(log[1], records=()), *log[2:]]]})
@@ -104,6 +107,7 @@ def of_indexes(done):
     return [each.says for each in done.limits if ".txnindex" in each.says]
 
 
+@pytest.mark.long
 def test_copies_without_indexes_say_so(tmp_path):
     cleaned_logs.write(tmp_path, {"t": [LOG]})
     [says] = of_indexes(onceproof.audit(tmp_path, stopped=True))

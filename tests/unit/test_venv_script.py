@@ -54,6 +54,7 @@ def installed(checkout, *extent):
     return call.split()[1], names(checkout / "asked")
 
 
+@pytest.mark.long
 def test_an_environment_grows_and_nothing_is_installed_twice(checkout):
     assert installed(checkout, "base") == ("sync", OF_RUNS - {"pyspark"})
     assert installed(checkout, "base") is None
