@@ -13,32 +13,29 @@ RUNTIME ?=
 RUNTIME_OPTION := $(if $(RUNTIME),--runtime $(RUNTIME))
 BASE ?= HEAD
 WITH_JAVA := bash $(CI)/java.sh
-WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup --max-worker-restart 0 tests/unit tests/releases
+WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup --max-worker-restart 0 tests/mutants tests/unit tests/releases
 WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 # Runs and tests start hundreds of Python processes, and each takes three times as long to start without bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
-.PHONY: chaos test browser covering-mutants test-programs test-all release-check workflows frameworks lakes score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test browser test-programs test-all release-check workflows frameworks lakes score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
 	@ONCEPROOF_VENV_EXTENT=runs bash $(CI)/setup.sh $(RUNTIME_OPTION)
 	$(VENV)/onceproof run copy-under-fire $(strip $(SEED_OPTION) $(RUNTIME_OPTION))
 
-# The checks and the mutants need only `tools`, so they run beside the rest of setup. All print to one terminal, so setup
-# is told to print lines and not to redraw a table.
+# The checks need only `tools`, so they run beside the rest of setup. All print to one terminal, so setup is told to print
+# lines and not to redraw a table. The mutants run with the unit tests, so that both use one Spark.
 test:
 	@bash $(CI)/python.sh base
-	@TERM=dumb $(MAKE) --no-print-directory --jobs 3 setup browser covering-mutants
+	@TERM=dumb $(MAKE) --no-print-directory --jobs 3 setup browser check
 	$(WITHOUT_CLUSTER) -m "not long"
 	$(WITH_CLUSTER) -m "not long"
 
 browser:
 	@bash $(CI)/browser.sh
-
-covering-mutants: check
-	$(WITH_JAVA) $(VENV)/pytest --quiet tests/mutants -m "not long"
 
 test-programs: setup browser
 	@bash $(CI)/stores.sh

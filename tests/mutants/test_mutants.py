@@ -15,7 +15,6 @@ from tests.mutants import damage
 from tests.mutants.catalogue import MUTANTS
 from tests.mutants.run import MODULES, Packs, survivors
 
-pytestmark = pytest.mark.xdist_group("mutants")  # one process makes and judges the folders
 # For `make test`: every class and family, both modes, and changes that are harmless or leave something unknown.
 COVERING = (
     *("skipped-by-a-reset", "processed-again-after-a-reset", "offset-in-no-transaction", "input-changed", "hung"),
