@@ -13,7 +13,6 @@ from tests.mutants.catalogue import ABORTS, MUTANTS, ZOMBIE, pick, recorded, sam
 from tests.mutants.narrower import narrowed
 from tests.mutants.run import Packs
 
-pytestmark = pytest.mark.xdist_group("mutants")
 # Checks that need internals find these, so only their mutants can fare differently.
 CLASSES = {"offset-divergence", "torn-transaction", "hung-transaction", "zombie-write", "unprotected", "aborted-read"}
 CLASSES |= {"replica-divergence", "returned-key"}
