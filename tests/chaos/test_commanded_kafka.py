@@ -8,6 +8,7 @@ import pytest
 
 from onceproof.cli import main
 from onceproof.harness.base import paths
+from onceproof.harness.base.deadlines import until
 from tests.chaos import broker_process, their_cluster
 
 pytestmark = pytest.mark.long
@@ -41,17 +42,15 @@ def table(theirs, tmp_path, monkeypatch):
     return cluster + broker_process.table(theirs.folder)
 
 
-def battery(table, *options):
-    """Return the exit status of a battery of the example, and the outcome of each plan."""
-    described = Path("app.toml").read_text().replace("15_000", "1_500").replace("per_s = 1_500", "per_s = 300")
-    Path("app.toml").write_text(described + table)
-    status = main.main(["battery", "app.toml", "--seed", "1", "--runs", "runs", *ALLOWED, *options])
-    return status, json.loads(Path("runs/campaign.json").read_text())["outcomes"]
+def described():
+    return Path("app.toml").read_text().replace("15_000", "1_500").replace("per_s = 1_500", "per_s = 300")
 
 
 def test_a_whole_battery_passes_as_on_our_own_cluster(theirs, table):
     before = {each: broker_process.running(theirs.folder, each).pid for each in IDS}
-    status, outcomes = battery(table)
+    Path("app.toml").write_text(described() + table)
+    status = main.main(["battery", "app.toml", "--seed", "1", "--runs", "runs", *ALLOWED])
+    outcomes = json.loads(Path("runs/campaign.json").read_text())["outcomes"]
     assert status == 0 and {each["status"] for each in outcomes.values()} == {"passed", "skipped"}, outcomes
     for plan in ("kill-coordinator@before-commit", "stop-group-coordinator", "kill-leader", "roll-brokers"):
         assert outcomes[plan]["status"] == "passed"
@@ -59,9 +58,28 @@ def test_a_whole_battery_passes_as_on_our_own_cluster(theirs, table):
     assert theirs.admin.brokers() == list(IDS)
 
 
-def test_the_kill_of_a_leader_finds_a_copy_that_does_not_seek_back(table, monkeypatch):
+def lead_internal_topics(admin):
+    """Make the first broker the coordinator of every group and transactional id."""
+    admin.fence(["op-any"])  # these two create the topics
+    admin.group_offsets("op-any")
+    for topic in ("__transaction_state", "__consumer_offsets"):
+        admin.reassign(topic, dict.fromkeys(admin.partitions(topic), IDS))
+
+        def is_led(topic=topic):
+            admin.elect_preferred(topic)
+            return {each.leader for each in admin.partitions(topic).values()} == {IDS[0]}
+
+        until(f"broker {IDS[0]} to lead {topic}", is_led, deadline_s=60)
+
+
+def test_the_kill_of_a_leader_finds_a_copy_that_does_not_seek_back(theirs, table, monkeypatch):
+    """The copy must abort and go on. So the killed broker is no coordinator, and each batch writes to it."""
+    lead_internal_topics(theirs.admin)
+    Path("copier.py").write_text(Path("copier.py").read_text().replace("each.key(), each.partition())", "each.key())"))
+    kill = '\n[[faults]]\nname = "kill"\ntarget = "broker-3"\nat_s = 3\nlasts_s = 4\n'
+    Path("app.toml").write_text(described().replace('\npartition = "input"', "\n") + table + kill)
     monkeypatch.setenv("BROKEN", "no-seek-back")
     monkeypatch.setenv("TRANSACTION_TIMEOUT_MS", "2000")  # its sends expire before another leader is elected
-    status, outcomes = battery(table, "--only=kill-leader")
-    assert status == 1 and outcomes["kill-leader"]["verdict"] == "invalid", outcomes
-    assert "lost" in outcomes["kill-leader"]["headline"]
+    status = main.main(["run", "app.toml", "--seed", "1", "--runs", "runs", *ALLOWED])
+    results = json.loads(Path("runs/latest/results.json").read_text())
+    assert (status, results["verdict"]) == (1, "invalid") and "lost" in {each["cls"] for each in results["findings"]}
