@@ -75,7 +75,9 @@ def lead_internal_topics(admin):
 def test_the_kill_of_a_leader_finds_a_copy_that_does_not_seek_back(theirs, table, monkeypatch):
     """The copy must abort and go on. So the killed broker is no coordinator, and each batch writes to it."""
     lead_internal_topics(theirs.admin)
-    Path("copier.py").write_text(Path("copier.py").read_text().replace("each.key(), each.partition())", "each.key())"))
+    source = Path("copier.py").read_text().replace("each.key(), each.partition())", "each.key())")
+    # The example also exits after a retriable error, and its restart would read the inputs again.
+    Path("copier.py").write_text(source.replace("not error.args[0].txn_requires_abort()", "error.args[0].fatal()"))
     kill = '\n[[faults]]\nname = "kill"\ntarget = "broker-3"\nat_s = 3\nlasts_s = 4\n'
     Path("app.toml").write_text(described().replace('\npartition = "input"', "\n") + table + kill)
     monkeypatch.setenv("BROKEN", "no-seek-back")
