@@ -73,7 +73,9 @@ def test_a_release_has_a_live_run_of_each_fault_store_and_command():
     tests = [each for part in live_runs.by_part().values() for each in part]
     command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *tests]
     collected = subprocess.check_output(command, cwd=parts.ROOT, text=True).splitlines()
-    assert [each for each in tests if not any(line.startswith(each) for line in collected)] == []
+    selected = {each: sum(line.startswith(each) for line in collected) for each in tests}
+    assert selected.pop(live_runs.node_id("wire:")) > 1  # the only name that stands for several tests
+    assert set(selected.values()) == {1}
 
 
 @pytest.mark.long
