@@ -68,6 +68,7 @@ def _of_run(run: StoredRun) -> str:
         .render(
             results=judged,
             counts=run.shown(judged.counts),
+            lacks_transactions=run.lacks_transactions,
             about=scenario.about.strip(),
             start=run.start,
             data=embedded.of_run(run, totals, lanes) if run.drawn or lanes else "",

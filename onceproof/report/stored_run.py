@@ -248,15 +248,17 @@ class StoredRun:
         """The pipeline, with its names on the cluster."""
         return pipeline_file.read(self.evidence.path if self.has_tables else self.path)
 
-    def shown(self, counts: Mapping[str, int]) -> dict[str, int]:
-        """Return the counts of its verdict, without those of transactions if its pipeline has none.
-
-        The history calls what a worker does between two commits of offsets a transaction, even then.
-        """
+    @cached_property
+    def lacks_transactions(self) -> bool:
+        """Whether its pipeline has none. The history still calls the work between two commits of offsets one."""
         with suppress(BadInput):  # a run that did not start has no pipeline
-            if not (self.pipeline.claim.transactional or self.pipeline.in_database):
-                return {name: count for name, count in counts.items() if name not in _OF_TRANSACTIONS}
-        return dict(counts)
+            return not (self.pipeline.claim.transactional or self.pipeline.in_database)
+        return False
+
+    def shown(self, counts: Mapping[str, int]) -> dict[str, int]:
+        """Return the counts of its verdict, without those of transactions if its pipeline has none."""
+        hidden = _OF_TRANSACTIONS if self.lacks_transactions else ()
+        return {name: count for name, count in counts.items() if name not in hidden}
 
     def whole(self) -> Self:
         """Return itself. Raises BadInput unless it has all of its tables, its history and its pipeline."""

@@ -9,7 +9,7 @@ import pytest
 from onceproof.harness.record import manifest, own_errors
 from onceproof.harness.record.results import Finding, Results
 from onceproof.report import pages, report
-from tests.unit.described_run import DescribedRun
+from tests.unit.described_run import APP, DescribedRun
 from tests.unit.good_run import GoodRun
 
 
@@ -83,6 +83,13 @@ def test_what_an_application_printed_last(good_run: GoodRun, tmp_path: Path) -> 
     said = page(DescribedRun(0), tmp_path / "run", printed)
     assert "line 999\n<the last one></pre>" in said and "line 980" not in said
     assert "printed last" not in page(good_run, tmp_path / "other", printed)
+
+
+@pytest.mark.parametrize("transactional", [True, False])
+def test_commits_of_offsets_are_not_counted_as_transactions(tmp_path, transactional):
+    said = page(DescribedRun(app={**APP, "transactional": transactional}), tmp_path / "run")
+    assert ("committed transactions" in said) == transactional
+    assert ("claims no Kafka transactions" in said) != transactional
 
 
 def test_a_sentence_begins_with_a_capital_unless_with_a_name() -> None:
