@@ -16,6 +16,7 @@ from typing import Any
 from onceproof.faults.brokers.reassign import move_replicas
 from onceproof.harness.cluster.admin_api.admin import Admin
 from onceproof.harness.cluster.admin_api.described import Partition, ProducerState
+from onceproof.harness.cluster.admin_api.leaders import elect
 from onceproof.harness.context import settled
 from onceproof.harness.context.fault import (
     DeadlineError,
@@ -70,12 +71,7 @@ def replace(context: FaultContext, fault: str, role: str, *, wholly: bool) -> No
     others = {number: tuple(it for it in each.replicas if it != leaders[number]) for number, each in placed.items()}
     move_replicas(admin, topic, others)
     move_replicas(admin, topic, {number: (leaders[number], *each) for number, each in others.items()})
-
-    def elected() -> bool:
-        admin.elect_preferred(topic)
-        return all(each.leader == leaders[number] for number, each in admin.partitions(topic).items())
-
-    until(f"the new replicas of {topic} to lead", elected, deadline_s=_DEADLINE_S, abort=context.check_aborted)
+    elect(admin, topic, leaders, deadline_s=_DEADLINE_S, abort=context.check_aborted)
     for number, leader in leaders.items():
         now = _states(context, (topic, number), leader)
         for producer, old in before[number].items():

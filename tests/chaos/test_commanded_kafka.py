@@ -8,7 +8,7 @@ import pytest
 
 from onceproof.cli import main
 from onceproof.harness.base import paths
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.cluster.admin_api import leaders
 from tests.chaos import broker_process, their_cluster
 
 pytestmark = pytest.mark.long
@@ -63,13 +63,9 @@ def lead_internal_topics(admin):
     admin.fence(["op-any"])  # these two create the topics
     admin.group_offsets("op-any")
     for topic in ("__transaction_state", "__consumer_offsets"):
-        admin.reassign(topic, dict.fromkeys(admin.partitions(topic), IDS))
-
-        def is_led(topic=topic):
-            admin.elect_preferred(topic)
-            return {each.leader for each in admin.partitions(topic).values()} == {IDS[0]}
-
-        until(f"broker {IDS[0]} to lead {topic}", is_led, deadline_s=60)
+        numbers = admin.partitions(topic)
+        admin.reassign(topic, dict.fromkeys(numbers, IDS))
+        leaders.elect(admin, topic, dict.fromkeys(numbers, IDS[0]), deadline_s=60)
 
 
 def test_the_kill_of_a_leader_finds_a_copy_that_does_not_seek_back(theirs, table, monkeypatch):

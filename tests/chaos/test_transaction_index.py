@@ -4,7 +4,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
 import onceproof
-from onceproof.harness.base.deadlines import until
+from onceproof.harness.cluster.admin_api import leaders
 from tests.chaos import their_cluster
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
@@ -41,12 +41,8 @@ def stop(theirs, node):
 
 
 def lead(theirs, topic):
-    def elected():
-        theirs.admin.elect_preferred(topic)
-        return theirs.admin.partitions(topic)[0].leader == FOLLOWER
-
     theirs.admin.reassign(topic, {0: [FOLLOWER, 0]})
-    until("the follower to lead", elected, deadline_s=90)
+    leaders.elect(theirs.admin, topic, {0: FOLLOWER}, deadline_s=90)
 
 
 @pytest.mark.parametrize(("version", "shadows"), [("4.4.0", True), ("4.0.0", False)])

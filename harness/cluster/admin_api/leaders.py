@@ -1,6 +1,6 @@
 """Give partitions other leaders, without copying a replica."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Mapping
 
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.cluster.admin_api.admin import Admin
@@ -21,11 +21,21 @@ def move(admin: Admin, topic: str, partitions: Collection[int] | None = None, *,
         for number, each in states.items()
     }
     admin.reassign(topic, wanted)
+    elect(admin, topic, {number: nodes[0] for number, nodes in wanted.items()}, deadline_s=deadline_s)
+    return len(wanted)
+
+
+def elect(
+    admin: Admin, topic: str, wanted: Mapping[int, int], *, deadline_s: float, abort: Callable[[], None] = lambda: None
+) -> None:
+    """Elect preferred leaders until each partition of `wanted` has that leader. Raises AdminError or DeadlineError.
+
+    One election is not enough, since it passes over a preferred replica that is not yet in sync.
+    """
 
     def remaining() -> str:
         admin.elect_preferred(topic)
         now = admin.partitions(topic)
-        return ", ".join(f"{topic}/{number}" for number, nodes in wanted.items() if now[number].leader != nodes[0])
+        return ", ".join(f"{topic}/{number}" for number, node in wanted.items() if now[number].leader != node)
 
-    until_none(f"other leaders of {topic}", remaining, deadline_s=deadline_s)
-    return len(wanted)
+    until_none(f"other leaders of {topic}", remaining, deadline_s=deadline_s, abort=abort)
