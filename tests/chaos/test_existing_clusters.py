@@ -190,7 +190,8 @@ def test_what_has_expired_or_is_in_flight_is_no_finding(theirs, tmp_path):
     }
     [lost] = onceproof.reconcile(described, wait_s=15, **how).results.findings
     assert [each["id"] for each in lost.samples] == ["o40", "o70"]
-    assert summary(reconciled(tmp_path, *simple, "--since", "1h")) == {"lost": ["o70"]}
+    assert summary(reconciled(tmp_path, *simple, "--since", "1h")) == "valid"  # without a position, o70 is in flight
+    assert summary(reconciled(tmp_path, *simple, "--since", "1h", "--max-lag", "10s")) == {"lost": ["o70"]}
     assert summary(reconciled(tmp_path, *simple, "--group", "old", "--until", "1h")) == {"lost": ["o40"]}
     theirs.admin.delete_records({("old-in", 0): 10, ("old-out", 0): 45})
     found = reconciled(tmp_path, *simple, "--group", "old")
