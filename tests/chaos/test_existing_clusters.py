@@ -195,7 +195,7 @@ def test_what_has_expired_or_is_in_flight_is_no_finding(theirs, tmp_path):
     assert summary(reconciled(tmp_path, *simple, "--group", "old", "--until", "1h")) == {"lost": ["o40"]}
     theirs.admin.delete_records({("old-in", 0): 10, ("old-out", 0): 45})
     found = reconciled(tmp_path, *simple, "--group", "old")
-    assert summary(found) == {"lost": ["o70"]} and found["window"]["partitions"][0]["start"] == 46
+    assert summary(found) == {"lost": ["o70"]} and found["balances"][0]["inputs"]["expired"] == 35
     assert summary(reconciled(tmp_path, *simple[:-1], "json: $.name")) == "unknown"
 
 
