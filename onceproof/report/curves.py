@@ -105,6 +105,7 @@ def _open(totals: Totals) -> Json:
         count += 1 if begins else -1
         bucket = at // width * width
         most[bucket] = max(most.get(bucket, 0), count)
+        most[bucket + width] = count  # until the next change
     return {"at": list(most), "count": list(most.values())}
 
 

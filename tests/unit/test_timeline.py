@@ -45,6 +45,14 @@ def test_transactions_that_overlap_have_lanes_of_their_own(good_run: GoodRun, tm
     assert max(curves.of(events, told)["open"]["count"]) >= 2
 
 
+def test_no_transaction_is_drawn_as_open_after_its_end(good_run, tmp_path):
+    events = events_of(good_run, tmp_path / "run")
+    [one, *_] = timeline.transactions(events)
+    spans = ((1.0, 1.001), (1.0, 1.002), (50.0, 50.001), (50.0, 50.002))  # each pair is within one interval
+    drawn = curves.of(events, [replace(one, begin=begin, end=end) for begin, end in spans])["open"]
+    assert drawn["count"] == [2, 0, 2, 0] and drawn["at"][1] < 1_200
+
+
 def test_commits_that_name_no_inputs_give_no_curve_of_zeros(good_run: GoodRun, tmp_path: Path) -> None:
     events = events_of(good_run, tmp_path / "run")
     told = timeline.transactions(events)
