@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from onceproof.harness.record import manifest, own_errors
-from onceproof.harness.record.results import Finding, Results
+from onceproof.harness.record.results import Finding, Reason, Results
 from onceproof.report import pages, report
 from tests.unit.described_run import APP, DescribedRun
 from tests.unit.good_run import GoodRun
@@ -25,11 +25,10 @@ def page(run: GoodRun, folder: Path, printed: str = "", **more: Any) -> str:
         command="onceproof run good --seed 1",
         as_expected=True,
         expectation="as expected",
-        reasons=[],
         checks=[],
         counts={},
         versions={},
-        **{"verdict": "valid", "findings": [], **more},
+        **{"verdict": "valid", "findings": [], "reasons": [], **more},
     ).write(folder / "results.json")
     manifest.seal_results(folder)
     return html.unescape(report.write(folder).read_text())
@@ -63,6 +62,13 @@ def test_the_rows_of_model_and_output_are_shown_as_text(good_run: GoodRun, tmp_p
     said = page(good_run, tmp_path / "run", verdict="invalid", findings=[found])
     assert f"model: {rows['model']}\n" in said and f"output: {rows['output']}\n" in said
     assert "&lt;b&gt;" in (tmp_path / "run" / "report.html").read_text()
+
+
+def test_findings_come_before_what_is_undecided(good_run, tmp_path):
+    found = Finding(cls="lost", says="inputs have no output", count=1, samples=[])
+    reasons = [Reason(kind="indeterminate", says="a partition is incomplete")]
+    said = page(good_run, tmp_path / "run", verdict="invalid", findings=[found], reasons=reasons)
+    assert said.index("<h2>Findings") < said.index("<h2>What else could not be decided") < said.index(reasons[0].says)
 
 
 def test_each_of_them_has_a_meaning() -> None:
