@@ -196,7 +196,8 @@ def test_what_has_expired_or_is_in_flight_is_no_finding(theirs, tmp_path):
     theirs.admin.delete_records({("old-in", 0): 10, ("old-out", 0): 45})
     found = reconciled(tmp_path, *simple, "--group", "old")
     assert summary(found) == {"lost": ["o70"]} and found["balances"][0]["inputs"]["expired"] == 35
-    assert summary(reconciled(tmp_path, *simple[:-1], "json: $.name")) == "unknown"
+    by_content = reconciled(tmp_path, *simple[:-1], "json: $.name", "--group", "old")  # no record has that id
+    assert ids(by_content, "lost") == ["o70"]
 
 
 @LONG
