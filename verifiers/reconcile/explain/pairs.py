@@ -81,7 +81,9 @@ class Measures:
 
 
 def with_time(evidence: Evidence, records: DataFrame) -> DataFrame:
-    """Add `written_ms`. Rows of a table have no order, and keep their own time.
+    """Add `written_ms`, which never goes back within a log. Rows of a table have no order, and keep their own time.
+
+    Until the records agree on a time, they have their own, but none later than now or than the first that is agreed.
 
     The first two outputs of a log have no earlier ones to date them, and may be late events. They are taken to be as
     late as any other record of the log, but were written before the third.
@@ -91,8 +93,11 @@ def with_time(evidence: Evidence, records: DataFrame) -> DataFrame:
     later = [f"coalesce(lead(ms, {n}) OVER ({_IN_LOG}), ms)" for n in (1, 2)]
     earlier = [f"coalesce(lag(ms, {n}) OVER ({_IN_LOG}), least(ms, {', '.join(later)}))" for n in (1, 2)]
     median = sane.selectExpr("*", f"sort_array(array(ms, {', '.join([*earlier, *later])}))[2] AS median_ms")
-    in_order = f"coalesce(nullif(max(median_ms) {_SO_FAR}, 0L), least(timestamp_ms, {now_ms}L))"
-    dated = median.selectExpr("*", f"{in_order} AS log_ms", f"lag(ms, 2) OVER ({_IN_LOG}) IS NULL AS at_head")
+    agreed, own = f"nullif(max(median_ms) {_SO_FAR}, 0L)", f"max(least(timestamp_ms, {now_ms}L)) {_SO_FAR}"
+    first_agreed = "min(agreed_ms) OVER (PARTITION BY log)"
+    in_order = f"coalesce(agreed_ms, least({own}, {first_agreed}))"
+    dated = median.selectExpr("*", f"{agreed} AS agreed_ms")
+    dated = dated.selectExpr("*", f"{in_order} AS log_ms", f"lag(ms, 2) OVER ({_IN_LOG}) IS NULL AS at_head")
     third_ms, late_ms = (
         f"{each} OVER (PARTITION BY log)" for each in ("min(IF(at_head, NULL, log_ms))", "max(log_ms - nullif(ms, 0L))")
     )
