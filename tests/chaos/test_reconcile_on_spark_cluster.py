@@ -66,7 +66,7 @@ def test_an_increment(past):
     past.processed(inputs[:300], copies(inputs[:300]))
     assert [past.reconcile(*ID, *each).verdict for each in states] == ["valid"] * 2
     past.processed(inputs[300:], copies([*inputs[300:], inputs[7]], without=[100]))
-    there = with_kills(past, ["parts.write", "state.State.advanced"], *ID, *states[0])
+    there = with_kills(past, ["increments.state.State.advanced", "increments.parts.Parts.write"], *ID, *states[0])
     assert there.lost == [inputs[400].place] and outcome(there) == outcome(past.reconcile(*ID, *states[1]))
     past.write(past.outputs, copies(inputs[500:501]))
     assert past.reconcile(*ID, *states[0]).outputs == {"duplicate": 1}
