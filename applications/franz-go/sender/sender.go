@@ -27,7 +27,8 @@ func main() {
 		kgo.DisableAutoCommit(),
 		kgo.DefaultProduceTopic(os.Getenv("TARGET")),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProduceRequestTimeout(time.Second),
+		// The last attempt before the record is given up must time out too, while the followers are still paused.
+		kgo.ProduceRequestTimeout(250*time.Millisecond),
 	)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
