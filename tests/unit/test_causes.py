@@ -395,6 +395,18 @@ def test_an_id_that_moves_with_its_partition_is_not_shared(tmp_path, kind, moved
     assert name(run.attribution(tmp_path).of_reason(Reason(kind=kind, says=STALLED)).cause) == cause
 
 
+def test_a_partition_that_moves_to_the_fenced_process_afterwards_is_no_hand_over(tmp_path):
+    run = begun()
+    run.start(1, "id-0", init=False)
+    run.assign(1, [1])
+    run.init(1)
+    run.assign(0, [1])
+    run.produce(range(10, 20), error=FENCED)
+    run.end(0, code=1)
+    reason = Reason(kind="workload-error", says="ended")
+    assert name(run.attribution(tmp_path).of_reason(reason).cause) == "shared-transactional-id"
+
+
 def test_an_earlier_fencing_is_not_the_cause_of_a_later_crash(tmp_path):
     run = begun()
     run.start(1, "id-0")

@@ -4,7 +4,8 @@
     worker-1
 
 It is right that an id moves with a partition, or from a leader to its successor. So a fencing counts only if the new
-owner of the id had not been assigned a partition of the old one, and the old one had partitions or has fenced it too.
+owner of the id had not been assigned a partition that the old one had until then, and the old one had partitions or has
+fenced it too.
 """
 
 from collections.abc import Iterator
@@ -40,9 +41,10 @@ def _fencings(run: Run) -> list[_Fencing]:
     pairs = {(each.transactional_id, each.initialised.process.worker, each.refused.process.worker) for each in found}
 
     def shared(each: _Fencing) -> bool:
-        had = {p for _, process, held in run.assignments if process == each.refused.process for p in held}
+        had = [(at, held) for at, process, held in run.assignments if process == each.refused.process and held]
+        earlier = {partition for at, held in had if at < each.initialised.at for partition in held}
         mutual = (each.transactional_id, each.refused.process.worker, each.initialised.process.worker) in pairs
-        return not had & _held(run, each.initialised) and (mutual or bool(had))
+        return not earlier & _held(run, each.initialised) and (mutual or bool(had))
 
     return list(filter(shared, found))
 
