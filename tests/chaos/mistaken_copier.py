@@ -89,6 +89,8 @@ def copy_in_transactions(consumer):
             producer = new_producer()  # so that instance 0 always loses, and not both in turn
         if not (polled := poll(consumer)):
             continue
+        if MISTAKE == "shared-transactional-id" and os.environ["INSTANCE"] == "0":
+            time.sleep(2)  # instance 1 has initialised the id again by then
         records, kept = kept + polled, []
         try:
             transact(consumer, producer, records)

@@ -147,7 +147,7 @@ def with_mistake(name):
         "SOURCE": "{topic:input}",
         "TARGET": "{topic:output}",
     }
-    records = 1_000 if fault is None else 400
+    records = 2_500 if fault is None else 400  # the load lasts until an instance has failed three times
     raw = {
         "name": name,
         "about": "a copy with one mistake",
