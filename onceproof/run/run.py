@@ -116,6 +116,7 @@ class Run:
         self.before_load: Callable[[], None] = lambda: None  # called before the first input, and before the first fault
         self.on_request: Callable[[Mapping[str, Any]], None] = lambda _: None  # gets what the request proxy reports
         self._interrupted = False
+        self._is_recorded = False  # whether only the verdict is left
 
     def _set_up(self, replay: Replay | None = None, upstreams: Upstreams | None = None) -> None:
         """Make all that a run uses up, in its empty folder."""
@@ -487,6 +488,7 @@ class Run:
 
         checks = self.plan.scenario.checks
         with self._with_spark():
+            self._is_recorded = True
             results = judge(
                 self.folder,
                 master=self._master,
@@ -516,7 +518,8 @@ class Run:
     def broken(self, error: BaseException) -> Results:
         """Write and return the results of a run that failed with `error`.
 
-        The verdict is `unknown`, with the reason `interrupted`, `workload-error` or `harness-error`.
+        The verdict is `unknown`, with the reason `interrupted`, `workload-error` or `harness-error`. A failure of the
+        verdict itself stays out of the history, so that `onceproof verify` can still judge the folder.
         """
         self._room.release()
         if self.history.lost is not None:
@@ -524,7 +527,8 @@ class Run:
         self.history.resume()
         error = KeyboardInterrupt() if self._interrupted else error
         why = failed.reason(error, self.workers.failures.crashes, self._redact)
-        self.history.append("harness", failed.event(why))
+        if not self._is_recorded:
+            self.history.append("harness", failed.event(why))
         self.progress.say(why.says)
         if self._on_cluster and why.kind == "harness-error" and self.history.lost is None:
             with suppress(Exception):  # a node's exception may be the reason

@@ -13,6 +13,7 @@ from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartiti
 from confluent_kafka.admin import AdminClient
 
 from onceproof.harness.base import paths
+from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.cluster.local.daemons import Daemons
 from onceproof.harness.model.scenarios import scenario
@@ -23,6 +24,7 @@ from onceproof.pytest_plugin import Chaos
 from onceproof.run.run import Run
 from onceproof.verifiers.audit import audit, copies
 from onceproof.verifiers.judge import judge
+from onceproof.verifiers.spark import reading
 from onceproof.verifiers.spark import session as spark
 
 pytestmark = pytest.mark.long
@@ -348,6 +350,24 @@ def test_spark_is_killed_while_topics_are_read_and_while_the_run_is_judged(
     assert first.is_set() and second.is_set() and left()
     assert judge(run.folder).headline == "valid"
     assert not left()
+
+
+@pytest.mark.chaos
+def test_a_run_whose_verdict_fails_outside_its_checks_can_be_judged_again(chaos, monkeypatch):
+    told = reading.told
+
+    def after_a_kill(session, *rest):
+        spark.kill()
+        until("the end of Spark", lambda: not spark.lives(session), deadline_s=20)
+        return told(session, *rest)
+
+    run = chaos.start(quiet_scenario())
+    assert run.record() is None
+    with monkeypatch.context() as patched:
+        patched.setattr(reading, "told", after_a_kill)
+        failed = run.judge({})
+    assert failed.headline == "unknown: harness-error" and not failed.checks
+    assert judge(run.folder).headline == "valid"
 
 
 def kill_unplanned(cluster, service):
