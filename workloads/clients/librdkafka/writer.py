@@ -78,6 +78,7 @@ class Writer:
         """Wait for all acknowledgements: `topic/partition` → [count, first offset, last offset]."""
         left = call("flush", lambda: self._producer.flush(self._patience_s))
         if self._failed is not None:
+            self._raise_if_fatal()
             raise client_error("produce", self._failed)
         if left:
             raise ClientError(
@@ -104,6 +105,18 @@ class Writer:
         """Abort the transaction."""
         if self._transactional:
             self._retrying("abort", lambda: self._producer.abort_transaction(CALL_TIMEOUT_S))
+
+    def _raise_if_fatal(self) -> None:
+        """Raise the producer's fatal error, which the binding sometimes loses among the delivery reports of `flush`.
+
+        Within a transaction, `begin_transaction` sends nothing and only reports the producer's state.
+        """
+        try:
+            if self._transactional:
+                call("flush", self._producer.begin_transaction)
+        except ClientError as error:
+            if error.fatal:
+                raise
 
     def _retrying(self, name: str, function: Any) -> None:
         retrying(name, self._patience_s, function)
