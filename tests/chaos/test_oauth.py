@@ -4,6 +4,7 @@ import json
 import shlex
 import socket
 import subprocess
+import time
 from contextlib import closing
 from pathlib import Path
 
@@ -82,7 +83,8 @@ def test_a_lost_record_is_found(theirs, file, spark):
         for number in numbers:
             producer.produce(topic, json.dumps({"id": f"o{number}"}))
         assert producer.flush(30) == 0
-    pipeline = "--input", "orders", "--output", "invoices", "--id", "json: $.id", "--wait", "1"
+    time.sleep(1)  # without a group, o2 counts as processed when the output of o3 is older than --max-lag
+    pipeline = "--input", "orders", "--output", "invoices", "--id", "json: $.id", "--wait", "1", "--max-lag", "1"
     status, found = command("reconcile", theirs, file, *pipeline)
     [finding] = found["results"]["findings"]
     assert (status, finding["cls"], [each["id"] for each in finding["samples"]]) == (1, "lost", ["o2"])
