@@ -7,6 +7,7 @@ ends the command with all its processes; containers and files are then left for 
 import os
 import signal
 import sys
+import threading
 from contextlib import suppress
 from types import FrameType
 
@@ -17,9 +18,10 @@ from onceproof.harness.base.errors import Signalled
 
 _FIRST = "onceproof: interrupted; stopping all processes that it started (interrupt again to quit at once)"
 _SECOND = "onceproof: quit without cleaning up; `onceproof clean` removes the containers and files that may be left"
-
+_AGAIN_S = 0.1
 
 _received = signal.SIGINT
+_unraisable = sys.unraisablehook
 
 
 def status() -> int:
@@ -29,8 +31,11 @@ def status() -> int:
 
 def listen() -> None:
     """Handle the signals, except those that the process was told to ignore."""
+    global _unraisable
     for each in heard():
         signal.signal(each, _end)
+    if sys.unraisablehook is not _dropped:
+        _unraisable, sys.unraisablehook = sys.unraisablehook, _dropped
 
 
 def leave() -> None:
@@ -50,6 +55,25 @@ def _end(number: int, _frame: FrameType | None) -> None:
     _received = signal.Signals(number)
     _end_at_next(number, None)
     _say(_FIRST)
+    raise Signalled
+
+
+def _dropped(unraisable: "sys.UnraisableHookArgs") -> None:
+    """Interrupt the work again in a moment, if `Signalled` was raised in a finalizer or in a callback from C.
+
+    Python drops an exception there, and the command would go on as if no signal had come.
+    """
+    if not isinstance(unraisable.exc_value, Signalled):
+        _unraisable(unraisable)
+        return
+    signal.signal(_received, _end_again)
+    again = threading.Timer(_AGAIN_S, signal.pthread_kill, (threading.get_ident(), _received))
+    again.daemon = True
+    again.start()
+
+
+def _end_again(number: int, _frame: FrameType | None) -> None:
+    _end_at_next(number, None)
     raise Signalled
 
 

@@ -67,6 +67,21 @@ def running(past):
             pipeline.kill()
 
 
+@contextmanager
+def serving(arguments):
+    """Run `reconcile` as a service, which SIGTERM must end."""
+    with subprocess.Popen([*_COMMAND, *arguments]) as service:
+        try:
+            yield
+        finally:
+            service.terminate()
+            try:
+                service.wait(90)
+            finally:
+                service.kill()
+    assert service.returncode == 128 + signal.SIGTERM
+
+
 def reported(folders):
     tables = ((cls, each / f"{cls}.parquet") for each in folders for cls in ("lost", "duplicate"))
     found = ((cls, row) for cls, path in tables if path.exists() for row in pq.read_table(path).to_pylist())
@@ -225,29 +240,21 @@ def test_the_service_writes_metrics_and_holds_its_state(past, capfd):
         wanted = (f"onceproof_reconcile_{name}{{", *(f'{key}="{each}"' for key, each in labels.items()))
         return next((float(line.split()[-1]) for line in lines if all(each in line for each in wanted)), None)
 
-    arguments = past.arguments(*with_state(past, "--every", "3s", "--prometheus", str(metrics)))
-    with subprocess.Popen([*_COMMAND, *arguments]) as service:
-        try:
-            until("a verdict", lambda: value("verdict", verdict="valid"), deadline_s=180)
-            assert main.main(past.arguments(*with_state(past))) == 2 and "is using it" in capfd.readouterr().err
-            past.write(past.inputs, inputs[60:])
-            past.write(past.outputs, copies(inputs[60:87], without=[3]))
-            past.commit(inputs[60:87])
-            until("the loss", lambda: value("findings_total", **{"class": "lost"}) == 1, deadline_s=90)
-            until("the next pass", lambda: value("records", side="inputs", row="lost") == 0, deadline_s=90)
-            assert value("lag_records", partition=0) == 1 and value("lag_seconds", partition=0) < 600
-            assert value("findings_total", **{"class": "lost"}) == value("up") == 1
-        finally:
-            service.terminate()
-    assert service.returncode == 128 + signal.SIGTERM
+    with serving(past.arguments(*with_state(past, "--every", "3s", "--prometheus", str(metrics)))):
+        until("a verdict", lambda: value("verdict", verdict="valid"), deadline_s=180)
+        assert main.main(past.arguments(*with_state(past))) == 2 and "is using it" in capfd.readouterr().err
+        past.write(past.inputs, inputs[60:])
+        past.write(past.outputs, copies(inputs[60:87], without=[3]))
+        past.commit(inputs[60:87])
+        until("the loss", lambda: value("findings_total", **{"class": "lost"}) == 1, deadline_s=90)
+        until("the next pass", lambda: value("records", side="inputs", row="lost") == 0, deadline_s=90)
+        assert value("lag_records", partition=0) == 1 and value("lag_seconds", partition=0) < 600
+        assert value("findings_total", **{"class": "lost"}) == value("up") == 1
 
 
 def test_a_service_without_a_state_leaves_none(past):
     past.processed(inputs := payments(90), copies(inputs, without=[40]))
     verdicts = lambda: sorted(json.loads(it.read_text())["verdict"] for it in past.folder.glob("runs/r*/results.json"))  # noqa: E731
-    with subprocess.Popen([*_COMMAND, *past.arguments(*ID, "--every", "1s")]) as service:
-        try:
-            until("two passes", lambda: verdicts()[:2] == ["invalid", "valid"], deadline_s=180)
-        finally:
-            service.terminate()
+    with serving(past.arguments(*ID, "--every", "1s")):
+        until("two passes", lambda: verdicts()[:2] == ["invalid", "valid"], deadline_s=180)
     assert list(past.folder.glob("runs/.*")) == []
