@@ -7,7 +7,9 @@ import pytest
 
 from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record.events import AtPhase
 from onceproof.pytest_plugin import Chaos
+from onceproof.report.stored_run import StoredRun
 
 # They share one cluster. Each zombie is followed by the control that lacks its fence.
 QUICK = (
@@ -54,6 +56,19 @@ def test_without_its_faults_nothing_is_shown(chaos: Chaos, name: str, headline: 
     assert results.headline == headline
     assert str(run.folder / "report.html") in chaos.explain(results)
     assert "left out" in " ".join(reason.says for reason in results.reasons)
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+def test_a_worker_whose_offsets_were_refused_has_not_sent_them(chaos: Chaos) -> None:
+    """Its locks expire during a pause. So the kill waits for a later batch, which is accepted and then lost."""
+    raw = scenario.tables(ALL["control-share-accept-first"])
+    when = raw["faults"][0]["when"]
+    pause = {"name": "pause-worker", "target": "worker-0", "when": {**when, "phase": "begun"}, "lasts_s": 12}
+    run = chaos.start(scenario.parse({**raw, "faults": [pause, *raw["faults"]]}, where="test"))
+    results = run.all()
+    assert results.headline.startswith("invalid: lost"), chaos.explain(results)
+    assert StoredRun(run.folder).events.first(AtPhase, phase=when["phase"]).transaction > when["count"]
 
 
 def test_every_quick_one_is_there() -> None:

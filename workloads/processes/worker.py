@@ -164,8 +164,7 @@ class Worker:
             writer.begin()
             self._child.emit("begin", transaction=self._transaction)
             self._reach("begun")
-            if self._wiring.position == "before":
-                self._commit_offsets(batch)
+            if self._wiring.position == "before" and self._commit_offsets(batch):
                 self._reach("offsets-sent")
             outputs = self._produce(batch, writer)
             self._reach("produced")
@@ -246,17 +245,19 @@ class Worker:
                 self._child.config["input"], batch.ranges, self._commit_metadata(), self._reader.group()
             )
 
-    def _commit_offsets(self, batch: Batch) -> None:
-        """Commit the offsets with the consumer, outside of the transaction."""
+    def _commit_offsets(self, batch: Batch) -> bool:
+        """Commit the offsets with the consumer, outside of the transaction; return False if that was refused."""
         if self._database is not None and self._workload.in_database:
             self._database.commit_offsets(batch.ranges)
-            return
+            return True
         try:
             self._reader.commit(batch.ranges, self._commit_metadata())
         except ClientError as error:
             self._child.emit("error", transaction=self._transaction, **error.fields())
             if error.fatal:
                 raise
+            return False
+        return True
 
     def _commit_metadata(self) -> str:
         return ",".join(map(str, (*self._identity, self._transaction)))
