@@ -33,8 +33,8 @@ def add(subcommands: Any) -> None:
         nargs="?",
         const=Path("runs"),
         metavar="FOLDER",
-        help="list the runs in this folder with their verdicts (give no search word); with --page, add the "
-        "durations of these runs to the catalogue",
+        help="list the runs in this folder with their verdicts (give no search word); with --page, take the "
+        "catalogue's durations from these runs",
     )
     listing.set_defaults(command=list_all)
     runs = subcommands.add_parser("runs", help="list the runs of a folder with their verdicts")
