@@ -27,7 +27,7 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, HarnessError
-from onceproof.harness.cluster.admin_api.admin import AdminError
+from onceproof.harness.cluster.admin_api.admin import Admin, AdminError
 from onceproof.harness.cluster.admin_api.described import Partition, Transaction
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.storage.segment_archive import SegmentArchive
@@ -104,11 +104,16 @@ class Ageing:
             each.join(_DEADLINE_S)
 
     def finish(self) -> None:
-        """End the threads at rest, with the last segments kept and the last reads done. Raises OSError."""
+        """End the threads at rest, and keep, read and weigh what is new since their last turn. Raises OSError."""
         self.stop()
         self.link()
         if self._reads is not None:
             self._reads.finish()
+            try:
+                self._weigh(self._context.cluster.patient_admin)
+            except AdminError as error:
+                says = f"the log start offsets could not be checked against retention.bytes: {error}"
+                self._context.history.append("harness", HarnessFailed.of(error, says))
 
     def link(self) -> None:
         """Keep the segments that are new. Raises OSError when that is not possible."""
@@ -194,18 +199,21 @@ class Ageing:
 
     def _retained(self) -> Seen:
         admin, pipeline = self._context.cluster.admin, self._context.names.pipeline
+        self._weigh(admin)
         for name in ageing.expiring(self._parts, pipeline):
-            starts = admin.offsets(pipeline.partitions(name), "earliest", "read_uncommitted")
-            if "tiered" in self._parts and "retention-time" not in self._parts:
-                self._weigh(starts)
-            offsets = sum(starts.values())
+            offsets = sum(admin.offsets(pipeline.partitions(name), "earliest", "read_uncommitted").values())
             yield name, offsets, f"retention has removed the first {offsets:,} offsets of {name}"
 
-    def _weigh(self, starts: dict[Partition, int]) -> None:
-        """Record the partitions whose start has advanced, and which have less than `retention.bytes` left."""
+    def _weigh(self, admin: Admin) -> None:
+        """Record the tiered partitions whose start has advanced, and which have less than `retention.bytes` left."""
+        pipeline = self._context.names.pipeline
+        places = pipeline.partitions(*ageing.expiring(self._parts, pipeline))
+        if not places or "tiered" not in self._parts or "retention-time" in self._parts:
+            return
+        starts = admin.offsets(places, "earliest", "read_uncommitted")
         for place, start in (each for each in starts.items() if each[1] > self._cut.get(each[0], 0)):
             self.link()
-            limit = int(self._context.cluster.admin.topic_setting(place[0], "retention.bytes"))
+            limit = int(admin.topic_setting(place[0], "retention.bytes"))
             if short := aged_topics.tiers(self._context, place).shortfall(start, limit):
                 early = DeletedEarly(
                     topic=place[0], partition=place[1], start=start, retention_bytes=limit, **vars(short)

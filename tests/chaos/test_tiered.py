@@ -3,6 +3,7 @@
 import pytest
 
 from onceproof.harness.base import paths
+from onceproof.harness.model.scenarios import scenario
 from onceproof.report.stored_run import StoredRun
 from onceproof.suite.hunt import known
 from tests.chaos.test_aged import changed
@@ -25,3 +26,17 @@ def test_a_bug_of_tiered_storage_is_proved_and_recognised(chaos, name, version, 
     assert results.result == ("proved" if bug else "refuted"), chaos.explain(results)
     seen = known.sightings(StoredRun(run.folder)).values()
     assert [each.signature for each in seen if each.symptom.kind == "finding"] == [bug] * bool(bug)
+
+
+def test_a_deletion_after_the_last_turn_of_the_watch_is_found(chaos):
+    raw = scenario.tables(paths.scenarios_dir() / "pipelines" / "scatter-retained.toml")
+    cluster = {"aged": ["tiered", "retention-size"], "settings": {"log.retention.bytes": 200_000}}
+    raw |= {"cluster": cluster, "faults": []}
+
+    def delete(run):
+        run._ageing.stop()
+        admin, places = run.cluster.patient_admin, run.names.pipeline.partitions("output")
+        admin.delete_records(admin.offsets(places[:1], "latest", "read_committed"))
+
+    results = chaos.start(scenario.parse(raw, where="test")).all(delete)
+    assert [(each.cls, each.cause.name) for each in results.findings] == [("lost", "early-retention")]
