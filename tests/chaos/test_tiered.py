@@ -29,14 +29,18 @@ def test_a_bug_of_tiered_storage_is_proved_and_recognised(chaos, name, version, 
 
 
 def test_a_deletion_after_the_last_turn_of_the_watch_is_found(chaos):
-    raw = scenario.tables(paths.scenarios_dir() / "pipelines" / "scatter-retained.toml")
-    cluster = {"aged": ["tiered", "retention-size"], "settings": {"log.retention.bytes": 200_000}}
-    raw |= {"cluster": cluster, "faults": []}
+    raw = {
+        "name": "deleted-at-rest",
+        "about": "The whole output is deleted when the run is at rest.",
+        "cluster": {"aged": ["tiered", "retention-size"], "settings": {"log.retention.bytes": 250_000}},
+        # The load is so low that every segment is much smaller than that limit.
+        "workload": {"name": "copy", "partitions": 1, "records": 500, "records_per_s": 50, "record_bytes": 100},
+    }
 
     def delete(run):
         run._ageing.stop()
         admin, places = run.cluster.patient_admin, run.names.pipeline.partitions("output")
-        admin.delete_records(admin.offsets(places[:1], "latest", "read_committed"))
+        admin.delete_records(admin.offsets(places, "latest", "read_committed"))
 
     results = chaos.start(scenario.parse(raw, where="test")).all(delete)
     assert [(each.cls, each.cause.name) for each in results.findings] == [("lost", "early-retention")]
