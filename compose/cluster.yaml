@@ -106,21 +106,21 @@ services:
   controller1:
     <<: *node
     image: ${ONCEPROOF_CONTROLLER1_IMAGE:-${ONCEPROOF_KAFKA_IMAGE:-onceproof/kafka:4.3.1}}
-    environment: {<<: *environment, HEAP: 256m, KAFKA_NODE_ID: 101}
+    environment: {<<: *environment, HEAP: 256m, KAFKA_NODE_ID: 101, VOTER: "toxiproxy:29201"}
     volumes: ["./kafka/controller.properties:/etc/kafka/common.properties:ro,z", "${ONCEPROOF_DATA:-./data}/controller1:/data:z"]
     networks: [controller1]
 
   controller2:
     <<: *node
     image: ${ONCEPROOF_CONTROLLER2_IMAGE:-${ONCEPROOF_KAFKA_IMAGE:-onceproof/kafka:4.3.1}}
-    environment: {<<: *environment, HEAP: 256m, KAFKA_NODE_ID: 102}
+    environment: {<<: *environment, HEAP: 256m, KAFKA_NODE_ID: 102, VOTER: "toxiproxy:29202"}
     volumes: ["./kafka/controller.properties:/etc/kafka/common.properties:ro,z", "${ONCEPROOF_DATA:-./data}/controller2:/data:z"]
     networks: [controller2]
 
   controller3:
     <<: *node
     image: ${ONCEPROOF_CONTROLLER3_IMAGE:-${ONCEPROOF_KAFKA_IMAGE:-onceproof/kafka:4.3.1}}
-    environment: {<<: *environment, HEAP: 256m, KAFKA_NODE_ID: 103}
+    environment: {<<: *environment, HEAP: 256m, KAFKA_NODE_ID: 103, VOTER: "toxiproxy:29203"}
     volumes: ["./kafka/controller.properties:/etc/kafka/common.properties:ro,z", "${ONCEPROOF_DATA:-./data}/controller3:/data:z"]
     networks: [controller3]
 

@@ -4,6 +4,7 @@
 #   /etc/kafka/common.properties   settings that all nodes of a kind share (compose/kafka/*.properties)
 #   KAFKA_NODE_ID, KAFKA_…         settings of this node: KAFKA_FOO_BAR is foo.bar, as in Apache's own image
 #   /data/settings.properties      settings of the scenario
+#   VOTER                          the address at which other nodes reach this controller
 #   FEATURES                       features to format with, "transaction.version=2 group.version=1"
 # shellcheck disable=SC2046,SC2086  # $java, $logging, $features and what `archived` prints are lists of options
 set -eu
@@ -13,6 +14,12 @@ properties=/data/server.properties
   env | sed -n 's/^KAFKA_//p' | while IFS='=' read -r name value; do
     printf '%s=%s\n' "$(printf %s "$name" | tr 'A-Z_' 'a-z.')" "$value"
   done
+  # From 3.9 to 4.2, a quorum's leader otherwise tells its followers its host name, which they cannot resolve.
+  # Older releases refuse this setting on a controller.
+  case ${VOTER:+$(echo /opt/kafka/libs/kafka-clients-*)} in
+    '' | */kafka-clients-3.[0-8].*) ;;
+    *) echo "advertised.listeners=CONTROLLER://$VOTER" ;;
+  esac
   [ ! -e /data/settings.properties ] || cat /data/settings.properties
 } >"$properties"
 

@@ -3,6 +3,8 @@
 `pytest -m chaos` runs those of `QUICK`, and `make test` those of `NOT_LONG`.
 """
 
+import re
+
 import pytest
 
 from onceproof.harness.base.paths import scenarios_dir
@@ -69,6 +71,20 @@ def test_a_worker_whose_offsets_were_refused_has_not_sent_them(chaos: Chaos) -> 
     results = run.all()
     assert results.headline.startswith("invalid: lost"), chaos.explain(results)
     assert StoredRun(run.folder).events.first(AtPhase, phase=when["phase"]).transaction > when["count"]
+
+
+@pytest.mark.chaos
+@pytest.mark.long
+def test_a_new_leader_of_the_quorum_is_followed_through_the_proxy(chaos: Chaos) -> None:
+    """Kafka 4.2 would advertise the host name of its container, and a broker would then wait for ever."""
+    raw = scenario.tables(ALL["copy-controller-killed"])
+    run = chaos.start(scenario.parse({**raw, "cluster": {"version": "4.2.0"}}, where="test"))
+    results = run.all()
+    assert results.headline == "valid", chaos.explain(results)
+    logs = "".join(each.read_text() for each in run.folder.glob("cluster/broker*.log"))
+    assert set(re.findall(r"leaderEndpoints=Endpoints\(endpoints=.ListenerName\(CONTROLLER\)=(\w+)", logs)) == {
+        "toxiproxy"
+    }
 
 
 def test_every_quick_one_is_there() -> None:
