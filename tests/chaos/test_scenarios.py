@@ -65,6 +65,7 @@ def test_without_its_faults_nothing_is_shown(chaos: Chaos, name: str, headline: 
 def test_a_worker_whose_offsets_were_refused_has_not_sent_them(chaos: Chaos) -> None:
     """Its locks expire during a pause. So the kill waits for a later batch, which is accepted and then lost."""
     raw = scenario.tables(ALL["control-share-accept-first"])
+    raw["workload"] |= {"workers": 1, "transaction_timeout_ms": 6_000}  # no other member finishes its records
     when = raw["faults"][0]["when"]
     pause = {"name": "pause-worker", "target": "worker-0", "when": {**when, "phase": "begun"}, "lasts_s": 12}
     run = chaos.start(scenario.parse({**raw, "faults": [pause, *raw["faults"]]}, where="test"))
