@@ -12,6 +12,7 @@ from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.events import AtPhase
 from onceproof.pytest_plugin import Chaos
 from onceproof.report.stored_run import StoredRun
+from tests.chaos.test_aged import changed
 
 # They share one cluster. Each zombie is followed by the control that lacks its fence.
 QUICK = (
@@ -78,8 +79,7 @@ def test_a_worker_whose_offsets_were_refused_has_not_sent_them(chaos: Chaos) -> 
 @pytest.mark.long
 def test_a_new_leader_of_the_quorum_is_followed_through_the_proxy(chaos: Chaos) -> None:
     """Kafka 4.2 would advertise the host name of its container, and a broker would then wait for ever."""
-    raw = scenario.tables(ALL["copy-controller-killed"])
-    run = chaos.start(scenario.parse({**raw, "cluster": {"version": "4.2.0"}}, where="test"))
+    run = chaos.start(changed(ALL["copy-controller-killed"], version="4.2.0"))
     results = run.all()
     assert results.headline == "valid", chaos.explain(results)
     logs = "".join(each.read_text() for each in run.folder.glob("cluster/broker*.log"))
