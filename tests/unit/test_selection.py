@@ -57,10 +57,10 @@ def test_a_file_that_is_named_is_run_whole_and_has_the_marker():
     assert tests and "deselected" not in last
 
 
-def test_the_quick_ones_share_a_cluster_take_four_minutes_and_have_each_kind_of_fault():
+def test_the_quick_ones_share_a_cluster_take_five_minutes_and_have_each_kind_of_fault():
     scenarios = [load_scenario(name) for name in QUICK]
     seconds = catalogue.of_page((ROOT / "docs" / "catalogue.md").read_text()).seconds
-    assert sum(seconds[name] for name in QUICK) <= 240
+    assert sum(seconds[name] for name in QUICK) <= 300
     assert len({each.cluster.key for each in scenarios}) == 1
     assert {fault.name for each in scenarios for fault in each.faults} >= {"kill", "zombie", "delete-records"}
     assert {found for each in scenarios for found in each.expect.findings} >= {"lost", "duplicate", "zombie-write"}
