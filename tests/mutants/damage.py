@@ -70,7 +70,7 @@ def history_in_another_order(folder: Path) -> str:
 def partition_lost_from_collect(folder: Path) -> str:
     run = RunData.read(folder)
     run.outputs = [row for row in run.outputs if row["partition"] != 1]
-    return _seal(run, folder, "visible records, but the reader saw 0")
+    return _seal(run, folder, "records are visible in the log, but the reader saw 0")
 
 
 @damage
