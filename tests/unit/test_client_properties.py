@@ -3,7 +3,7 @@
 import re
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from onceproof.cli import main
@@ -61,8 +61,10 @@ def test_javas_syntax_gives_tls_to_both_clients(saved, text):
 @pytest.mark.long
 @settings(max_examples=300)
 @given(st.text("ab=: #!\\\n\r\t\f", max_size=30))
+@example(":\\\r\r\n:")
 def test_any_text_is_read_as_java_reads_it(saved, text):
-    wanted = {name: value.strip() for name, value in read_by_java(text.replace("\r\n", "\n")).items()}
+    same_lines = re.sub("(?<!\r)\r\n", "\n", text)  # after CR, a new LF would join two line ends into one
+    wanted = {name: value.strip() for name, value in read_by_java(same_lines).items()}
     assert access.read_properties(saved(text)) == wanted
 
 
