@@ -4,7 +4,7 @@
 
 A part that has passed on this code is not run again, nor is a test that has passed in a part that failed or was
 interrupted. Changes that are not committed count as other code. The exit status is 0 if all chosen parts have passed, 1
-if one has failed, and 3 if some are left.
+if one has failed, 3 if some are left, and 130 after Ctrl-C.
 """
 
 import argparse
@@ -19,7 +19,7 @@ from pathlib import Path
 
 from onceproof.cli import values
 from onceproof.report.table import Table
-from tests import live_runs
+from tests import interrupts, live_runs
 
 ROOT = Path(__file__).parents[1]
 PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.passed_before")
@@ -93,7 +93,7 @@ def run(parts, folder, minutes=None, *, due=(), record=False):
         sys.stderr.write(f"{folder.parent.name}: {name}\n")
         environment = os.environ | {"PASSED_BEFORE": str(folder / f"{name}.txt")}
         is_whole = not Path(environment["PASSED_BEFORE"]).exists()
-        status = subprocess.run(parts[name], cwd=ROOT, env=environment, check=False).returncode
+        status = interrupts.status_of(parts[name], cwd=ROOT, env=environment)
         results[name] = ("failed" if status else "passed", round(before_s + time.monotonic() - start))
         file.with_suffix(".new").write_text(json.dumps(results, indent=1))
         file.with_suffix(".new").replace(file)
@@ -137,4 +137,8 @@ def main():
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.stderr.write("interrupted: the same command continues with the tests that have not passed\n")
+        sys.exit(interrupts.INTERRUPTED)

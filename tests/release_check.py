@@ -11,6 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tests import interrupts
+
 ROOT = Path(__file__).parents[1]
 
 
@@ -33,7 +35,7 @@ def check(root, arguments):
     environment["PYTHONPYCACHEPREFIX"] = str(tree / "build" / "bytecode")
     parts = ["bash", "ci/java.sh", ".venv/bin/python", "-m", "tests.parts", "--release", tree.parent, *arguments]
     for command in (["make", "--no-print-directory", "test-programs"], parts):
-        if status := subprocess.run(command, cwd=tree, env=environment, check=False).returncode:
+        if status := interrupts.status_of(command, 2 * interrupts.CLEAN_UP_S, cwd=tree, env=environment):
             return status
     git("worktree", "remove", "--force", tree)
     return 0
@@ -45,3 +47,5 @@ if __name__ == "__main__":
     except subprocess.CalledProcessError as error:
         sys.stderr.write(f"release-check: {' '.join(error.stderr.split())}; allowed: a checkout of Git\n")
         sys.exit(2)
+    except KeyboardInterrupt:
+        sys.exit(interrupts.INTERRUPTED)

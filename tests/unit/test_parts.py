@@ -1,6 +1,7 @@
 """`make test-all` and `make release-check` leave nothing out, and can be resumed."""
 
 import re
+import signal
 import subprocess
 import sys
 
@@ -33,6 +34,17 @@ def test_only_what_has_not_passed_is_run_again(tmp_path, capsys):
     assert "| b | passed |" in capsys.readouterr().out
     (tmp_path / "mended").touch()
     assert parts.run(two, tmp_path / "kept") == 0
+
+
+@pytest.mark.parametrize(("clean_up_s", "is_clean"), [(60, True), (0, False)])
+def test_ctrl_c_leaves_a_part_time_to_clean_up(tmp_path, clean_up_s, is_clean):
+    part = ["sh", "-c", "trap 'sleep 2; touch clean; exit' INT; sleep 1; kill -INT 0"]
+    code = f"from tests import interrupts; interrupts.status_of({part}, {clean_up_s}, cwd={str(tmp_path)!r})"
+    command = ["env", "--default-signal=INT", sys.executable, "-c", code]
+    with (tmp_path / "said").open("w") as said:  # a pipe would wait for the part, whatever its parent does
+        done = subprocess.run(command, cwd=parts.ROOT, stderr=said, start_new_session=True, timeout=90, check=False)
+    assert (done.returncode, (tmp_path / "clean").exists()) == (-signal.SIGINT, is_clean)
+    assert ("still running" in (tmp_path / "said").read_text()) != is_clean
 
 
 def test_each_change_is_other_code(tmp_path):
