@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from onceproof.harness.record.events import FaultBegins, FaultOutcome, OddRecordsSent, OutputsDisturbed
-from onceproof.harness.record.results import Cause, CheckResult, Finding, Reason
+from onceproof.harness.record.results import Cause, CheckResult, Finding, InputRange, Reason
 from onceproof.verifiers.causes import attribution, catalogue
 from tests.unit.recorded_requests import STALLED, START, RecordedRequests, finding
 
@@ -370,6 +370,36 @@ def test_outputs_without_a_transaction_before_and_after_their_offset(tmp_path, c
     run.start(0, init=False)
     run.produce(range(20), transactional=False)
     assert name(run.cause(tmp_path, "duplicate", range(10))) == cause
+
+
+def wrong_rows(*ranges):
+    of = [
+        InputRange(happened=how, topic="input", partition=0, first=a, last=b, inputs=b - a + 1) for how, a, b in ranges
+    ]
+    found = {"count": 5, "reproduced": 5, "inputs": sum(each.inputs for each in of), "ranges": of}
+    return Finding(cls="wrong-aggregate", says="seen", samples=[{"topic": "output"}], **found)
+
+
+def test_a_replay_that_repeats_some_inputs_and_drops_others_tells_both(tmp_path):
+    cause = begun().attribution(tmp_path).of_finding(wrong_rows(("dropped", 3, 3), ("repeated", 20, 29))).cause
+    assert cause.says == (
+        "Inputs were applied twice: the model gives these rows if it repeats 10 inputs (offsets 20 to 29 of partition "
+        "0). That replay of the model also leaves out 1 input (offset 3 of partition 0)."
+    )
+
+
+@pytest.mark.parametrize(("calm_s", "cause"), [(5, "outputs-without-transaction"), (0, "inputs-reapplied")])
+def test_an_outage_long_before_a_kill_does_not_hide_why_rows_were_written_again(tmp_path, calm_s, cause):
+    run = RecordedRequests(transactional=False, output={"jdbc": "{database}"})
+    since = run.wait(1)
+    keys = {"fault": "0", "outputs": ["output"], "mode": "outage", "since": since, "reached": since}
+    run.events.append(OutputsDisturbed(at=run.wait(1), **keys))
+    run.wait(calm_s)
+    run.commit_offset(10, transactional=False)
+    run.end(0)
+    run.start(0, init=False)
+    run.commit_offset(100, transactional=False)
+    assert name(run.attribution(tmp_path).of_finding(wrong_rows(("repeated", 10, 29))).cause) == cause
 
 
 @pytest.mark.parametrize("crc", [None, 77], ids=["new-batch", "same-batch"])

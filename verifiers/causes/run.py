@@ -188,6 +188,11 @@ class Run:
         """Return a failure of a sink that a write between two times can have met."""
         return next((each for each in self.failures_of(sink) if since < each.until and each.met_before(until)), None)
 
+    def failed_since(self, sink: Sink, commit: Commit | None, until: float) -> bool:
+        """Return whether a sink failed before a time. A failure that was over well before `commit` does not count."""
+        since = commit.at if commit else -math.inf
+        return any(since < each.until + _NOTICED_S and each.since < until for each in self.failures_of(sink))
+
     def failed_before(self, gap: Gap) -> Failure | None:
         """Return a failure of a gap's sink between its two commits, after which the same process went on."""
         if (commit := gap.commit) is None:

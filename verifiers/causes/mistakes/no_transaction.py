@@ -42,7 +42,7 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
     ]
     ends = ((each, run.exits[each].at) for each in ([previous.process] if previous else held) if each in run.exits)
     first, ended = next((each for each in ends if each[0] != commit.process and each[1] < commit.at), (None, 0.0))
-    if first is None or any(each.since < ended for each in run.failures_of(surplus.sink)):
+    if first is None or run.failed_since(surplus.sink, previous, ended):
         return None
     says = (
         f"{first} wrote the outputs of {inputs(surplus.inputs)} of {run.partition(surplus.partition)} to "
