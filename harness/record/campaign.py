@@ -52,6 +52,12 @@ class Habits:
         return self.written is None or output in self.written
 
 
+def what_to_do(results: Results) -> list[str]:
+    """Return a line with the advice of each cause that a run has found."""
+    every: list[Finding | Reason] = [*results.findings, *results.reasons]
+    return list(dict.fromkeys(f"What to do: {it.cause.advice}" for it in every if it.cause and it.cause.advice))
+
+
 class Outcome(documents.Model):
     """The result of one case of a campaign.
 
@@ -107,7 +113,6 @@ class Outcome(documents.Model):
         """Return the outcome of a case by the results of its run. What has a cause is told first."""
         every: list[Finding | Reason] = [*results.findings, *results.reasons]
         every.sort(key=lambda each: not each.cause)
-        advice = dict.fromkeys(each.cause.advice for each in every if each.cause and each.cause.advice)
         fields = {
             "status": STATUS_OF[results.verdict],
             "headline": results.headline,
@@ -115,7 +120,7 @@ class Outcome(documents.Model):
             "proof": results.proof,
             "found": next((_in_short(each) for each in every if isinstance(each, Finding) or not results.findings), ""),
             "classes": sorted({each.cls if isinstance(each, Finding) else each.kind for each in every}),
-            "says": [*(each.summary for each in every), *(f"What to do: {each}" for each in advice)],
+            "says": [*(each.summary for each in every), *what_to_do(results)],
             "command": results.command,
             "not_aimed": "; ".join(results.not_aimed.values()),
             "lints": None if results.lints is None else list(results.lints),

@@ -208,10 +208,11 @@ def test_the_time_of_a_cause_names_its_plan_without_a_further_run(paper, why, qu
 
 def test_a_cause_that_explains_only_a_part_names_no_plan(paper):
     paper.bad, paper.timed, paper.placed = ["refuse-writes"], True, False
-    paper.finding = replace(LOST, cause=replace(LOST.cause, is_partial=True))
+    paper.finding = replace(LOST, cause=replace(LOST.cause, is_partial=True, advice="Seek back."))
     done = paper.battery(quick=True)
     assert (not_valid(done), len(done.unexplained)) == ({}, 1)
     assert done.headline.startswith("FAILED: lost × 1 (in part no-rewind) in ")
+    assert "  What to do: Seek back." in paper.said
 
 
 def test_an_interrupted_battery_tells_what_it_has_found(paper, capsys, tmp_path):

@@ -16,6 +16,7 @@ from typing import Protocol
 
 from onceproof.harness.base.text import counted
 from onceproof.harness.model.plans.cases import Case
+from onceproof.harness.record.campaign import what_to_do
 from onceproof.harness.record.results import Finding
 from onceproof.suite.campaigns.journal import Journal
 from onceproof.suite.campaigns.shared_runs.trials import CellOutcome, CellRunner, Trial, needs_fresh_start
@@ -91,7 +92,7 @@ class Search:
             journal.examine(trial.outcome)
         journal.say(f"{counted(len(trial.met), journal.record.unit)} in one run: {results.headline}")
         if results.verdict != "valid":
-            for line in (*trial.lines, f"report: {trial.folder / 'report.html'}"):
+            for line in (*trial.lines, *what_to_do(results), f"report: {trial.folder / 'report.html'}"):
                 journal.say(f"  {line}")
 
     def leave_unexplained(self, trial: Trial) -> None:
