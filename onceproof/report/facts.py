@@ -115,12 +115,15 @@ def _deleted(folder: StoredRun) -> Iterator[Fact]:
 
 def _read(folder: StoredRun) -> Iterator[Fact]:
     """Yield the transactions that read inputs, and resets of a position that passed some."""
+    invoked = {(each.process, each.transaction) for each in folder.events.of(Invoked)}
     for event in folder.events:
         if isinstance(event, Invoked | Outcome) and event.source.startswith("worker-"):
             if not folder.pipeline.reads_input(event.worker):
                 continue
             told = "is about to commit" if isinstance(event, Invoked) else f"reported {event.type} for"
-            who = f"{event.source}.{event.incarnation} {told} transaction {event.transaction}"
+            did = f"{told} transaction {event.transaction}, which read {{}}"
+            if isinstance(event, Outcome) and event.type == "ok" and (event.process, event.transaction) not in invoked:
+                did = "marked {} as processed, without a transaction"  # the history tells any progress as one
             for index, (first, after) in event.sources.items():
                 topic, partition = folder.input_at(int(index))
                 yield Fact(
@@ -129,7 +132,8 @@ def _read(folder: StoredRun) -> Iterator[Fact]:
                     first=first,
                     last=after - 1,
                     witness="worker",
-                    says=f"{who}, which read {topic}/{partition} {first} to {after - 1}",
+                    says=f"{event.source}.{event.incarnation} "
+                    + did.format(f"{topic}/{partition} {first} to {after - 1}"),
                     at=event.at - folder.start,
                 )
         if isinstance(event, PositionReset):

@@ -5,12 +5,14 @@ their times are equal. Times are seconds since the run's start.
 """
 
 import re
+import signal
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby
 
 from onceproof.harness.base.text import counted
+from onceproof.harness.context.process import EXIT_WORKLOAD
 from onceproof.harness.model.plans import fault_words
 from onceproof.harness.record import events, own_errors
 from onceproof.harness.record.results import Finding
@@ -18,7 +20,8 @@ from onceproof.report import commits, disturbed, timeline
 from onceproof.report.stored_run import StoredRun
 
 NETWORK, KAFKA, STORE = "network", "Kafka", "store"
-_SIGKILL = -9
+# An application has a supervisor, whose status says only whether it was asked to end.
+_ENDS = {-signal.SIGKILL: "is killed", 0: "exits", EXIT_WORKLOAD: "exits by itself"}
 _PHASES = {"produced": "has written the outputs of", "offsets-sent": "has sent the offsets of"}
 
 
@@ -168,7 +171,7 @@ def _happened(event: events.Event) -> str:
         case events.Assigned():
             return f"is assigned the partitions {', '.join(map(str, event.partitions))}" * bool(event.partitions)
         case events.Exited():
-            return "is killed" if event.code == _SIGKILL else f"exits with status {event.code}"
+            return _ENDS.get(event.code, f"exits with status {event.code}")
         case events.Started():
             return "is started" + " again" * ((event.incarnation or 1) > 1)
     return ""

@@ -117,6 +117,13 @@ def test_what_nobody_knows(tmp_path: Path, ask: Callable[[StoredRun], object], s
         ask(folder)
 
 
+def test_progress_without_a_transaction_is_not_called_one(tmp_path):
+    run = GoodRun()
+    run.events[:] = [each for each in run.events if each["event"] != "invoke"]
+    [says] = [says for witness, says in told(run.write(tmp_path), 1) if witness == "worker"]
+    assert says == "worker-1.1 marked input/1 0 to 19 as processed, without a transaction"
+
+
 def test_both_services_of_a_chain_are_told_apart() -> None:
     steps = told(RUNS / "chain", 100)
     assert {says.split()[0] for witness, says in steps if witness == "worker"} == {"worker-0.1"}

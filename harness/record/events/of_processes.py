@@ -13,7 +13,10 @@ class Started(ProcessEvent):
 
 
 class Exited(ProcessEvent):
-    """A process ended. `code` is its exit status, or the negative number of the signal that ended it."""
+    """A process ended. `code` is its exit status, or the negative number of the signal that ended it.
+
+    For an application, it is 0 if the instance was asked to end, and 18 if it ended by itself with any status.
+    """
 
     kind: ClassVar = "exited"
     code: int
