@@ -113,6 +113,15 @@ def _deleted(folder: StoredRun) -> Iterator[Fact]:
             )
 
 
+def _progress(event: Invoked | Outcome, inputs: str, *, is_invoked: bool) -> str:
+    """Return what a worker did with some inputs. A success without a call of commit was no transaction."""
+    who = f"{event.source}.{event.incarnation}"
+    if isinstance(event, Outcome) and event.type == "ok" and not is_invoked:
+        return f"{who} marked {inputs} as processed, without a transaction"
+    told = "is about to commit" if isinstance(event, Invoked) else f"reported {event.type} for"
+    return f"{who} {told} transaction {event.transaction}, which read {inputs}"
+
+
 def _read(folder: StoredRun) -> Iterator[Fact]:
     """Yield the transactions that read inputs, and resets of a position that passed some."""
     invoked = {(each.process, each.transaction) for each in folder.events.of(Invoked)}
@@ -120,10 +129,7 @@ def _read(folder: StoredRun) -> Iterator[Fact]:
         if isinstance(event, Invoked | Outcome) and event.source.startswith("worker-"):
             if not folder.pipeline.reads_input(event.worker):
                 continue
-            told = "is about to commit" if isinstance(event, Invoked) else f"reported {event.type} for"
-            did = f"{told} transaction {event.transaction}, which read {{}}"
-            if isinstance(event, Outcome) and event.type == "ok" and (event.process, event.transaction) not in invoked:
-                did = "marked {} as processed, without a transaction"  # the history tells any progress as one
+            is_invoked = (event.process, event.transaction) in invoked
             for index, (first, after) in event.sources.items():
                 topic, partition = folder.input_at(int(index))
                 yield Fact(
@@ -132,8 +138,7 @@ def _read(folder: StoredRun) -> Iterator[Fact]:
                     first=first,
                     last=after - 1,
                     witness="worker",
-                    says=f"{event.source}.{event.incarnation} "
-                    + did.format(f"{topic}/{partition} {first} to {after - 1}"),
+                    says=_progress(event, f"{topic}/{partition} {first} to {after - 1}", is_invoked=is_invoked),
                     at=event.at - folder.start,
                 )
         if isinstance(event, PositionReset):
