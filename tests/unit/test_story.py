@@ -9,12 +9,14 @@ import pytest
 
 from onceproof.cli import commands
 from onceproof.harness.record import manifest
-from onceproof.report import report
+from onceproof.harness.record.events import Exited
+from onceproof.report import report, steps
 from onceproof.report.stored_run import StoredRun
 from onceproof.report.story import Story
 from onceproof.suite.hunt import known
 from onceproof.suite.hunt.kafka_ticket import KafkaTicket
 from tests import gate
+from tests.mutants.catalogue import RUNS
 from tests.unit.analysed import analysis, in_order, run_of, unpacked
 from tests.unit.test_hunt_results import SHOWN
 
@@ -116,3 +118,11 @@ def test_a_damaged_log_leaves_the_verdict_on_the_console(tmp_path, capsys, table
     commands.print_results(run.results, run)
     printed = capsys.readouterr().out
     assert "aborted-read × 50" in printed and "was held" not in printed
+
+
+@pytest.mark.parametrize(
+    ("code", "says"), [(-9, "is killed"), (0, "exits"), (18, "exits by itself"), (1, "exits with status 1")]
+)
+def test_the_status_of_a_supervisor_is_not_told_as_that_of_its_application(code, says):
+    ended = Exited(at=1.0, source="worker-0", incarnation=1, code=code)
+    assert [each.says for each in steps.of_processes(StoredRun(RUNS / "app-level-0"), [ended])] == [says]
