@@ -28,7 +28,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 6
+SCHEMA_VERSION = 7
 SAMPLES_MAX = 10
 EXAMINED_MAX = 200_000  # samples of a finding, where a known bug or a limit must explain each of its records
 NOT_RECORDED = "the release that recorded this run did not keep the evidence"  # as `CheckResult.not_judged`
@@ -212,10 +212,13 @@ class Limit:
 
     - `classes`: the classes of finding that the run therefore cannot rule out.
     - `says`: a sentence that describes the limit.
+    - `kind`: `waiver` if the description leaves something out on purpose, and `blind-spot` if the run could not see
+      something. The console prints these two beside the verdict. It is empty for any other note.
     """
 
     classes: Sequence[str] = ()
     says: str
+    kind: Literal["", "waiver", "blind-spot"] = ""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -431,4 +434,4 @@ def stored_version(path: Path) -> int:
 
 def _stored(path: Path) -> dict[str, Any]:
     missing = "`onceproof verify` writes it"
-    return documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[1, 2, 3, 4, 5])
+    return documents.read(path, schema_version=SCHEMA_VERSION, missing=missing, older=[1, 2, 3, 4, 5, 6])

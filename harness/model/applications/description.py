@@ -53,8 +53,14 @@ class Description:
 
     @property
     def guarantee(self) -> Guarantee:
-        """What all of its programs promise."""
-        return service_parts.weakest([each.guarantee for each in self.app.programs])
+        """What all of its programs promise, for all of their outputs."""
+        of_outputs = [output.guarantee for output in self.outputs.values() if output.guarantee]
+        return service_parts.weakest([*(program.guarantee for program in self.app.programs), *of_outputs])
+
+    @property
+    def has_episodes(self) -> bool:
+        """Whether its load and its model are copies of samples."""
+        return any(load.samples for load in self.loads.values())
 
     @property
     def compared(self) -> dict[str, OutputSpec]:
@@ -84,7 +90,15 @@ class Description:
 
     def problem(self) -> str:
         """Return what does not fit together, as `key: problem`; empty if everything does."""
-        rules = (self._of_inputs, self._of_outputs, self._of_ids, self._of_model, self._of_stages, self._of_progress)
+        rules = (
+            self._of_inputs,
+            self._of_episodes,
+            self._of_outputs,
+            self._of_ids,
+            self._of_model,
+            self._of_stages,
+            self._of_progress,
+        )
         return next((problem for rule in rules for problem in rule()), "")
 
     def _of_inputs(self) -> Iterator[str]:
@@ -112,6 +126,33 @@ class Description:
                 f"{self.key_of(name)}.records_per_s: allowed only for further inputs; set the rate of the first input "
                 "in [workload]"
             )
+
+    def _of_episodes(self) -> Iterator[str]:
+        if not self.has_episodes:
+            for name, output in self.outputs.items():
+                if output.guarantee or output.latest:
+                    key = "guarantee" if output.guarantee else "latest"
+                    yield f"outputs.{name}.{key}: allowed only if the inputs have `samples`"
+            return
+        for name, load in self.loads.items():
+            if not (load.samples or load.preload):
+                yield f"{self.key_of(name)}.samples: missing; allowed: `samples` in every input that is not preloaded"
+        if self.model is not None:
+            yield "model: cannot be combined with `samples`, whose episodes are the model; allowed: `value` instead"
+        if service_parts.are_several(self.app):
+            yield "app.stages: these are several services; allowed with `samples`: stages that form one service"
+        if self.done.by == "sentinel":
+            yield "done.by: sentinel; allowed with `samples`: group, quiet: SECONDSs"
+        for name, output in self.outputs.items():
+            if output.selectors or output.partition != "any" or output.most != 1:
+                yield (
+                    f"outputs.{name}: input, columns, partition and each cannot be combined with `samples`, since "
+                    'episodes compare every field; allowed: each = "0..1"'
+                )
+            if output.latest and not output.traits.log:
+                yield f"outputs.{name}.latest: allowed only for a topic, not for a {output.traits.noun}"
+            if output.traits.read_after_stop:
+                yield f"outputs.{name}: it is read only at the end; allowed with `samples`: one that can be read at once"
 
     def _of_outputs(self) -> Iterator[str]:
         if not self.compared:

@@ -31,6 +31,10 @@ class LoadSpec(EndpointSpec):
       with the input's number and its own `random.Random`. It returns a key and a value, optionally followed by a list
       of (name, bytes) headers and a timestamp in milliseconds. Anything else is the path of a JSON lines, CSV or
       Parquet file, and the load ends where that file ends.
+    - `samples`: a file of sample records, in place of `value`. The samples of all inputs, in their order, are one
+      episode. The load consists of copies of it, and each copy must have the same effects.
+    - `rename`: with `samples`, the fields that get new values in each copy, such as `key`, `value.customer.id` or
+      `headers.id`. Equal values stay equal, and different ones stay different.
     - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`, except a header. By
       default, the id is the input's number.
     - `aborted`: how many extra inputs to send in aborted transactions, as a fraction of all inputs. An application that
@@ -60,6 +64,8 @@ class LoadSpec(EndpointSpec):
     """
 
     value: Text = "json"
+    samples: Annotated[str, Field(max_length=4_000)] = ""
+    rename: Annotated[tuple[Text, ...], Field(strict=False, max_length=1_000)] = ()
     id: Selects = ""
     aborted: Annotated[float, Field(ge=0, le=0.5)] = 0.0
     never: Annotated[tuple[Never, ...], Field(strict=False, max_length=20)] = ()
@@ -72,7 +78,7 @@ class LoadSpec(EndpointSpec):
     layout: Literal["auto", "records", "values"] = "auto"
     key_field: Annotated[str, Field(max_length=400)] = ""
     timestamp_field: Annotated[str, Field(max_length=400)] = ""
-    _later_keys = ("never", "rests")
+    _later_keys = ("never", "rests", "samples", "rename")
 
     @field_validator("value")
     @classmethod
@@ -112,6 +118,14 @@ class LoadSpec(EndpointSpec):
 
     def problem(self) -> str:
         """Return the first key that does not fit the others, as `key: problem`; empty if all do."""
+        if self.rename and not self.samples:
+            return "rename: allowed only with samples"
+        if self.samples and not _FILE.fullmatch(self.samples):
+            return f"samples: {self.samples:.80}; allowed: a .jsonl, .ndjson, .json, .csv, .tsv or .parquet file"
+        if self.samples and (self.value != "json" or self.id or self.preload or self.records_per_s):
+            return "samples: cannot be combined with value, id, preload or records_per_s; allowed: samples alone"
+        if self.samples and not self.traits.log:
+            return f"samples: allowed only for a topic, not for a {self.traits.noun}"
         if self.aborted and self.from_file:
             return (
                 f"aborted: {self.aborted}; allowed with {self.value}: 0, since onceproof would have to generate "

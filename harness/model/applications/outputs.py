@@ -27,7 +27,7 @@ from onceproof.harness.model import registry
 from onceproof.harness.model.applications import selector, services
 from onceproof.harness.model.applications.endpoints import EndpointSpec, Name, Text
 from onceproof.harness.model.applications.services import ServiceSpec
-from onceproof.harness.model.pipelines.pipeline import Compare
+from onceproof.harness.model.pipelines.pipeline import Compare, Guarantee
 from onceproof.harness.model.spec import AS_TEXT, Extended, Strict
 from onceproof.harness.model.stores.databases import OF_THE_RUN
 from onceproof.harness.model.stores.store import Selecting, StoreSpec
@@ -74,18 +74,22 @@ class OutputSpec(EndpointSpec):
     - `from_inputs`: the inputs whose records should have outputs here (default: the first input that is not preloaded).
     - `each`: how many outputs each input has here, such as `1`, `3` or `0..1`. You do not need this key if a model with
       `compare = "each"` gives the outputs. With `final-per-key`, the default is `0..1`, because a later input replaces
-      a row.
+      a row. With episodes, `0..1` says that the samples cause nothing here, as in a dead-letter topic.
     - `instead_of`: the name of another output to which this one is the alternative. Each input must reach exactly one
       of the two, as with a dead-letter topic.
     - `order`: whether the outputs from one input partition must keep their order within each output partition
       (`per-partition`), or may come in any order (`none`). The default is `none` with `final-per-key`, with a join of
-      two streams, and with a window.
+      two streams, and with a window. Episodes compare the order of the records of each key.
     - `partition`: whether an output must go to the same partition number as its input (`input`), or may go to `any`
       partition.
     - `columns`: where an output has each column of the model, written in the same forms as `input`. By default, the
       columns `key` and `value` are the output's key and value, and any other column is a field of its value.
     - `internal`: whether this is an internal topic, such as one between two stages. Its transactions are checked, but
       its records are not compared with the inputs.
+    - `guarantee`: with episodes, what you promise for this output (default: `app.guarantee`). For example, a table
+      may be written exactly once, and the topic of its outbox at least once.
+    - `latest`: with episodes, whether only the last record of each key is compared, as for a topic of updates in which
+      a cache may leave some out.
     """
 
     input: Selects = ""
@@ -102,7 +106,9 @@ class OutputSpec(EndpointSpec):
     file: FileFormat | None = None
     store: Annotated[dict[str, JsonValue], WithJsonSchema(_NAME_OR_TABLE)] | None = None
     table: Annotated[str, Field(max_length=200, pattern=r"^[^\x00-\x1f{}]*$")] = ""
-    _later_keys = ("service", "file", "store", "table")
+    guarantee: Guarantee | None = None
+    latest: bool = False
+    _later_keys = ("service", "file", "store", "table", "guarantee", "latest")
 
     @field_validator("store", mode="before")
     @classmethod

@@ -134,6 +134,7 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
         outputs="",
         identity="",
         placed=next(iter(described.compared.values())).partition == "input",
+        episodes=described.has_episodes,
     )
     if model is not None:
         sql = inline_descriptors(model.sql or "", Path())
@@ -266,7 +267,7 @@ def _sources(described: Description, work: WorkloadSpec) -> Iterator[Source]:
         source = Source(
             **_endpoint(described, work, name, load),
             first_index=index,
-            load=load.value,
+            load=load.samples or load.value,
             first_number=number * STRIDE,
             id=selector_of(load.id) if load.id else None,
             tracked=described.tracked(name),

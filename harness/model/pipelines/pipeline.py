@@ -168,6 +168,7 @@ class Expectation:
     `window_ms`  the size of the model's windows of event time, and `grace_ms` how long they stay open; 0 if not told
     `once`       whether a key has a single output
     `deleted`    the column of the model that is true in the row of a key which must have no output; empty if none is
+    `episodes`   whether the load consists of copies of samples, which must all have the same effects
     """
 
     outputs: str
@@ -185,6 +186,7 @@ class Expectation:
     grace_ms: int = 0
     once: bool = False
     deleted: str = ""
+    episodes: bool = False
 
     @property
     def of_state(self) -> bool:
@@ -420,7 +422,9 @@ class Pipeline:
     @property
     def level(self) -> Level:
         """The level of proof: 2 if contents are compared, 1 if outputs name their inputs, otherwise 0."""
-        return 2 if self.expectation.identity or self.expectation.modelled else 1 if self.identified else 0
+        if self.expectation.identity or self.expectation.modelled or self.expectation.episodes:
+            return 2
+        return 1 if self.identified else 0
 
     @property
     def sends_positions(self) -> bool:

@@ -31,6 +31,7 @@ from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications.app import AppSpec
 from onceproof.harness.model.applications.description import Description
+from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
 from onceproof.harness.model.applications.endpoints import Name
 from onceproof.harness.model.applications.inputs import LoadSpec
 from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
@@ -45,6 +46,7 @@ from onceproof.harness.model.scenarios.lints import LintsSpec
 from onceproof.harness.model.spec import (
     FAULTS_MAX,
     ClusterSpec,
+    Extended,
     FaultSpec,
     RandomSpec,
     RecordedFault,
@@ -54,6 +56,7 @@ from onceproof.harness.model.spec import (
 from onceproof.harness.model.stores.databases import POSTGRESQL
 
 _BYTES_MAX = 1_000_000
+OUTPUTS_MAX = 40
 SESSION_TIMEOUT_MIN_MS = 6_000  # Kafka's default group.min.session.timeout.ms
 FindingClass = Literal[
     "lost",
@@ -126,7 +129,7 @@ class CollectSpec(Strict):
     requests: bool = False
 
 
-class Scenario(Strict):
+class Scenario(Extended):
     """The top level of a scenario file.
 
     - `name`: the name of the scenario. The names of the run's folder, topics and transactional ids are derived from it.
@@ -141,6 +144,8 @@ class Scenario(Strict):
       name.
     - `outputs`: the topics or stores that the application writes, and how to tell which input each output came from.
     - `model`: what the outputs must contain.
+    - `episodes`: how the copies of the inputs' `samples` are sent and compared.
+    - `effects`: what the application writes that is not compared, and the questions that are still open.
     - `client`: the table `[client.config]`, which configures the Kafka clients of the workers, the load generator and
       the observers, with the clients' own setting names. It overrides onceproof's settings, except addresses and names.
       onceproof stores or prints the value of a setting only if it is known not to be a secret.
@@ -161,8 +166,10 @@ class Scenario(Strict):
     done: DoneSpec = DoneSpec()
     load: LoadSpec = LoadSpec()
     inputs: dict[Name, LoadSpec] = Field(default={}, max_length=SOURCES_MAX)
-    outputs: dict[Name, OutputSpec] = Field(default={}, max_length=10)
+    outputs: dict[Name, OutputSpec] = Field(default={}, max_length=OUTPUTS_MAX)
     model: ModelSpec | None = None
+    episodes: EpisodesSpec = EpisodesSpec()
+    effects: EffectsSpec = EffectsSpec()
     client: dict[Literal["config"], dict[str, str | int | float | bool]] = Field(default_factory=dict, repr=False)
     faults: tuple[Any, ...] = ()
     checks: Annotated[tuple[str, ...], Field(strict=False, max_length=100)] = ()
@@ -171,6 +178,7 @@ class Scenario(Strict):
     lints: LintsSpec = LintsSpec()
     expect: Expect = Expect()
     bug: BugSpec | None = None
+    _later_keys = ("episodes", "effects")
 
     @property
     def client_config(self) -> Mapping[str, str | int | float | bool]:

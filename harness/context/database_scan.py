@@ -1,0 +1,83 @@
+"""Read all tables of a run's PostgreSQL or SQLite, at one moment and without Spark."""
+
+import json
+from collections.abc import Iterator, Mapping
+from decimal import Decimal
+from typing import Any
+
+from onceproof.harness.model.stores.databases import is_sqlite, quoted, transaction
+from onceproof.harness.record.written import Written
+
+_OF_POSTGRESQL = """
+WITH named AS (
+  SELECT c.oid, c.oid::regclass::text AS in_sql, concat(nullif(n.nspname, 'public') || '.', c.relname) AS name
+  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+  WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^(pg_|information_schema$)')
+SELECT name, in_sql,
+  ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = t.oid AND ARRAY[attnum] <@ (
+          SELECT indkey::int2[] FROM pg_index WHERE indrelid = t.oid AND indisunique AND indpred IS NULL
+          ORDER BY indisprimary DESC, indexrelid LIMIT 1) ORDER BY attnum),
+  ARRAY(SELECT attname::text FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
+        WHERE attrelid = t.oid AND NOT attisdropped
+          AND (attidentity <> '' OR starts_with(pg_get_expr(adbin, adrelid), 'nextval('))),
+  ARRAY(SELECT ARRAY[own.attname::text, parent.name, other.attname::text]
+        FROM pg_constraint JOIN named parent ON parent.oid = confrelid
+        JOIN pg_attribute own ON own.attrelid = conrelid AND own.attnum = conkey[1]
+        JOIN pg_attribute other ON other.attrelid = confrelid AND other.attnum = confkey[1]
+        WHERE conrelid = t.oid AND contype = 'f' AND cardinality(conkey) = 1)
+FROM named t ORDER BY oid
+"""
+_OF_SQLITE = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"
+_PRIMARY_IN_SQLITE = "SELECT name FROM pragma_table_info(?) WHERE pk ORDER BY pk"
+_UNIQUE_IN_SQLITE = """
+SELECT name FROM pragma_index_info((SELECT name FROM pragma_index_list(?) WHERE "unique" AND NOT partial LIMIT 1))
+WHERE name IS NOT NULL
+"""
+_FOREIGN_IN_SQLITE = """
+SELECT "from", "table", coalesce("to", (SELECT name FROM pragma_table_info("table") WHERE pk = 1))
+FROM pragma_foreign_key_list(?)
+"""
+_DECODER = json.JSONDecoder(parse_float=Decimal)
+
+
+def tables(url: str) -> list[Written]:
+    """Return each table with its rows. Raises HarnessError, also if a table stays locked for two seconds."""
+    with transaction(url) as cursor:
+        return list(_of_sqlite(cursor) if is_sqlite(url) else _of_postgresql(cursor))
+
+
+def _of_postgresql(cursor: Any) -> Iterator[Written]:
+    cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
+    cursor.execute("SET LOCAL lock_timeout = 2000")
+    for name, in_sql, key, numbered, foreign in cursor.execute(_OF_POSTGRESQL).fetchall():
+        texts = cursor.execute(f"SELECT to_json(whole_row)::text FROM {in_sql} whole_row").fetchall()
+        yield Written(
+            name=name,
+            is_table=True,
+            items=[_DECODER.decode(text) for (text,) in texts],
+            key=tuple(key),
+            numbered=tuple(numbered),
+            references={column: (table, target) for column, table, target in foreign},
+        )
+
+
+def _of_sqlite(cursor: Any) -> Iterator[Written]:
+    cursor.connection.text_factory = lambda data: data.decode(errors="replace")
+    cursor.execute("BEGIN")
+    for (name,) in cursor.execute(_OF_SQLITE).fetchall():
+        key = cursor.execute(_PRIMARY_IN_SQLITE, [name]).fetchall()
+        key = key or cursor.execute(_UNIQUE_IN_SQLITE, [name]).fetchall()
+        foreign = cursor.execute(_FOREIGN_IN_SQLITE, [name]).fetchall()
+        yield Written(
+            name=name,
+            is_table=True,
+            items=_sqlite_rows(cursor, name),
+            key=tuple(column for (column,) in key),
+            references={column: (table, target) for column, table, target in foreign},
+        )
+
+
+def _sqlite_rows(cursor: Any, table: str) -> list[Mapping[str, Any]]:
+    rows = cursor.execute(f"SELECT * FROM {quoted(table)}").fetchall()
+    columns = [described[0] for described in cursor.description]
+    return [dict(zip(columns, row, strict=True)) for row in rows]

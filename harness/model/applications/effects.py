@@ -1,0 +1,71 @@
+"""The tables `[effects]` and `[episodes]` of a scenario: how much of what an application writes is compared.
+
+[effects]
+complete = true
+
+[effects.waive]
+"outbox.attempts" = "A retry raises it."
+
+[episodes]
+without_effect = [5, 10]
+"""
+
+from collections.abc import Iterable
+from fnmatch import fnmatchcase
+from typing import Annotated
+
+from pydantic import Field
+
+from onceproof.harness.model.spec import Strict
+
+FIRST_ID_MIN = 100_000_000
+FIRST_ID_MAX = 700_000_000
+_Line = Annotated[str, Field(min_length=1, max_length=2_000, pattern=r"^[^\x00-\x1f{}]*$")]
+_Sentence = Annotated[str, Field(min_length=1, max_length=2_000)]
+
+
+class EffectsSpec(Strict):
+    """The table `[effects]` of a scenario with `[outputs]`: what may be left out of the comparison.
+
+    - `complete`: whether every table, column and topic that the application writes must be compared or waived. If one
+      is neither, the verdict is `unknown`. Without this key, the verdict only names it. Episodes compare all of them.
+    - `waive`: what is not compared, each with your reason. Name a table or topic (`offsets`), a column
+      (`outbox.attempts`), or a part of a record (`invoices.value.host`, `invoices.headers.trace`). A `*` stands for any
+      text. The verdict repeats each waiver.
+    - `questions`: what `onceproof init` could not decide. While one is listed, no run is `valid`.
+    """
+
+    complete: bool = False
+    waive: dict[_Line, _Sentence] = Field(default={}, max_length=200)
+    questions: Annotated[tuple[_Sentence, ...], Field(strict=False, max_length=200)] = ()
+
+
+class EpisodesSpec(Strict):
+    """The table `[episodes]` of a scenario whose inputs have `samples`.
+
+    - `without_effect`: the samples that rightly cause nothing, as those that a filter drops. They are counted from 1,
+      through all inputs in their order. If another sample causes nothing, the verdict is `unknown`.
+    - `independent`: whether you promise that the effects of an episode depend neither on other episodes, nor on
+      chance, nor on batching. A difference without any fault is then `invalid` instead of `unknown`, and a finding
+      needs no control run.
+    - `settle_s`: for how many seconds the outputs must stay unchanged before the effects of the standard episode count
+      as complete. Raise it if a relay or a timer writes them late.
+    - `first_id`: the number from which the new ids count. By default it differs in each run. Set it to the `first_id`
+      in a run's `tables/episodes/standard.json` to send exactly the ids of that run again.
+    """
+
+    without_effect: Annotated[tuple[Annotated[int, Field(ge=1)], ...], Field(strict=False, max_length=1_000)] = ()
+    independent: bool = False
+    settle_s: Annotated[float, Field(ge=0.1, le=600)] = 1.0
+    first_id: Annotated[int, Field(ge=FIRST_ID_MIN, le=FIRST_ID_MAX)] | None = None
+
+
+def is_waived(waivers: Iterable[str], output: str, field: str = "") -> bool:
+    """Return whether a waiver names an output, or this field of it, or a field that contains this one.
+
+    The waiver `orders` does not cover the topic `orders.v2`.
+    """
+    names = [output]
+    for part in field.split(".") if field else ():
+        names.append(f"{names[-1]}.{part}")
+    return any(name == waiver or fnmatchcase(name, waiver) for waiver in waivers for name in names)

@@ -1,0 +1,21 @@
+"""What a table or a topic holds at one moment, decoded."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+
+@dataclass(frozen=True, kw_only=True)
+class Written:
+    """The rows of a table, or the records of a topic as `key`, `value` and `headers`, in each partition's order.
+
+    Of a table, `key` has the columns of its primary key or else of its first unique index, `numbered` those that a
+    sequence fills, and `references` the table and the column to which each foreign key points.
+    """
+
+    name: str
+    items: Sequence[Mapping[str, Any]]
+    is_table: bool = False
+    key: tuple[str, ...] = ()
+    numbered: tuple[str, ...] = ()
+    references: Mapping[str, tuple[str, str]] = field(default_factory=dict)
