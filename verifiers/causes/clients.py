@@ -79,6 +79,15 @@ class Commit:
         return ended_at if ended_at < math.inf else self.sent_at
 
 
+@dataclass(frozen=True, kw_only=True, slots=True)
+class Fetch:
+    """The offset from which a process asked for an input partition."""
+
+    process: Process
+    at: float
+    offset: int
+
+
 class Clients:
     """The requests of a run, in the order of their times.
 
@@ -86,7 +95,8 @@ class Clients:
     were refused for their epoch, and `fetched` the times at which a process fetched the offset of a partition;
     `without_offset` has those at which it was told that there is none. `uncommitted` has the Fetches of an input under
     `read_uncommitted`, and `first_fetch` the time and offset of a process's first recorded Fetch of a partition.
-    `fetch_offsets` has the offsets of all of these Fetches.
+    `fetch_offsets` has the offsets of all of these Fetches. `seeks` has the Fetches of each partition with which a
+    process began or went back.
     `other_without_offset` has the times at which a group was told that it has no offset of another topic.
     """
 
@@ -101,6 +111,7 @@ class Clients:
         self.other_without_offset: dict[tuple[str, str], list[float]] = {}
         self.first_fetch: dict[tuple[Process, int], tuple[float, int]] = {}
         self.fetch_offsets: dict[tuple[Process, int], list[int]] = {}
+        self.seeks: dict[int, list[Fetch]] = {}
         self.uncommitted: list[Call] = []
         self.fetched_topics: set[str] = set()
         self._transactions = transactions.Transactions(ClientTransaction)
@@ -135,9 +146,16 @@ class Clients:
         elif request.api == apis.FETCH and (read := list(self.of_inputs(request.body))):
             self.uncommitted += [] if request.body.get("isolationLevel") else [call]
             for partition, each in (it for it in read if "fetchOffset" in it[1]):
-                self.first_fetch.setdefault((call.process, partition), (call.at, each["fetchOffset"]))
-                self.fetch_offsets.setdefault((call.process, partition), []).append(each["fetchOffset"])
+                self._fetch(call, partition, each)
         return transaction
+
+    def _fetch(self, call: Call, partition: int, entry: Body) -> None:
+        offset = entry["fetchOffset"]
+        self.first_fetch.setdefault((call.process, partition), (call.at, offset))
+        offsets = self.fetch_offsets.setdefault((call.process, partition), [])
+        if not offsets or offset < offsets[-1] or "rewoundFrom" in entry:
+            self.seeks.setdefault(partition, []).append(Fetch(process=call.process, at=call.at, offset=offset))
+        offsets.append(offset)
 
     def _produce(self, request: Request, transaction: ClientTransaction | None) -> None:
         results = produce_results(request.response)

@@ -5,12 +5,19 @@
 The outputs come first, since a client may fetch from the group's offset and skip what its own snapshot covers. Where
 their writers are not known, the successor's first Fetch tells. One that begins at the end of the log has no position,
 so the predecessor must have got as far.
+
+A successor that fetches inputs again and passes over them sends the same requests whether it remembers their offsets or
+their ids. Only a store that already has their rows tells the two apart (`store_that_knows`).
 """
 
 import math
 from dataclasses import dataclass
 from itertools import pairwise
 
+import pyarrow.compute as pc
+
+from onceproof.harness.model.pipelines.pipeline import Sink
+from onceproof.harness.record import provenance
 from onceproof.harness.record.requests import Process
 from onceproof.verifiers.causes.run import Run
 from onceproof.verifiers.causes.symptoms import Gap
@@ -22,13 +29,15 @@ _LAST_S = 2.0
 class Resumption:
     """`successor` went on at `offset`, `at` some time. `committed` is the group's offset then; None without one.
 
-    `gaps` are those below the offset that were the last work of `ended`.
+    `gaps` are those below the offset that were the last work of `ended`. `fetched` is the offset of the successor's
+    first Fetch, which is lower if it passed over inputs that it had read.
     """
 
     ended: Process
     successor: Process
     at: float
     offset: int
+    fetched: int
     committed: int | None
     gaps: list[Gap]
 
@@ -37,6 +46,21 @@ def past(run: Run, gap: Gap) -> Resumption | None:
     """Return how an own position passed a gap; None if none did, or if the successor began at the group's offset."""
     found = run.once(_of_partition, gap.sink.name, gap.partition)
     return next((each for each in found if gap in each.gaps), None)
+
+
+def store_that_knows(run: Run, gap: Gap) -> Sink | None:
+    """Return another output, not a topic, that has the rows of all inputs of a gap, and none of them too often."""
+    first = provenance.packed_place(gap.partition, gap.first)
+    last = provenance.packed_place(gap.partition, gap.last)
+    in_gap = (pc.field("input") >= first) & (pc.field("input") <= last)
+    for sink in map(run.pipeline.sink, run.pipeline.compared):
+        if sink.traits.log or sink.traits.observed or sink.name == gap.sink.name:
+            continue
+        rows = run.log.outputs.filter(in_gap & (pc.field("topic") == sink.name))
+        counts = rows["input"].value_counts().field("counts").to_pylist()
+        if len(counts) >= gap.inputs and max(counts, default=0) <= sink.most:
+            return sink
+    return None
 
 
 def _of_partition(run: Run, sink: str, partition: int) -> list[Resumption]:
@@ -73,7 +97,7 @@ def _between(
 
     last = list(filter(is_last, gaps))
     at = seam.after.at if seam and seam.after else at
-    return Resumption(ended=ended, successor=successor, at=at, offset=offset, committed=committed, gaps=last)
+    return Resumption(ended=ended, successor=successor, at=at, offset=offset, fetched=fetched, committed=committed, gaps=last)
 
 
 def _is_seam(gap: Gap, successor: Process, fetched: int) -> bool:

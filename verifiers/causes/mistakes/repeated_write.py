@@ -4,11 +4,12 @@
 
 A table does not show who wrote a row. There the failure must lie between the commits around the inputs, so it may also
 be that rows were committed one by one and the whole batch was tried again. Without offsets, and in a join, the time
-of the inputs tells.
+of the inputs tells. Inputs that were fetched again from any offset but the committed one are no retry (`seeks.py`).
 """
 
 from onceproof.harness.model.pipelines.pipeline import Sink
 from onceproof.verifiers.causes import commit_words as words
+from onceproof.verifiers.causes import seeks
 from onceproof.verifiers.causes.mistake import Episode, Mistake, Repeat, Run, Surplus, inputs
 
 
@@ -33,7 +34,7 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
     if commit is None or run.pipeline.emits_later:
         return _by_time_of_inputs(run, surplus, surplus.sink)
     failure = run.failed_between(surplus.sink, previous.at if previous else 0.0, commit.at)
-    if failure is None:
+    if failure is None or seeks.was_read_again(run, surplus, failure):
         return None
     says = (
         f"Rows were stored although their write seemed to fail: {failure.says} at {run.time(failure.reached)}. The "
@@ -46,6 +47,8 @@ def _rows(run: Run, surplus: Surplus) -> Episode | None:
 def _by_time_of_inputs(run: Run, surplus: Surplus, sink: Sink) -> Episode | None:
     failure = run.failed_amid(sink, surplus.partition, surplus.offsets[0], surplus.offsets[-1])
     if sink.traits.log or failure is None or not run.once(_all_amid_failures):
+        return None
+    if seeks.was_read_again(run, surplus, failure):
         return None
     says = (
         f"Rows were stored although their write seemed to fail: {failure.says} at {run.time(failure.reached)}. No "
@@ -81,7 +84,8 @@ def _repeat(run: Run, repeat: Repeat) -> Episode | None:
 MISTAKE = Mistake(
     name="retry-after-lost-answer",
     about="A write takes effect but its response is lost, and the same process writes it again. For a database "
-    "table, the evidence is that the table failed while those inputs were processed.",
+    "table, the evidence is that the table failed while those inputs were processed, and that the consumer went "
+    "back to no offset but its committed one.",
     advice="Make the write idempotent: enable.idempotence, a unique key, or an idempotency key.",
     explains=("duplicate",),
     precedence=380,

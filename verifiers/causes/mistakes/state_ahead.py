@@ -3,12 +3,13 @@
     worker-0 marks the ids of inputs 40..49 as seen, and is killed before their outputs are committed; its next process
     reads from offset 40, and writes nothing before input 50
 
-The successor must have read the inputs again, and its predecessor must have got to them.
+The successor must have read the inputs again, and its predecessor must have got to them. The state may be another
+output: a table with a unique key, when only a row that is new is published.
 """
 
 from onceproof.verifiers.causes import commit_words as words
 from onceproof.verifiers.causes import resumption
-from onceproof.verifiers.causes.mistake import Episode, Gap, Mistake, Run, inputs
+from onceproof.verifiers.causes.mistake import Episode, Gap, Mistake, Process, Run, inputs
 from onceproof.verifiers.evidence import repeated_ids
 from onceproof.verifiers.evidence.tables import Tables
 
@@ -20,10 +21,20 @@ def _knows_ids(run: Run, gap: Gap) -> bool:
     return isinstance(run.facts, Tables) and repeated_ids.later_inputs(run.facts) is not None
 
 
+def _was_passed_over(run: Run, gap: Gap, successor: Process, fetched: int) -> bool:
+    """Return whether a successor went past a gap before it wrote anything, so that it has not lost these itself."""
+    is_first = gap.below < fetched or (gap.before is not None and gap.before.process != successor)
+    return is_first and (gap.after is None or run.went_on(gap, successor))
+
+
 def _gap(run: Run, gap: Gap) -> Episode | None:
-    if not run.direct or not _knows_ids(run, gap):
+    if not run.direct:
         return None
+    knows_ids = _knows_ids(run, gap)
+    store = resumption.store_that_knows(run, gap)
     for ended, successor, at, offset in run.handovers(gap.partition):
+        if not knows_ids and not (store and _was_passed_over(run, gap, successor, offset)):
+            continue
         end = run.exits[ended]
         had_read = gap.below < offset or gap.last < resumption.reach(run.clients.fetch_offsets[ended, gap.partition])
         if offset <= gap.first and had_read:
@@ -32,6 +43,8 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
                 f"{words.successor(ended, successor)} read {run.partition(gap.partition)} again from offset {offset} "
                 f"at {run.time(at)}, but wrote nothing for {inputs(gap.inputs)} that the first had read."
             )
+            if store:
+                says += f" They have their rows in {store.name}, but no output in {gap.sink.name}."
             return Episode(says, [ended, successor], [end.at, at])
     return None
 
@@ -39,9 +52,9 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
 MISTAKE = Mistake(
     name="state-ahead-of-outputs",
     about="A successor reads inputs again that the deduplication has already marked as seen, and writes nothing for "
-    "them.",
-    advice="Store the ids that were seen in the same transaction as their outputs; in Kafka Streams, set "
-    "processing.guarantee = exactly_once_v2.",
+    "them. The mark may be their row in a table that is another output.",
+    advice="Store the ids that were seen in the same transaction as their outputs. In a database, use an outbox; "
+    "in Kafka Streams, set processing.guarantee = exactly_once_v2.",
     explains=("lost",),
     precedence=330,
     gap=_gap,

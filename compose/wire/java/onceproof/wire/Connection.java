@@ -16,6 +16,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.node.ObjectNode;
 
 /**
  * A connection of a client, and the one to the broker that belongs to it.
@@ -42,7 +43,7 @@ final class Connection {
     private final Map<Integer, Awaited> awaited = new ConcurrentHashMap<>();
     private final boolean reported;
     private final Lane lane; // null: its transactions are stopped nowhere
-    private final Set<String> fetchedPartitions = new HashSet<>(); // those that a reported Fetch has named
+    private final Map<String, Long> fetchOffsets = new HashMap<>(); // of the last Fetch that named each partition
     private long fetchReportedNs = System.nanoTime();
     private boolean heartbeatReported;
     private final Questions questions = new Questions();
@@ -132,14 +133,23 @@ final class Connection {
         return Decoder.reports(request.api) || request.api == Decoder.FETCH && reportsFetch(request);
     }
 
-    /** Return whether a Fetch is reported: the first one for each partition, and then one a second that names any. */
+    /**
+     * Return whether a Fetch is reported: the first one for each partition, each one that goes back, and one a second that
+     * names any. A partition that goes back gets the field {@code rewoundFrom}, with the offset of the Fetch before.
+     */
     private boolean reportsFetch(Frame request) {
         JsonNode topics = request.body().path("topics");
-        boolean report = fetchedPartitions.add("");
+        boolean report = fetchOffsets.put("", 0L) == null;
         for (JsonNode topic : topics) {
             String name = topic.path("topic").asText() + "/" + topic.path("topicId").asText();
             for (JsonNode partition : topic.path("partitions")) {
-                report |= fetchedPartitions.add(name + "/" + partition.path("partition").asInt());
+                long offset = partition.path("fetchOffset").asLong();
+                Long previous = fetchOffsets.put(name + "/" + partition.path("partition").asInt(), offset);
+                report |= previous == null;
+                if (previous != null && offset < previous) {
+                    ((ObjectNode) partition).put("rewoundFrom", previous);
+                    report = true;
+                }
             }
         }
         report |= !topics.isEmpty() && System.nanoTime() - fetchReportedNs > TimeUnit.SECONDS.toNanos(1);
