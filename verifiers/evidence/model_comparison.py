@@ -54,7 +54,7 @@ class ModelComparison:
         cls, pipeline: Pipeline, sink: Sink, known: Schemas, schema: StructType, outputs: DataFrame
     ) -> "ModelComparison":
         """Return the comparison for these outputs. The `number` of a final state is compared if any output has one."""
-        names = model_rows.compared(pipeline.expectation.compare, schema.names)
+        names = sink.own_columns(model_rows.compared(pipeline.expectation.compare, schema.names))
         if pipeline.expectation.of_state and "number" in schema.names:
             there = selection.text(sink.column("number"), sink, known).isNotNull()
             names += ["number"] * ("number" in sink.columns or not is_empty(outputs.where(there)))

@@ -11,7 +11,7 @@ in its store. An input is (topic, partition, offset). Tables and events give top
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Any, Literal
@@ -109,6 +109,14 @@ class Sink(Endpoint):
         """Return where an output has a column of the model."""
         own = {"key": Selector(kind="key"), "value": Selector(kind="value")}
         return self.columns.get(name) or own.get(name) or Selector(kind="value", text=f"$.{name}")
+
+    def own_columns(self, names: Sequence[str]) -> list[str]:
+        """Return these columns of a model, without those whose field `columns` gives to another one of them.
+
+        With `columns = { its_title = "json: $.title" }`, the column `title` is for the other outputs.
+        """
+        taken = {self.columns[name] for name in names if name in self.columns}
+        return [name for name in names if name in self.columns or self.column(name) not in taken]
 
     @property
     def header(self) -> str:

@@ -138,6 +138,7 @@ def _different(
     wanted: Reconciliation, groups: DataFrame, outputs: Records, sink: Sink, schema: StructType
 ) -> DataFrame:
     options: dict[str, Any] = {"tolerance": wanted.expectation.tolerance, **selection.decoders(sink, outputs.schemas)}
+    schema = StructType([schema[name] for name in sink.own_columns(schema.names)])
     locators = {name: contents.locator(sink, name) for name in schema.names}
     repeats = sink.traits.changelog or not wanted.by_key
     found = values.differences(
