@@ -63,12 +63,23 @@ def keys_of(made: Load) -> payload.Keys | None:
 
 
 def contents(config: Mapping[str, Any], record: Record) -> tuple[bytes | None, bytes | None]:
-    """Return the key and value of a source's input for the ledger, which has no headers: behind their schemas' ids."""
+    """Return the key and value of a source's input for the ledger, behind their schemas' ids if headers have these."""
     key, value = (
         schema_ids.with_header_id(part, data, record.headers) if config.get(part, {}).get("registry") else data
         for part, data in (("key", record.key), ("value", record.value))
     )
     return key, value
+
+
+def id_header(config: Mapping[str, Any], record: Record) -> bytes | None:
+    """Return the value of the last header that a source's `id` names; None if it names none, or the input has none."""
+    name = _id_header_name(config)
+    return dict(record.headers).get(name) if name else None
+
+
+def _id_header_name(config: Mapping[str, Any]) -> str:
+    selector = config.get("id")
+    return selector["text"] if selector and selector["kind"] == "header" else ""
 
 
 def renumbered(record: Record, number: int) -> Record:
@@ -135,11 +146,15 @@ class _Encoding:
 
 
 class _Json(_Payload):
-    """JSON objects with number, key, amount and a text that fills them up to their size."""
+    """JSON objects with number, key, amount and a text that fills them up to their size.
+
+    If the source's `id` names a header, that has the number too.
+    """
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         super().__init__(config)
         self._encoding = _Encoding(config)
+        self._id_header = _id_header_name(config)
 
     def record(self, number: int) -> Record:
         whole = self._encoding.first_number + number
@@ -149,7 +164,8 @@ class _Json(_Payload):
         bare = json.dumps(fields, separators=(",", ":"))
         missing = max(1, self._bytes - len(bare))
         filled = (text * (missing // len(text) + 1))[:missing]
-        parts = key, f'{bare[:-2]}{filled}"}}'.encode(), (), None
+        headers = [(self._id_header, b"%d" % whole)] if self._id_header else []
+        parts = key, f'{bare[:-2]}{filled}"}}'.encode(), headers, None
         return self._encoding.record(number, f"json: input {number}", parts, as_text=True)
 
 

@@ -88,6 +88,7 @@ class OddRecords:
         """Let the generator send the records."""
         spec, pipeline = fault.spec, context.names.pipeline
         source = _source(pipeline, spec.topic)
+        ids = [source.id, *(sink.input for sink in pipeline.sinks)]
         context.workers.processes.change_load(
             fault.id,
             spec.topic,
@@ -95,7 +96,7 @@ class OddRecords:
             form=spec.kind,
             records=spec.records or _EACH_PARTITION * source.partitions,
             own_keys=odd_loads.ids_in_keys(pipeline, source),
-            id_headers=[each.input.text for each in pipeline.sinks if each.input and each.input.kind == "header"],
+            id_headers=[selector.text for selector in ids if selector and selector.kind == "header"],
         )
         return lambda: None
 

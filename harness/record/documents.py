@@ -19,6 +19,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 10 `transaction_index`, `store_history`, `uncommitted`; `ranges`, `indexed`, `expired` in collect.json
                 11 `rested`, `dropped`, `reads`; `unread`, `narrower`, `uncompacted`, `unserved`, `tiered` in
                    collect.json; `indexed` in an audit's logs.json
+                12 `header` of the load; each Fetch that goes back is in `requests`, with `rewoundFrom`
     pipeline    2  HTTP endpoints and files as sinks
                 3  stores' keys and traits
                 4  a model's `deleted`

@@ -24,8 +24,8 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 11
-READ_AS_THEY_ARE = (7, 8, 9, 10, SCHEMA_VERSION)  # each version has further columns or keys, which older tables lack
+SCHEMA_VERSION = 12
+READ_AS_THEY_ARE = (7, 8, 9, 10, 11, SCHEMA_VERSION)  # each version has columns or keys that older tables lack
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _ROWS_WRITTEN_AT_ONCE = 8_192
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
@@ -107,7 +107,8 @@ LEDGER = _table(
     "ledger", "number bigint, partition int, offset bigint, digest bigint, grouping bigint, acknowledged boolean"
 )
 # This table has the inputs as onceproof sent them, for an application that is described with `[outputs]`.
-LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint")
+# `header` is the value of the header that the input's `id` names, if it names one.
+LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint", "header binary")
 # This table has the records of the input topic, which is read only in the mode `full`. `grouping` is null if the
 # pipeline has no aggregate.
 INPUTS = _table("inputs", "partition int, offset bigint, number bigint, digest bigint, grouping bigint")

@@ -85,7 +85,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ({"model": {"sql": "SELECT 1", "compare": "last"}}, "model.compare: "),
     ({"load": {"value": "orders.xls"}}, "load.value: allowed: json, FILE.py:NAME, FILE.parquet, and FILE.jsonl"),
     ({"load": {"value": "orders.jsonl", "aborted": 0.1}}, "load.aborted: 0.1; allowed with orders.jsonl: 0, "),
-    ({"load": {"id": "header: id"}}, "load.id: allowed: key, value, json: $.PATH, sql: EXPRESSION"),
+    ({"load": {"id": "header: id", "file": True}}, "load.id: a file has no headers; allowed: key, value"),
     (
         {"outputs": {"enriched": {}}, "model": None, "load": {"id": "key"}},
         "load.id: no output says where it has this id; allowed: only with `input` in [outputs.NAME]",

@@ -26,7 +26,7 @@ def schemas(tables: Tables) -> Schemas:
 
 
 def load(tables: Tables) -> DataFrame:
-    """Return what the generator sent, bait included: number, key, value, timestamp_ms."""
+    """Return what the generator sent, bait included: number, key, value, timestamp_ms, header."""
     return tables.parquet("ledger/load-*.parquet", LOAD.spark)
 
 

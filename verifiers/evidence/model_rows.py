@@ -37,7 +37,7 @@ def inputs(tables: Tables) -> DataFrame:
             exact = tables.of_source("partition", lambda each: each.tracked and has_exact_position(pipeline))
             wanted |= F.expr("progress = 'pending'") & ~exact
         placed = tables.with_progress(placed).where(wanted).drop("progress")
-    found = contents.load(tables).join(placed, "number")
+    found = contents.load(tables).drop("header").join(placed, "number")
     if not pipeline.expectation.of_state:
         return found
     return tables.gathered(model_query.prepared(pipeline, found, contents.schemas(tables)))  # speed: it is asked again

@@ -76,7 +76,7 @@ def _analyse_application(apart: SparkSession, pipeline: Pipeline, named_inputs: 
     """Raise BadInput when Spark does not accept the SQL of the tables `[inputs]`, `[outputs]` and `[model]`."""
     outputs, load = apart.createDataFrame([], _CONTENT), apart.createDataFrame([], _LOAD)
     for source in pipeline.sources:
-        if source.id is not None:
+        if source.id is not None and source.id.kind != "header":
             key = f"inputs.{source.name}." if named_inputs else "load."
             _analysed(key, "id", partial(load.select, selection.text(source.id, source, {})))
     for sink in pipeline.sinks:

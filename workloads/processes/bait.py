@@ -18,7 +18,7 @@ from confluent_kafka import KafkaException, Producer
 
 from onceproof.harness.model.pipelines.numbering import BAIT
 from onceproof.harness.record.tables import LOAD
-from onceproof.workloads.load import Load, contents
+from onceproof.workloads.load import Load, contents, id_header
 from onceproof.workloads.processes import parts
 
 _PAUSE_S, _OPEN_S = 0.1, 0.2  # before a transaction, and after each half of it
@@ -42,7 +42,7 @@ class Bait:
         self._half = max(1, round(config["aborted"] * config["records_per_s"] * (_PAUSE_S / 2 + _OPEN_S)))
         own = {"transactional.id": f"{config['prefix']}-bait{self._suffix}", "transaction.timeout.ms": _TIMEOUT_MS}
         self._producer = Producer({**producer, **own, "message.timeout.ms": _TIMEOUT_MS})
-        self._rows: list[tuple[int, bytes | None, bytes | None, None]] = []
+        self._rows: list[tuple[int, bytes | None, bytes | None, None, bytes | None]] = []
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._run, name="bait", daemon=True)
         self.sent = 0
@@ -90,5 +90,6 @@ class Bait:
 
     def _send(self, number: int, partition: int) -> None:
         record = self._load.record(number)
-        self._rows.append((self._first_number + number, *contents(self._config, record), None))
+        header = id_header(self._config, record)
+        self._rows.append((self._first_number + number, *contents(self._config, record), None, header))
         self._producer.produce(self._config["input"], record.value, record.key, partition, headers=list(record.headers))

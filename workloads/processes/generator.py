@@ -16,7 +16,7 @@ The command `change` changes the load of a source for a fault: `odd-records` (`o
 inputs from overwriting what a fault has lost (`onceproof/run/loss_traces.py`).
 
     ledger/sent-00000.parquet    number, partition (index), offset (null: not reported), digest, grouping, acknowledged
-    ledger/load-00000.parquet    number, key, value, timestamp_ms; only of an application's own inputs
+    ledger/load-00000.parquet    number, key, value, timestamp_ms, header; only of an application's own inputs
 """
 
 import gc
@@ -192,7 +192,7 @@ class _Stream:
         return partial(self._stored, number, payload.digest(record.key, record.value), payload.key_hash(record.key))
 
     def _keep(self, contents: Parts, number: int, record: load.Record, timestamp_ms: int) -> None:
-        contents.add(number, *load.contents(self._source, record), timestamp_ms)
+        contents.add(number, *load.contents(self._source, record), timestamp_ms, load.id_header(self._source, record))
         self._bytes += len(record.key or b"") + len(record.value or b"")
         if self._bytes > _PART_BYTES:
             contents.write()

@@ -31,8 +31,8 @@ class LoadSpec(EndpointSpec):
       with the input's number and its own `random.Random`. It returns a key and a value, optionally followed by a list
       of (name, bytes) headers and a timestamp in milliseconds. Anything else is the path of a JSON lines, CSV or
       Parquet file, and the load ends where that file ends.
-    - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`, except a header. By
-      default, the id is the input's number.
+    - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`. By default, the id
+      is the input's number.
     - `aborted`: how many extra inputs to send in aborted transactions, as a fraction of all inputs. An application that
       reads with `read_committed` never sees this bait. You cannot use this key if the load comes from a file.
     - `never`: what can never happen to this input, so that a battery skips the plans that would test it: `tombstone`,
@@ -81,13 +81,6 @@ class LoadSpec(EndpointSpec):
             raise ValueError(f"allowed: {_VALUES}")
         return value
 
-    @field_validator("id")
-    @classmethod
-    def _no_header(cls, text: str) -> str:
-        if text and selector.parse(text).kind == "header":
-            raise ValueError("allowed: key, value, json: $.PATH, sql: EXPRESSION, key: $.PATH")
-        return text
-
     @model_validator(mode="after")
     def _one_place(self) -> "LoadSpec":
         if self.file and self.jdbc:
@@ -135,6 +128,8 @@ class LoadSpec(EndpointSpec):
         for key, each in (("key_format", self.key_format), ("value_format", self.value_format)):
             if each.name in ("avro", "protobuf") and not each.file:
                 return f"{key}.schema: missing; allowed: the file of the schema with which inputs are encoded"
+        if not self.traits.log and self.id and selector.parse(self.id).kind == "header":
+            return f"id: a {self.traits.noun} has no headers; allowed: key, value, json: $.PATH, key: $.PATH, sql: EXPRESSION"
         if not self.traits.log and (key := self.key_of_topics()):
             return f"{key}: allowed only for a topic, not for a {self.traits.noun}"
         if not self.traits.log and (

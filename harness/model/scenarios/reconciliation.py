@@ -54,7 +54,6 @@ Word = Annotated[str, Field(min_length=1, max_length=1_000)]
 
 
 class _Input(LoadSpec):
-    header_id: Selects = Field(default="", exclude=True)  # a run's inputs have no id in a header
     content: Selects = ""
     pattern: Pattern = ""
 
@@ -231,8 +230,6 @@ def parse(raw: Mapping[str, Any], *, where: str) -> Reconciliation:
     tables = {key: value for key, value in raw.items() if key in _File.model_fields or key not in Scenario.model_fields}
     if "inputs" not in tables and "load" in raw:
         tables["inputs"] = {"input": raw["load"]}
-    if isinstance(tables.get("inputs"), dict):
-        tables["inputs"] = {name: _with_header_id(each) for name, each in tables["inputs"].items()}
     if isinstance(tables.get("app"), dict):
         of_runs = {each.alias or name for name, each in AppSpec.model_fields.items()} - set(_App.model_fields)
         tables["app"] = {key: each for key, each in tables["app"].items() if key not in of_runs}
@@ -242,14 +239,9 @@ def parse(raw: Mapping[str, Any], *, where: str) -> Reconciliation:
             raise BadInput(problem)
         return _compiled(file)
     except ValidationError as error:
-        raise BadInput(f"{where}: {problems.first(error, _File)}".replace("header_id", "id")) from None
+        raise BadInput(f"{where}: {problems.first(error, _File)}") from None
     except BadInput as error:
         raise BadInput(f"{where}: {error}") from None
-
-
-def _with_header_id(table: Any) -> Any:
-    in_header = isinstance(table, dict) and str(table.get("id")).startswith("header")
-    return {**table, "id": "", "header_id": table["id"]} if in_header else table
 
 
 def _problem(file: _File) -> str:
@@ -337,7 +329,7 @@ def _compiled(file: _File) -> Reconciliation:
     sources = []
     for name, each in sorted(file.inputs.items(), key=lambda each: each[1].preload):
         theirs = next((sink.input for sink in sinks if name in sink.sources), None)
-        own = compiler.selector_of(each.id or each.header_id) if each.id or each.header_id else theirs
+        own = compiler.selector_of(each.id) if each.id else theirs
         endpoint = _endpoint(f"inputs.{name}", name, each, group) | ({"location": each.pattern} if each.pattern else {})
         sources.append(
             Source(**endpoint, load=each.value, id=own, tracked=each.offsets == "group", preloaded=each.preload)

@@ -5,7 +5,7 @@ A value that is neither JSON nor Avro is not decided here, nor is SQL; a run say
 
 import io
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput
@@ -23,18 +23,17 @@ _LOOKED_AT_MAX = 10_000
 def problem(source: Source, settings: Mapping[str, Any]) -> str:
     """Return `key: problem; remedy`, or nothing. `settings` are the source's (`load_settings`)."""
     at = source.id
+    if at is not None and at.kind == "header":
+        return _header_problem(at.text, settings)
     if at is None or at.kind not in ("key", "value"):
         return ""
     try:
         steps = value_paths.parse(at.text, ["$"])[1] if at.text else []
     except BadInput as error:
         return f"{settings['where']}.id: {error}"
-    made, looked_at, others = load.load(settings), 0, dict[str, str]()
-    for number in range(min(settings["records"] or _LOOKED_AT_MAX, _LOOKED_AT_MAX)):
-        try:
-            record = made.record(number)
-        except IndexError:
-            break
+    looked_at = 0
+    others: dict[str, str] = {}
+    for record in _first_records(settings):
         if (data := getattr(record, at.kind)) is not None:
             try:
                 if not steps or None in steps or _has(document := _decoded(getattr(source, at.kind), data), steps):
@@ -48,6 +47,29 @@ def problem(source: Source, settings: Mapping[str, Any]) -> str:
     allowed = f"; allowed: a field of the inputs: {', '.join(list(others)[:12])}" * bool(others)
     remedy = f"did you mean {json.dumps(nearest)}?{allowed}" if nearest else "write where the inputs have their ids"
     return f"{settings['where']}.id: none of the first {looked_at:,} inputs has {written(at):.200}; {remedy}"
+
+
+def _header_problem(name: str, settings: Mapping[str, Any]) -> str:
+    looked_at = 0
+    others: set[str] = set()
+    for record in _first_records(settings):
+        if load.id_header(settings, record) is not None:
+            return ""
+        others.update(other for other, _ in record.headers if other != name)
+        looked_at += 1
+    return (
+        f"{settings['where']}.id: none of the first {looked_at:,} inputs has header: {name}; allowed: a header of the "
+        f"inputs: {', '.join(sorted(others)):.200}"
+    )
+
+
+def _first_records(settings: Mapping[str, Any]) -> Iterator[load.Record]:
+    made = load.load(settings)
+    for number in range(min(settings["records"] or _LOOKED_AT_MAX, _LOOKED_AT_MAX)):
+        try:
+            yield made.record(number)
+        except IndexError:
+            return
 
 
 def _decoded(codec: Codec, data: bytes) -> Any:
