@@ -8,6 +8,7 @@ import re
 from collections.abc import Sequence
 
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.model.applications.selector import nested_paths
 
 Step = str | int | None
 """The name of a field, the index of an item, or None for all items."""
@@ -20,6 +21,11 @@ _STEP = re.compile(
       | \[\*\]""",
     re.VERBOSE,
 )
+
+
+def parse_nested(path: str) -> list[list[Step]]:
+    """Return the steps of each path in a selector's `$.payload | $.id`; none if it is empty. Raises as `parse` does."""
+    return [parse(part, ["$"])[1] for part in nested_paths(path)] if path else []
 
 
 def parse(path: str, roots: Sequence[str]) -> tuple[str, list[Step]]:

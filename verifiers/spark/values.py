@@ -39,6 +39,7 @@ from onceproof.harness.artifacts import spark_modules
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs import schema_ids
 from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.model.applications.selector import nested_paths
 from onceproof.verifiers.spark import value_paths, value_types
 
 _SOURCES = Path(__file__).with_name("java") / "onceproof" / "values"
@@ -80,8 +81,7 @@ class Locator:
     """As for `get_json_object`, into the decoded value or raw bytes that are JSON. Empty for the whole."""
 
     def __post_init__(self) -> None:
-        if self.path:
-            value_paths.parse(self.path, ["$"])
+        value_paths.parse_nested(self.path)
 
 
 def jars() -> list[Path]:
@@ -111,7 +111,15 @@ def as_json(decoder: Decoder, data: Column) -> Column:
 
 
 def at_path(decoder: Decoder, data: Column, path: str) -> Column:
-    """Return what `get_json_object` selects in `as_json`."""
+    """Return what `get_json_object` selects in `as_json`, by each of the `nested_paths` in turn."""
+    outermost, *inner_paths = nested_paths(path)
+    selected = _at_one_path(decoder, data, outermost)
+    for inner in inner_paths:
+        selected = F.get_json_object(selected, inner)
+    return selected
+
+
+def _at_one_path(decoder: Decoder, data: Column, path: str) -> Column:
     any_value = F.get_json_object(as_json(decoder, data), path)
     if decoder.codec.format not in ("avro", "protobuf", "json") or not _FIELDS.fullmatch(path):
         return any_value
@@ -217,8 +225,7 @@ def _decoders(key: Decoder, value: Decoder) -> dict[str, Any]:
 
 
 def _locator(column: str, locator: Locator) -> dict[str, Any]:
-    steps = value_paths.parse(locator.path, ["$"])[1] if locator.path else None
-    return {"column": column, "kind": locator.kind, "path": steps}
+    return {"column": column, "kind": locator.kind, "paths": value_paths.parse_nested(locator.path)}
 
 
 def _matching(tolerance: float, repeats: bool) -> dict[str, Any]:

@@ -1,6 +1,8 @@
 """The fields of a JSON document by their paths, to propose a selector in the place of one that finds nothing.
 
 of('{"order": {"id": 7}}')      {"$.order.id": "7"}
+
+A text that is a JSON object has fields too, such as `$.payload | $.id`.
 """
 
 import difflib
@@ -15,11 +17,16 @@ def of(document: str | bytes | None) -> dict[str, str]:
     """Return each text and whole number outside of arrays, as a selector gives it; nothing if this is no JSON."""
     try:
         found = below("$", json.loads(document or ""))
-        return {
+        plain = {
             path: str(each) for path, each in found if type(each) in (str, int) and path != "$" and "[*]" not in path
         }
     except (ValueError, RecursionError):
         return {}
+    nested = {}
+    for path, text in plain.items():
+        if text.lstrip().startswith("{"):
+            nested |= {f"{path} | {inner}": value for inner, value in of(text).items()}
+    return plain | nested
 
 
 def below(path: str, value: object, depth: int = 0) -> Iterator[tuple[str, object]]:

@@ -28,7 +28,7 @@ def problem(source: Source, settings: Mapping[str, Any]) -> str:
     if at is None or at.kind not in ("key", "value"):
         return ""
     try:
-        steps = value_paths.parse(at.text, ["$"])[1] if at.text else []
+        paths = value_paths.parse_nested(at.text)
     except BadInput as error:
         return f"{settings['where']}.id: {error}"
     looked_at = 0
@@ -36,7 +36,10 @@ def problem(source: Source, settings: Mapping[str, Any]) -> str:
     for record in _first_records(settings):
         if (data := getattr(record, at.kind)) is not None:
             try:
-                if not steps or None in steps or _has(document := _decoded(getattr(source, at.kind), data), steps):
+                if not paths or None in paths[-1]:
+                    return ""
+                document = _decoded(getattr(source, at.kind), data)
+                if _has(document, paths):
                     return ""
             except (ValueError, EOFError, LookupError, ArithmeticError, RecursionError):
                 return ""
@@ -85,10 +88,17 @@ def _decoded(codec: Codec, data: bytes) -> Any:
     return json.loads(data)
 
 
-def _has(document: Any, steps: list[value_paths.Step]) -> bool:
+def _has(document: Any, paths: list[list[value_paths.Step]]) -> bool:
+    found = _select(document, paths[0])
+    for steps in paths[1:]:
+        found = _select(json.loads(found) if isinstance(found, str) else found, steps)
+    return found is not None
+
+
+def _select(document: Any, steps: list[value_paths.Step]) -> Any:
     for step in steps:
         if isinstance(step, int):
             document = next(iter(document[step:]), None) if isinstance(document, list) else None
         else:
             document = document.get(step) if isinstance(document, dict) else None
-    return document is not None
+    return document

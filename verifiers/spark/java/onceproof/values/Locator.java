@@ -1,16 +1,23 @@
 package onceproof.values;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import onceproof.values.Values.*;
 import org.apache.spark.sql.Row;
 
-/** Where an output has a column of the model. {@code path} is null for the whole key, value or header. */
-record Locator(String column, String kind, ValuePath path) {
+/**
+ * Where an output has a column of the model. {@code paths} is empty for the whole key, value or header. Each path after
+ * the first selects in the JSON text that the one before has selected.
+ */
+record Locator(String column, String kind, List<ValuePath> paths) {
     static Locator of(JsonNode settings) {
-        ValuePath path = settings.get("path").isNull() ? null : new ValuePath(settings.get("path"));
-        return new Locator(settings.get("column").asText(), settings.get("kind").asText(), path);
+        List<ValuePath> paths = new ArrayList<>();
+        settings.get("paths").forEach(steps -> paths.add(new ValuePath(steps)));
+        return new Locator(settings.get("column").asText(), settings.get("kind").asText(), paths);
     }
 
     /** An output, of which each part is decoded once, when it is first needed. */
@@ -44,11 +51,20 @@ record Locator(String column, String kind, ValuePath path) {
             return value instanceof Bytes bytes ? new Text(bytes.bytes()) : value; // as a raw value
         }
         Object whole = output.part(kind);
-        if (path == null) {
+        if (paths.isEmpty()) {
             return whole;
         }
         Object root = whole instanceof Text text ? text.json()
             : whole instanceof Document document ? document.value() : whole;
+        Object found = select(paths.get(0), root);
+        for (ValuePath inner : paths.subList(1, paths.size())) {
+            Object parsed = found instanceof String json ? new Text(json.getBytes(StandardCharsets.UTF_8)).json() : found;
+            found = select(inner, parsed);
+        }
+        return found;
+    }
+
+    private static Object select(ValuePath path, Object root) {
         return root instanceof Unreadable ? root : path.select(root);
     }
 }
