@@ -217,7 +217,8 @@ DAMAGE = _table("damage", "topic string, partition int, broker string, segment s
 # This table has the requests that the workers' clients sent, as onceproof's request proxy saw them. `at` is the time of
 # the request, and `answered` is the time of its response, or null if none came. `request` and `response` are JSON, with
 # the field names of Kafka's message definitions. For a Produce request, `batches` has the headers of the record batches
-# instead of the records.
+# instead of the records. Of a connection's Fetch requests, it has the first for each partition, about one a second, and
+# each one that goes back. There, `rewoundFrom` is the offset of the Fetch before.
 REQUESTS = _table(
     "requests",
     "at double, answered double, worker int, link string, connection int, correlation int, api int, version int, "

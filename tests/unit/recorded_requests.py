@@ -6,7 +6,8 @@ run.transaction(range(10, 20), offset=20, end="abort")
 run.transaction(range(20, 30), offset=30)
 run.cause(folder, "lost", range(10, 20)).name == "no-rewind-after-abort"
 
-There is one input partition, and the number of an input is its offset.
+There is one input partition, and the number of an input is its offset. With `rows`, a table of that name is a second
+output, which has a row for each of these inputs.
 """
 
 import json
@@ -33,7 +34,7 @@ _OUTPUTS = tables.Table("outputs", {**tables.OUTPUTS.columns, "header": "binary"
 
 
 class RecordedRequests:
-    def __init__(self, inputs=100, each="1", output=(), **app):
+    def __init__(self, inputs=100, each="1", output=(), rows=None, **app):
         raw = {
             "name": "constructed",
             "about": "a constructed run",
@@ -42,6 +43,9 @@ class RecordedRequests:
             "outputs": {"output": {"input": "json: $.number", "each": each, **dict(output)}},
             **({"done": {"by": "sentinel"}} if app.get("position") == "none" else {}),
         }
+        self.rows = rows
+        if rows is not None:
+            raw["outputs"]["rows"] = {"input": "json: $.number", "jdbc": "{database}"}
         self.plan = plan.make(scenario.parse(raw, where="test"), 1)
         self.pipeline = self.plan.scenario.pipeline.of_run("run")
         self.inputs, self.now, self.without_input = inputs, START, ()
@@ -92,8 +96,8 @@ class RecordedRequests:
         body = {"transactionalId": self.names[worker], "transactionTimeoutMs": 10_000}
         self.request(worker, INIT_PRODUCER_ID, body, {"errorCode": 0})
 
-    def fetch(self, offset, worker=0):
-        body = {"topics": [{"name": "input", "partitions": [{"partition": 0, "fetchOffset": offset}]}]}
+    def fetch(self, offset, worker=0, **fields):
+        body = {"topics": [{"name": "input", "partitions": [{"partition": 0, "fetchOffset": offset, **fields}]}]}
         self.request(worker, _FETCH, {**body, "isolationLevel": 1}, None)
 
     def fetch_offset(self, worker):
@@ -160,6 +164,11 @@ class RecordedRequests:
         ):
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
             pq.write_table(pa.Table.from_pylist(rows, table.arrow), folder / name)
+        if self.rows is not None:
+            stored = [{"partition": 0, "offset": index, "told_0": offset} for index, offset in enumerate(self.rows)]
+            table_folder = folder / "tables/outputs.parquet/topic=rows"
+            table_folder.mkdir()
+            pq.write_table(pa.Table.from_pylist(stored, _OUTPUTS.arrow), table_folder / "0.parquet")
         log = {"partition": 0, "start": 0, "end": self.inputs, "high_watermark": self.inputs, "leader": "b"}
         facts = {
             "schema_version": tables.SCHEMA_VERSION,

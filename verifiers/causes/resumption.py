@@ -97,7 +97,9 @@ def _between(
 
     last = list(filter(is_last, gaps))
     at = seam.after.at if seam and seam.after else at
-    return Resumption(ended=ended, successor=successor, at=at, offset=offset, fetched=fetched, committed=committed, gaps=last)
+    return Resumption(
+        ended=ended, successor=successor, at=at, offset=offset, fetched=fetched, committed=committed, gaps=last
+    )
 
 
 def _is_seam(gap: Gap, successor: Process, fetched: int) -> bool:

@@ -44,7 +44,7 @@ def below(path: str, value: object, depth: int = 0) -> Iterator[tuple[str, objec
 
 def likeness(written: str, other: str) -> float:
     """Return how much two selectors look alike, from 0 to 1."""
-    return difflib.SequenceMatcher(None, written.lower(), other.lower()).ratio()
+    return difflib.SequenceMatcher(None, written.lower().replace(" | $", ""), other.lower().replace(" | $", "")).ratio()
 
 
 def nearest(written: str, selectors: Iterable[str]) -> str:

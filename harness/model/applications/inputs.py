@@ -129,7 +129,8 @@ class LoadSpec(EndpointSpec):
             if each.name in ("avro", "protobuf") and not each.file:
                 return f"{key}.schema: missing; allowed: the file of the schema with which inputs are encoded"
         if not self.traits.log and self.id and selector.parse(self.id).kind == "header":
-            return f"id: a {self.traits.noun} has no headers; allowed: key, value, json: $.PATH, key: $.PATH, sql: EXPRESSION"
+            allowed = "key, value, json: $.PATH, key: $.PATH, sql: EXPRESSION"
+            return f"id: a {self.traits.noun} has no headers; allowed: {allowed}"
         if not self.traits.log and (key := self.key_of_topics()):
             return f"{key}: allowed only for a topic, not for a {self.traits.noun}"
         if not self.traits.log and (

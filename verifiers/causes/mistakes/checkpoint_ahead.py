@@ -29,7 +29,9 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
             f"or a record of the ids that it had seen, was ahead of its writes to {gap.sink.name}."
         )
     else:
-        group = "" if resumed.committed in (None, resumed.fetched) else f", not at the group's offset {resumed.committed}"
+        group = (
+            "" if resumed.committed in (None, resumed.fetched) else f", not at the group's offset {resumed.committed}"
+        )
         says = (
             f"{ending}, when a checkpoint of its own was ahead of its writes to {gap.sink.name}. At "
             f"{run.time(resumed.at)} {successor} resumed {run.partition(gap.partition)} at offset "
