@@ -24,8 +24,8 @@ from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.record import documents
 
-SCHEMA_VERSION = 11
-READ_AS_THEY_ARE = (7, 8, 9, 10, SCHEMA_VERSION)  # each version has further columns or keys, which older tables lack
+SCHEMA_VERSION = 12
+READ_AS_THEY_ARE = (7, 8, 9, 10, 11, SCHEMA_VERSION)  # each version has columns or keys that older tables lack
 REFERENCES = ("reference-1.parquet", "reference-2.parquet")  # the tables `outputs` of a run's reference runs
 _ROWS_WRITTEN_AT_ONCE = 8_192
 _KEY, _SPARK = b"schema_version", b"org.apache.spark.version"
@@ -107,7 +107,8 @@ LEDGER = _table(
     "ledger", "number bigint, partition int, offset bigint, digest bigint, grouping bigint, acknowledged boolean"
 )
 # This table has the inputs as onceproof sent them, for an application that is described with `[outputs]`.
-LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint")
+# `header` is the value of the header that the input's `id` names, if it names one.
+LOAD = _table("load", "number bigint, key binary, value binary, timestamp_ms bigint", "header binary")
 # This table has the records of the input topic, which is read only in the mode `full`. `grouping` is null if the
 # pipeline has no aggregate.
 INPUTS = _table("inputs", "partition int, offset bigint, number bigint, digest bigint, grouping bigint")
@@ -216,7 +217,8 @@ DAMAGE = _table("damage", "topic string, partition int, broker string, segment s
 # This table has the requests that the workers' clients sent, as onceproof's request proxy saw them. `at` is the time of
 # the request, and `answered` is the time of its response, or null if none came. `request` and `response` are JSON, with
 # the field names of Kafka's message definitions. For a Produce request, `batches` has the headers of the record batches
-# instead of the records.
+# instead of the records. Of a connection's Fetch requests, it has the first for each partition, about one a second, and
+# each one that goes back. There, `rewoundFrom` is the offset of the Fetch before.
 REQUESTS = _table(
     "requests",
     "at double, answered double, worker int, link string, connection int, correlation int, api int, version int, "

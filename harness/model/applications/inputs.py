@@ -35,8 +35,8 @@ class LoadSpec(EndpointSpec):
       episode. The load consists of copies of it, and each copy must have the same effects.
     - `rename`: with `samples`, the fields that get new values in each copy, such as `key`, `value.customer.id` or
       `headers.id`. Equal values stay equal, and different ones stay different.
-    - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`, except a header. By
-      default, the id is the input's number.
+    - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`. By default, the id
+      is the input's number.
     - `aborted`: how many extra inputs to send in aborted transactions, as a fraction of all inputs. An application that
       reads with `read_committed` never sees this bait. You cannot use this key if the load comes from a file.
     - `never`: what can never happen to this input, so that a battery skips the plans that would test it: `tombstone`,
@@ -86,13 +86,6 @@ class LoadSpec(EndpointSpec):
         if value != "json" and not _FUNCTION.fullmatch(value) and not _FILE.fullmatch(value):
             raise ValueError(f"allowed: {_VALUES}")
         return value
-
-    @field_validator("id")
-    @classmethod
-    def _no_header(cls, text: str) -> str:
-        if text and selector.parse(text).kind == "header":
-            raise ValueError("allowed: key, value, json: $.PATH, sql: EXPRESSION, key: $.PATH")
-        return text
 
     @model_validator(mode="after")
     def _one_place(self) -> "LoadSpec":
@@ -149,6 +142,9 @@ class LoadSpec(EndpointSpec):
         for key, each in (("key_format", self.key_format), ("value_format", self.value_format)):
             if each.name in ("avro", "protobuf") and not each.file:
                 return f"{key}.schema: missing; allowed: the file of the schema with which inputs are encoded"
+        if not self.traits.log and self.id and selector.parse(self.id).kind == "header":
+            allowed = "key, value, json: $.PATH, key: $.PATH, sql: EXPRESSION"
+            return f"id: a {self.traits.noun} has no headers; allowed: {allowed}"
         if not self.traits.log and (key := self.key_of_topics()):
             return f"{key}: allowed only for a topic, not for a {self.traits.noun}"
         if not self.traits.log and (
