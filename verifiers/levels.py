@@ -91,6 +91,8 @@ def _hidden_by(claim: Claim) -> set[str]:
 
 def _how(cls: str, needed: tuple[str, ...], pipeline: Pipeline, judged: set[str]) -> str:
     expectation, there = pipeline.expectation, any(each in judged for each in needed)
+    if "episodes" in judged and cls in (*_BY_MODEL, "wrong-aggregate", "reordered"):
+        return PRESENCE if cls == "reordered" else MODEL
     by_key = expectation.modelled and expectation.compare != "each"
     if cls == "wrong-aggregate" and not (expectation.identity or by_key):
         return NOT_JUDGED  # a wrong output is `corrupted` then

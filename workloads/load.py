@@ -98,7 +98,7 @@ class _Payload:
         return Record(self.keys.key(number), payload.value(self._seed, number, self._bytes))
 
 
-class _Encoding:
+class Encoding:
     """Makes the records of a source, in its formats and with their numbers."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
@@ -153,7 +153,7 @@ class _Json(_Payload):
 
     def __init__(self, config: Mapping[str, Any]) -> None:
         super().__init__(config)
-        self._encoding = _Encoding(config)
+        self._encoding = Encoding(config)
         self._id_header = _id_header_name(config)
 
     def record(self, number: int) -> Record:
@@ -178,7 +178,7 @@ class _OfFunction:
     """What a function of a Python file returns."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
-        self._named, self._seed, self._encoding = config["load"], config["seed"], _Encoding(config)
+        self._named, self._seed, self._encoding = config["load"], config["seed"], Encoding(config)
         self._make: Callable[[int, random.Random], Any] = registry.get("load", self._named)
         self.record(0)
 
@@ -213,7 +213,7 @@ class _OfFile:
     """The records of a file, in its order. It is read as they are asked for, and again for an earlier one."""
 
     def __init__(self, config: Mapping[str, Any]) -> None:
-        self._path, self._encoding = Path(config["load"]), _Encoding(config)
+        self._path, self._encoding = Path(config["load"]), Encoding(config)
         self._options = {key: config[key] for key in ("layout", "key_field", "timestamp_field") if key in config}
         self._records: Generator[FileRecord, None, None] | None = None
         self._next = 0

@@ -7,7 +7,6 @@ Most keys get a few inputs and then no more, so that later inputs do not overwri
 run, so that their state must survive every fault.
 """
 
-import json
 import re
 import zlib
 from collections.abc import Sequence
@@ -15,7 +14,6 @@ from contextlib import closing, suppress
 from copy import deepcopy
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from decimal import Decimal
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -23,6 +21,7 @@ from typing import Any
 import xxhash
 
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.codecs.decoding import document
 from onceproof.harness.codecs.encoders import Spelled, json_text
 from onceproof.harness.model.applications import selector
 from onceproof.workloads.load_files import reader
@@ -79,15 +78,6 @@ def content(record: FileRecord) -> Content:
         return Content(key=document(record.key), value=document(record.value), headers=headers)
     except UnicodeDecodeError:
         raise BadInput(f"{record.where}: binary data; allowed in a sample: text and JSON") from None
-
-
-def document(data: bytes | None) -> Any:
-    """Return the object or array that bytes spell, or else their text. Raises UnicodeDecodeError."""
-    text = None if data is None else data.decode()
-    if text and text.lstrip()[:1] in ("{", "["):
-        with suppress(ValueError, RecursionError):
-            return json.loads(text, parse_float=Decimal)
-    return text
 
 
 def spelled(part: object) -> Spelled | None:

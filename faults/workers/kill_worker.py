@@ -91,7 +91,8 @@ class KillWorker:
         timed = plan("kill-worker", 101, keys, quick=quick)
         yield from for_services(timed, observed, lambda part: not part.claim.transactional)
         aged = {} if scenario.cluster.aged else {"cluster": {"aged": ["compaction", "retention"]}}
-        yield plan("aged", 230, keys, tables=aged, alone=True, quick=None)
+        unfit = "episodes need all records of their topics" if observed.pipeline.expectation.episodes else ""
+        yield plan("aged", 230, keys, tables=aged, alone=True, quick=None, skipped=unfit)
 
     def inject(self, context: FaultContext, fault: PlannedFault[KillWorkerSpec]) -> Undo:
         """Kill the worker; the returned function starts its next incarnation unless it is `for_good`.

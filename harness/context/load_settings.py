@@ -43,6 +43,8 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
                 **spec.model_dump(include=_OF_LOAD),
                 **asdict(source),
                 "input": source.location,
+                "samples": spec.samples,
+                "rename": list(spec.rename),
                 "seed": seed,
                 "keeps_state": pipeline.expectation.compare == "final-per-key",
                 "renews": renews,

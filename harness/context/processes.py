@@ -22,6 +22,7 @@ from onceproof.harness.context.failures import Failures
 from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.owned_resources import OwnedResources
 from onceproof.harness.context.process import Child, is_crash
+from onceproof.harness.episodes.renaming import new_first_id
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import app
 from onceproof.harness.model.pipelines.names import Names
@@ -77,6 +78,8 @@ class Processes:
         self.schema_registry = ""
         self.replay: Replay | None = None
         self.began_ms = 0
+        self.first_id = plan.scenario.episodes.first_id or new_first_id()
+        self.episodes: Mapping[str, Any] = {}  # what the generator must know of their standard
         self.starter = ThreadPoolExecutor(1, thread_name_prefix="process starter")
         self.children: dict[str, Child] = {}
         self.failures = Failures()
@@ -87,7 +90,7 @@ class Processes:
 
         Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
         """
-        for source in (each for each in self._sources() if not each["traits"]["log"]):
+        for source in (each for each in self.sources() if not each["traits"]["log"]):
             cast("Loadable", registry.store(source["kind"])).create_input(source, created)
         if not any(each.preloaded for each in self.pipeline.sources):
             return
@@ -112,7 +115,7 @@ class Processes:
     def send_load(self) -> None:
         """Let the generator send inputs, whose timestamps count from `began_ms`."""
         self.began_ms = self.replay.began_ms if self.replay else time.time_ns() // 1_000_000
-        self.children["generator"].send("begin", began_ms=self.began_ms)
+        self.children["generator"].send("begin", began_ms=self.began_ms, episodes=self.episodes)
 
     def pace_load(self, *, slowed: bool) -> None:
         """Slow down the inputs beyond those that the scenario asks for, or give them their rate back."""
@@ -216,7 +219,7 @@ class Processes:
                 self._history.append("harness", KilledAtStop(process=name, after_s=deadline_s))
                 self.children[name].kill()
 
-    def _sources(self) -> list[dict[str, Any]]:
+    def sources(self) -> list[dict[str, Any]]:
         """Return the configuration of each source for the generator."""
         sources = load_settings.of_sources(self.plan.scenario, self.pipeline, self.plan.seed)
         database, replay = self.database, self.replay
@@ -231,9 +234,10 @@ class Processes:
         replay = self.replay
         config = {
             "preload": False,
-            "sources": self._sources(),
+            "sources": self.sources(),
             "records": replay.records if replay else self.plan.scenario.workload.records,
             "records_max": replay.records if replay else self.plan.records_max,
+            "first_id": self.first_id,
             "tail_s": TAIL_S,
             "ledger": str(self._folder / "ledger"),
             "prefix": self._names.prefix,

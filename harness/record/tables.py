@@ -127,6 +127,19 @@ CONTENTS = _table("contents", "topic string, partition int, offset bigint, key b
 # This table has the last output of each key, and the rows of output tables, at the moments when the load was paused
 # after a fault (the event `load-rested`).
 RESTED = Table("rested", CONTENTS.columns)
+# This table has the episodes that were sent. Each has the first `length` samples, as the inputs with these `numbers`.
+# `partition` is the partition index of its last step, and `began` and `ended` are the times of its first and last step.
+# `in_order` is false if a step was sent without a proof that the program had processed the earlier ones.
+COPIES = _table(
+    "copies",
+    "episode bigint, length int, mode string, numbers array<bigint>, partition int, began double, ended double, "
+    "in_order boolean",
+)
+# This table has the rows and records of a run with episodes. `episode` is -1 for those that belong to no single one.
+# `content` and `key` are JSON objects with the text of each field, in which the samples' ids are restored and generated
+# ids and times are hidden. `nth` is the place of a record among those of its key and episode, or 0 for a row. If
+# `output` is empty, `content` has the fields in which one generated id occurs.
+EPISODE_EFFECTS = _table("episode_effects", "episode bigint, output string, key string, content string, nth int")
 # This table has the output records that the live observer read during the run. `at` is the time at which it read them.
 OBSERVED = _table("observed", "topic string, partition int, offset bigint, number bigint, digest bigint, at double")
 # This table has the read_committed reads that began at chosen offsets of tiered partitions. Each read went from `first`

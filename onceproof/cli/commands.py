@@ -137,7 +137,7 @@ def run_folder(folder: Path, *, or_examination: bool = False) -> None:
 
 def print_results(results: Results, run: StoredRun | None = None) -> None:
     """Print a verdict with its findings, its reasons and the counts; with its `run`, also the late requests."""
-    from onceproof.harness.record import reason_codes
+    from onceproof.harness.record import episode_text, reason_codes
     from onceproof.report import story
 
     colours = {"valid": "green", "unknown": "yellow", "invalid": "red"}
@@ -150,7 +150,9 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
         say(f"  {finding.line}")
         if run and (late := story.Story.of(run, finding).late_request):
             say(f"    {' '.join(late)}")
-        for sample in list(finding.samples)[:3]:
+        for line in (episode := episode_text.lines(finding)):
+            say(f"    {line}")
+        for sample in () if episode else list(finding.samples)[:3]:
             where = place_of(sample)
             where += f" on {sample['replica']}" if sample.get("replica") else ""
             where += f" (topic id {sample['topic_id']})" if sample.get("topic_id") else ""

@@ -20,6 +20,7 @@ from onceproof.harness.base.text import counted
 from onceproof.harness.cluster.admin_api.described import Partition
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import lags
+from onceproof.harness.model.applications.progress import DoneSpec
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import Stalled
 from onceproof.run import crash_loop, rest
@@ -69,6 +70,10 @@ def _wait(context: FaultContext, folder: Path, master: str, deadline_s: Seconds)
 def _await_outputs(context: FaultContext, folder: Path, master: str, deadline_s: Seconds, first: FirstOutputs) -> None:
     done, abort = context.plan.scenario.awaited, context.workers.failures.check
     pipeline = context.names.pipeline
+    if pipeline.expectation.episodes:  # the run then waits for their effects
+        if not pipeline.claim.records_progress:
+            return
+        done = DoneSpec()
     if done.by != "group" and (pipeline.share_stages or any(each.claim.records_progress for each in pipeline.divided)):
         groups = _Lag(context, folder, master)  # an earlier input may be delivered again after the last one
         with coded("lag", groups.partitions):
@@ -95,7 +100,7 @@ def _await_outputs(context: FaultContext, folder: Path, master: str, deadline_s:
         groups = _Lag(context, folder, master)
         with coded("lag", groups.partitions):
             until_none("lag 0", groups.remaining, deadline_s=deadline_s, abort=groups.check)
-        if context.plan.scenario.app is None or rest.follows_from_offsets(pipeline):
+        if context.plan.scenario.app is None or rest.follows_from_offsets(pipeline) or pipeline.expectation.episodes:
             return
         if can_watch(pipeline):
             _await_state(context, folder, master, deadline_s)

@@ -31,6 +31,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import await_in_sync, lags, lso_behind, transactions
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
 from onceproof.run import description_watch, done, event_time, rest
+from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.sentinel import Sentinel
 from onceproof.run.state_watch import StateWatch, can_watch
 
@@ -38,13 +39,15 @@ _ABORTED_S = 20.0
 _ISR_DEADLINE_S = 60.0
 
 
-def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool = False) -> None:
+def quiesce(
+    context: FaultContext, folder: Path, master: str, *, crashed: bool = False, episodes: EpisodeConduct | None = None
+) -> None:
     """Bring a healed run to rest, and record `stalled` events and `quiesced`. `folder` is the run folder.
 
     Raises the failure of the workers if there is one, and an error of the harness itself; a step that misses its
     deadline does not raise. An application that has `crashed` is not waited for.
     """
-    _finish(context, (lambda: None) if crashed else partial(_await_done, context, folder, master))
+    _finish(context, (lambda: None) if crashed else partial(_await_done, context, folder, master, episodes))
     groups.describe_share_groups(context)
     alive_until = time.monotonic()
     workers, brokers = context.plan.scenario.workload.workers, context.cluster.brokers
@@ -107,9 +110,12 @@ def abort_what_is_left(context: FaultContext) -> None:
         _abort_open_transactions(context)
 
 
-def _await_done(context: FaultContext, folder: Path, master: str) -> None:
+def _await_done(context: FaultContext, folder: Path, master: str, episodes: EpisodeConduct | None) -> None:
     with description_watch.explained(context):
         done.wait(context, folder, master)
+        if episodes:
+            with coded("outputs-not-at-rest"):
+                episodes.await_effects()
     description_watch.conclude(context)
     if event_time.advance(context, partial(_lacks_outputs, context, folder, master)):
         done.wait(context, folder, master)

@@ -61,6 +61,8 @@ from onceproof.harness.record.history import History
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
 from onceproof.run import backlog, description_watch, failed, quiesce, ready, reference, wire
 from onceproof.run.ageing import Ageing
+from onceproof.run.episodes import control
+from onceproof.run.episodes.conduct import EpisodeConduct
 from onceproof.run.loss_traces import LossTraces
 from onceproof.run.monitor import Monitor
 from onceproof.run.nemesis import Nemesis
@@ -159,6 +161,7 @@ class Run:
         self._monitor = Monitor(self.context, self.progress)
         self._ageing = Ageing(self.context, self.folder)
         self.history.listen(Pacing(self.context))
+        self._episodes: EpisodeConduct | None = None
         self._exits: Watch | None = None
         self._started_wall = time.time()
         self._say, self._on_cluster = self.progress.say, True
@@ -257,12 +260,14 @@ class Run:
                 raise
             self._rest_after(error)
             self.collect()
+            self._run_control()
             return
         if at_rest is not None:
             at_rest(self)
         self.collect()
         if self.names.pipeline.expectation.reference and self.workers.processes.replay is None:
             self._run_references()
+        self._run_control()
 
     def _rest_after(self, error: WorkloadError) -> None:
         """Bring a run to rest whose application has crashed for good, so that what it has done can be judged."""
@@ -280,11 +285,21 @@ class Run:
 
     def _run_references(self) -> None:
         """Give the cluster to two runs without faults on this run's load, and add their outputs to its tables."""
+        reference.add(self.context, self.folder, self._hand_over("reference"), self._master)
+
+    def _run_control(self) -> None:
+        """Give the cluster to a run without faults, if episodes differ in a way that needs one."""
+        is_disturbed = self.plan.faults or any(load.aborted for load in self.plan.scenario.loads.values())
+        if self._episodes and self._episodes.needs_control and is_disturbed and self.workers.processes.replay is None:
+            self.progress.say("some episodes differ, so a control run sends as many again without faults")
+            control.add(self.context, self.folder, self._episodes, self._hand_over("control"))
+
+    def _hand_over(self, phase: str) -> Callable[..., "Run"]:
+        """Leave the cluster, and return what makes a further run on it."""
         self._collect_hidden()
         self._leave_cluster()
-        self.progress.phase("reference")
-        again = partial(Run, seed=self.plan.seed, cluster=self.cluster, master=self._master, mode="ledger")
-        reference.add(self.context, self.folder, again, self._master)
+        self.progress.phase(phase)
+        return partial(Run, seed=self.plan.seed, cluster=self.cluster, master=self._master, mode="ledger")
 
     def _guarded(self, steps: Callable[[], T]) -> T | Results:
         try:
@@ -393,6 +408,10 @@ class Run:
         ready.await_share_groups(self.context)
 
     def _begin_load(self) -> None:
+        if self.names.pipeline.expectation.episodes:
+            hits_first_batch = self._faults and any(fault.traits.before_load for fault in self.plan.faults)
+            self._episodes = EpisodeConduct(self.context, self.folder, self._master, self.progress.say)
+            self.workers.processes.episodes = self._episodes.begin(measures=not hits_first_batch)
         self.context.visible.begin()
         if self._faults:
             self._nemesis.arm()
@@ -447,7 +466,7 @@ class Run:
         self.progress.phase("quiesce")
         self.workers.failures.check()
         ready.learn_groups(self.context, self.folder)
-        quiesce.quiesce(self.context, self.folder, self._master)
+        quiesce.quiesce(self.context, self.folder, self._master, episodes=self._episodes)
         self._monitor.stop()
 
     def collect(self) -> None:
@@ -473,6 +492,10 @@ class Run:
                 "the database has prepared transactions that were never committed, so onceproof has rolled them "
                 f"back before it reads the outputs: {len(left):,}"
             )
+        if self._episodes:
+            self._episodes.store()
+            if self.workers.processes.replay:  # of a control run, nothing else is read
+                return
         with self._with_spark():
             say = self.progress.far
             collect.write_tables(pipeline, source, self.folder, mode=self._mode, master=self._master, say=say)

@@ -103,7 +103,7 @@ def write_tables(
         executors.check_folder(spark, folder)
         if source.logs:
             executors.check_reads(spark, source.logs.folder)
-    (folder / "tables").mkdir()
+    (folder / "tables").mkdir(exist_ok=pipeline.expectation.episodes)
     progress = {each.service_name: final_offsets.progress(each, source) for each in pipeline.parts}
     positions, ranges = snapshot.split(next(iter(progress.values())))
     final_offsets.write_share_states(pipeline, source, folder)

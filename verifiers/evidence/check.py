@@ -78,12 +78,14 @@ class Judged:
     """The outcome of a check: its findings, reasons why the verdict is `unknown`, and the number of things it compared.
 
     `compared` maps a unit in the plural, such as "outputs", to a number. `limits` says what it could not have found.
+    If the check `heeds_guarantees`, it has already left out what the guarantee of each output allows.
     """
 
     compared: Mapping[str, int]
     findings: Sequence[Finding] = ()
     reasons: Sequence[Reason] = ()
     limits: Sequence[Limit] = ()
+    heeds_guarantees: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -147,7 +149,7 @@ class Check:
         return self._result(tables, replace(found, reasons=[replace(reason, says=says + _OR_NARROWER)]), need.says)
 
     def _result(self, tables: Any, judged: Judged, not_judged: str) -> CheckResult:
-        guarantee = tables.guarantee
+        guarantee = "exactly-once" if judged.heeds_guarantees else tables.guarantee
         allowed = [each for each in judged.findings if each.cls in ALLOWED[guarantee]]
         return CheckResult(
             name=self.name,

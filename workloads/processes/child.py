@@ -29,7 +29,8 @@ class Child:
     """The process itself, as the harness sees it.
 
     - `config`: the configuration.
-    - `begun`: set by the command `begin`, and `began_ms` the wall-clock time that it names.
+    - `begun`: set by the command `begin`, and `began_ms` the wall-clock time that it names. `episodes` is what it
+      says of a load of episodes.
     - `stopping`: set by the command `stop`, or when stdin is closed. `at_once` is whether that command says so.
     - `holds`, `changes`: the commands `hold` and `change` that are not carried out yet.
     - `alone`: set when stdin is closed, as it is when the harness has ended.
@@ -39,6 +40,7 @@ class Child:
         self.config = config
         self.begun = threading.Event()
         self.began_ms = 0
+        self.episodes: dict[str, Any] = {}
         self.stopping = threading.Event()
         self.at_once = self.slowed = self.trickles = False
         self.alone = threading.Event()
@@ -131,6 +133,7 @@ class Child:
                 self.trickles = command["trickles"]
             elif command["command"] == "begin":
                 self.began_ms = command.get("began_ms", 0)
+                self.episodes = command.get("episodes") or {}
                 self.begun.set()
             elif command["command"] == "stop":
                 self.at_once |= command.get("at_once", False)

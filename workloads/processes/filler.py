@@ -22,7 +22,7 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.record import payload
 from onceproof.harness.record.provenance import HEADER, provenance
 from onceproof.workloads.processes.child import Child
-from onceproof.workloads.processes.generator import Ledger
+from onceproof.workloads.processes.streams import Ledger
 
 _CALL_DEADLINE_S = 60.0
 _FLUSH_DEADLINE_S = 120.0

@@ -11,6 +11,8 @@ These figures are of the first source; the others keep pace with it. With `prelo
 that are preloaded, and ends. With `closing`, it writes the last inputs of the first source again, as further inputs
 with a later timestamp, and ends. Having the same keys and values, they reach every task that has an open window.
 
+If the sources have samples, it sends their episodes (`workloads/episodes`), and the figures are of all sources.
+
 The command `change` changes the load of a source for a fault: `odd-records` (`odd_records`), and `hold-rows` until
 `release-rows` (`late_rows`). `retire-keys` (`retirement`), the command `trickle` and a `hold` that `rests` keep later
 inputs from overwriting what a fault has lost (`onceproof/run/loss_traces.py`).
@@ -23,183 +25,26 @@ import gc
 import sys
 import time
 from collections.abc import Mapping
-from functools import partial
-from itertools import count
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from confluent_kafka import Producer
 
-from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, HarnessError
-from onceproof.harness.model.pipelines.numbering import ODD
-from onceproof.harness.model.stores.input_store import CommitsLate, LateCommits, Stored
-from onceproof.harness.record import payload
-from onceproof.harness.record.tables import LEDGER, LOAD
+from onceproof.harness.record.tables import LOAD
 from onceproof.workloads import load
-from onceproof.workloads.processes.bait import Bait
 from onceproof.workloads.processes.child import Child
-from onceproof.workloads.processes.destinations import Topic, destination
-from onceproof.workloads.processes.odd_records import OddRecords
 from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.renewed_producer import RenewedProducer
-from onceproof.workloads.processes.retirement import Retirement
+from onceproof.workloads.processes.streams import PART_RECORDS, PRELOADED_AT_ONCE, Ledger, Stream, producer_config
 
-_PART_BYTES = 8 << 20
-_PRELOADED_AT_ONCE = 1_000
-_CLOSING_MAX = 20_000
+if TYPE_CHECKING:
+    from onceproof.workloads.episodes.steady_load import SteadyLoad
+
 _PRELOADED_MS = 1  # the timestamp of a preloaded input without one: a join by event time sees it before any other
-_PART_RECORDS = 50_000
 _TICK_S, _SLOWED = 0.02, 0.1
-_TRICKLE_S, _TRICKLE_MIN = 20, 5  # a trickle takes so long to send an input for each key; inputs a second at least
-_KEYS_COUNTED_MAX = 100_000
-_BEGIN_DEADLINE_S = 300
-_OF_ANY_SIZE = {"queue.buffering.max.kbytes": 32_768, "queue.buffering.max.messages": 50_000}  # bound the memory
+_BEGIN_DEADLINE_S = 3_600  # the standard of episodes is measured before, which may take minutes
 _FLUSH_DEADLINE_S = 150
-
-
-class Ledger:
-    """The inputs that were sent, in parts.
-
-    - `acknowledged`: how many of the rows are acknowledged.
-    """
-
-    def __init__(self, folder: Path, prefix: str = "sent") -> None:
-        self._parts = Parts(folder, prefix, LEDGER.arrow, most=_PART_RECORDS)
-        self.acknowledged = 0
-
-    def add(
-        self, number: int, partition: int, offset: int | None, digest: int, grouping: int, *, acknowledged: bool
-    ) -> None:
-        """Add an input; `offset` is None if the client did not report it, `grouping` is the hash of its key."""
-        self.acknowledged += acknowledged
-        self._parts.add(number, partition, offset, digest, grouping, acknowledged)
-
-    def write(self) -> None:
-        """Write the rows that are not written yet as the next part."""
-        self._parts.write()
-
-
-class _Stream:
-    """The inputs of one source.
-
-    - `sent`: how many were sent.
-    - `ended`: whether its file has no more.
-    """
-
-    def __init__(
-        self, source: Mapping[str, Any], producer: Producer | RenewedProducer, ledger: Ledger, contents: Parts | None
-    ) -> None:
-        self._source, self._ledger, self._contents = source, ledger, contents
-        self._load, self._destination = load.load(source), destination(source, producer)
-        self._bytes = 0
-        self.rate: int = source["records_per_s"]
-        self.bait = Bait(source, self._load, producer_config(source)) if source["aborted"] else None
-        self.sent, self.ended = 0, False
-        self._odd: list[OddRecords] = []
-        self._odd_numbers = count(ODD)
-        self._late: dict[str, LateCommits] = {}
-        self._keys = load.keys_of(self._load)
-        self._retirement = Retirement(self._keys) if self._keys and source.get("keeps_state") else None
-        self._seen: set[bytes | None] = set()
-
-    @property
-    def trickle(self) -> float:
-        """The share of its rate at which few inputs overwrite a recent one."""
-        return min(1.0, max(_TRICKLE_MIN, len(self._seen) / _TRICKLE_S) / self.rate)
-
-    def change(self, command: Mapping[str, Any]) -> None:
-        """Carry out a command `change`."""
-        to, fault = self._destination, command["fault"]
-        if command["change"] == "odd-records":
-            self._odd.append(OddRecords(command, self._source, self._load))
-        elif command["change"] == "retire-keys":
-            assert self._retirement is not None
-            self._retirement.retire(command["count"], self._source["first_number"] + self.sent)
-        elif command["change"] == "hold-rows":
-            assert isinstance(to, CommitsLate)
-            self._late[fault] = to.commit_late()
-        elif fault in self._late:
-            self._late[fault].release()
-
-    def report(self, child: Child, *, last: bool = False) -> None:
-        """Write the events of the changes that are complete; with `last`, of all. Raises as `LateCommits.offsets`."""
-        for odd in [each for each in self._odd if last or each.complete]:
-            self._odd.remove(odd)
-            child.emit(
-                "odd-records-sent", fault=odd.fault, topic=self._source["name"], form=odd.form, places=odd.places
-            )
-        for fault in [fault for fault, each in self._late.items() if last or each.complete]:
-            child.emit("held-rows-committed", fault=fault, offsets=self._late.pop(fault).offsets())
-        if last and self._keys and self._keys.retired:
-            child.emit("keys-retired", topic=self._source["name"], keys=sorted(self._keys.retired.items()))
-
-    def send_until(self, due: int, began_ms: int) -> None:
-        """Send the inputs below a number. One without a timestamp gets the time at which it is due after `began_ms`."""
-        spaced = not self._source["preloaded"]
-        for number in range(self.sent, 0 if self.ended else due):
-            try:
-                record = self._load.record(number)
-            except IndexError:
-                self.ended = True
-                break
-            timestamp_ms = 0
-            if self._contents is not None:
-                timestamp_ms = getattr(record, "timestamp_ms", began_ms + spaced * number * 1000 // self.rate)
-            if not (self._odd and self._send_odd(number, record, timestamp_ms)):
-                self._destination.write(number, record, timestamp_ms, self._entered(number, record, timestamp_ms))
-            self.sent = number + 1
-            if self._retirement is not None:
-                self._retirement.sent(self._source["first_number"] + number)
-            if self._source.get("keeps_state") and len(self._seen) < _KEYS_COUNTED_MAX:
-                self._seen.add(record.key)
-        self._destination.flush()
-
-    def send_again(self, sent: int, timestamp_ms: int) -> None:
-        """Send the last of `sent` inputs again, with the next numbers; nothing if one has a timestamp of its own."""
-        records = [self._load.record(number) for number in range(max(0, sent - _CLOSING_MAX), sent)]
-        if any(hasattr(each, "timestamp_ms") for each in records):
-            return
-        for number, each in enumerate(records, sent):
-            record = load.renumbered(each, self._source["first_number"] + number)
-            self._destination.write(number, record, timestamp_ms, self._entered(number, record, timestamp_ms))
-            self.sent += 1
-            if not self.sent % _PRELOADED_AT_ONCE:
-                self._destination.flush()
-
-    def _send_odd(self, number: int, record: load.Record, timestamp_ms: int) -> bool:
-        """Send an odd record before an input or in its place, if one is due, and return whether it took its place."""
-        topic = self._destination
-        assert isinstance(topic, Topic)
-        partition = topic.partition(number, record)
-        odd = next((each for each in self._odd if each.takes(partition)), None)
-        if odd is None:
-            return False
-        if in_place := odd.form == "null-key":
-            record = record._replace(key=None, headers=odd.headers(record, without="key"))
-        else:
-            number = next(self._odd_numbers)
-            record = odd.record(number, record)
-        stored = self._entered(number, record, timestamp_ms, kept=in_place or odd.own_keys)
-        topic.write_to(partition, record, timestamp_ms, partial(odd.stored, stored))
-        return in_place
-
-    def _entered(self, number: int, record: load.Record, timestamp_ms: int, *, kept: bool = True) -> Stored:
-        """Keep the content of an input, and return what enters it in the ledger when it is stored."""
-        number += self._source["first_number"]
-        if kept and self._contents is not None:
-            self._keep(self._contents, number, record, timestamp_ms)
-        return partial(self._stored, number, payload.digest(record.key, record.value), payload.key_hash(record.key))
-
-    def _keep(self, contents: Parts, number: int, record: load.Record, timestamp_ms: int) -> None:
-        contents.add(number, *load.contents(self._source, record), timestamp_ms, load.id_header(self._source, record))
-        self._bytes += len(record.key or b"") + len(record.value or b"")
-        if self._bytes > _PART_BYTES:
-            contents.write()
-            self._bytes = 0
-
-    def _stored(self, number: int, digest: int, grouping: int, partition: int, offset: int | None, known: bool) -> None:
-        self._ledger.add(number, self._source["first_index"] + partition, offset, digest, grouping, acknowledged=known)
 
 
 class Generator:
@@ -212,11 +57,22 @@ class Generator:
         suffix = "-closing" if "closing" in config else suffix
         self._ledger = Ledger(folder, f"sent{suffix}")
         sources = [{**config, **each, **({"aborted": 0} if "closing" in config else {})} for each in config["sources"]]
-        self._contents = Parts(folder, f"load{suffix}", LOAD.arrow, most=_PART_RECORDS) if sources[0]["load"] else None
+        self._contents = Parts(folder, f"load{suffix}", LOAD.arrow, most=PART_RECORDS) if sources[0]["load"] else None
         kind = RenewedProducer if sources[0].get("renews") else Producer
         self._producer = kind(producer_config(sources[0]))
         self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
-        self._streams = [_Stream(each, self._producer, self._ledger, self._contents) for each in self._sources]
+        self._streams = [
+            Stream(source, self._producer, self._ledger, self._contents, made)
+            for source, made in zip(self._sources, self._loads(), strict=True)
+        ]
+
+    def _loads(self) -> list[load.Load]:
+        if not self._sources[0].get("samples"):
+            return [load.load(source) for source in self._sources]
+        from onceproof.workloads.episodes.script import Script, SpareLoad, read_renaming
+
+        self._script = Script(read_renaming(self._sources, self._config["first_id"]), self._sources)
+        return [SpareLoad(self._script, source["name"]) for source in self._sources]
 
     @property
     def sent(self) -> int:
@@ -224,25 +80,31 @@ class Generator:
         return sum(each.sent for each in self._streams)
 
     def run(self) -> None:
-        """Wait for `begin`, send all inputs, and finish the ledger. Exits with an error after 300 s without `begin`."""
+        """Wait for `begin`, send all inputs, and finish the ledger. Exits with an error after an hour without `begin`."""
         if self._config["preload"]:
             self._preload()
         elif "closing" in self._config:
             self._streams[0].send_again(**self._config["closing"])
-        elif self._child.begun.wait(_BEGIN_DEADLINE_S):
-            self._send()
-        else:
+        elif not self._child.begun.wait(_BEGIN_DEADLINE_S):
             sys.exit(f"the command `begin` did not come within {_BEGIN_DEADLINE_S} s")
+        elif self._child.episodes:
+            from onceproof.workloads.episodes.steady_load import SteadyLoad
+
+            episodes = SteadyLoad(self._script, self._streams, self._child.episodes)
+            self._send(episodes, [])
+            episodes.finish()
+        else:
+            self._send(self._streams[0], self._streams[1:])
         self._finish()
 
     def _preload(self) -> None:
         for source, stream in zip(self._sources, self._streams, strict=True):
             most = source["records"] or sys.maxsize
             while not stream.ended and stream.sent < most:
-                stream.send_until(min(most, stream.sent + _PRELOADED_AT_ONCE), _PRELOADED_MS)
+                stream.send_until(min(most, stream.sent + PRELOADED_AT_ONCE), _PRELOADED_MS)
 
-    def _send(self) -> None:
-        config, first = self._config, self._streams[0]
+    def _send(self, first: "Stream | SteadyLoad", others: list[Stream]) -> None:
+        config = self._config
         least, most = config["records"], config["records_max"]
         tail = round(first.rate * config["tail_s"])
         baits = [each.bait for each in self._streams if each.bait is not None]
@@ -263,7 +125,7 @@ class Generator:
             started += (now - before) * (1 - min(pace, first.trickle if self._child.trickles else 1.0))
             # More than a second behind (a stalled cluster): catch up in steps, so that commands are still processed.
             first.send_until(min(int((now - started) * first.rate) + 1, end, most, first.sent + first.rate), began_ms)
-            for other in self._streams[1:]:
+            for other in others:
                 other.send_until(-(-first.sent * other.rate // first.rate), began_ms)
             if end == most and self._child.stopping.is_set() and not any(each.pending for each in baits):
                 end = max(least, first.sent + tail)
@@ -322,27 +184,6 @@ class Generator:
         self._write_ledger()
         bait = {"bait": min(each.sent for each in baits)} if baits else {}
         self._child.emit("finished", records=self.sent, acknowledged=self._ledger.acknowledged, **bait)
-
-
-def producer_config(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the configuration of the generator's producer."""
-    return {
-        **Connection.from_json(config).librdkafka(),
-        "client.id": "generator",
-        "enable.idempotence": True,
-        "linger.ms": 100,
-        # While a partition waits for an acknowledgement, librdkafka's thread for its broker spins, unless a request is
-        # queued behind those in flight. With the default of five, slow brokers make the generator take whole cores.
-        "max.in.flight.requests.per.connection": 1,
-        "compression.type": config["compression"],
-        "queue.buffering.max.messages": 1_000_000,
-        **(_OF_ANY_SIZE if config.get("load") else {}),
-        "retry.backoff.ms": 50,
-        "reconnect.backoff.max.ms": 1000,
-        "log_level": 3,
-        **config["client_config"],
-        "message.timeout.ms": 120_000,  # the load is not under test: retry until its inputs are in the log
-    }
 
 
 def main() -> None:

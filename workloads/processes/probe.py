@@ -57,7 +57,7 @@ def _known_to_java(settings: Mapping[str, Any]) -> None:
 def _generator(config: Mapping[str, Any]) -> None:
     from confluent_kafka import Producer
 
-    from onceproof.workloads.processes.generator import producer_config
+    from onceproof.workloads.processes.streams import producer_config
 
     Producer(producer_config(config))
 

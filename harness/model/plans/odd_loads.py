@@ -35,6 +35,8 @@ def _reads_key(selector: Selector) -> bool:
 def unjudged(pipeline: Pipeline, source: Source, kind: str) -> str:
     """Return what in a pipeline makes it unknown which outputs are right after such records; empty if nothing does."""
     expected, several = pipeline.expectation, len(pipeline.sources) > 1
+    if expected.episodes:
+        return "episodes, whose samples say which records have a key" if kind == "null-key" else ""
     unfit = {
         f"the workload {pipeline.workload}; allowed: copy, or tables [outputs]": pipeline.workload not in ("", "copy"),
         "a reference run, which has no such records": expected.reference,
@@ -60,6 +62,10 @@ def excluded(fault: FaultSpec, pipeline: Pipeline, load: LoadSpec, inputs: Mappi
     does = traits.of(fault)
     name, what = late_table(pipeline, does.topic), does.brings
     spec = (inputs or {"input": load}).get(name)
+    if spec and spec.samples and what == "tombstone" and not any(path.startswith("key") for path in spec.rename):
+        return (
+            f"name: {fault.name}: cannot be combined with episodes that share their keys, which a tombstone may delete"
+        )
     if spec is None or what not in spec.never:
         return ""
     return f'name: {fault.name}: cannot be combined with "{what}" in {f"inputs.{name}" if inputs else "load"}.never'

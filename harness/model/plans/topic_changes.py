@@ -58,6 +58,8 @@ def problem(
 ) -> str:
     """Return the key of one of the `faults` that a run could not judge, and why; empty if there is none."""
     does, expected = traits.of(fault), pipeline.expectation
+    if expected.episodes and (does.deletes_records or does.recreates_topic):
+        return f"name: {fault.name}: cannot be combined with episodes, which need all of their steps and effects"
     if not (does.adds_partitions or does.recreates_topic) or does.topic not in loaded_topics(pipeline):
         return ""
     unfit: dict[str, bool] = {}

@@ -10,6 +10,7 @@ from onceproof.harness.model import registry
 from onceproof.harness.model.applications import templates
 from onceproof.harness.model.applications.app import PLAIN, AppSpec
 from onceproof.harness.model.applications.description import Description
+from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
 from onceproof.harness.model.applications.inputs import LoadSpec
 from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
@@ -57,6 +58,10 @@ class _Scenario(Protocol):
     def loads(self) -> Mapping[str, LoadSpec]: ...
     @property
     def description(self) -> Description | None: ...
+    @property
+    def episodes(self) -> EpisodesSpec: ...
+    @property
+    def effects(self) -> EffectsSpec: ...
     @property
     def pipeline(self) -> Pipeline: ...
 
@@ -140,6 +145,13 @@ def _check_system(scenario: _Scenario, where: str) -> None:
 def _check_described(scenario: _Scenario, where: str) -> None:
     """Check that either a workload is named or the outputs of an application are described, and that this fits."""
     named = scenario.workload.name
+    has_episodes = scenario.description is not None and scenario.description.has_episodes
+    if scenario.episodes != EpisodesSpec() and not has_episodes:
+        raise BadInput(f"{where}: episodes: allowed only if the inputs have `samples`")
+    if has_episodes and {"compaction", "retention"}.intersection(scenario.cluster.aged):
+        raise BadInput(
+            f"{where}: cluster.aged: it removes records; allowed with `samples`: neither compaction nor retention"
+        )
     if not scenario.outputs:
         app, of_any_app = scenario.app, {"never": (), "aborted": 0.0}
         only = [
@@ -148,6 +160,7 @@ def _check_described(scenario: _Scenario, where: str) -> None:
             *(["app.stages"] if app is not None and app.stages else []),
             *(["done"] if scenario.done != DoneSpec() else []),
             *(["model"] if scenario.model is not None else []),
+            *(["effects"] if scenario.effects != EffectsSpec() else []),
             *(["app.transactional"] if app is not None and not app.transactional else []),
             *(["app.assignment"] if app is not None and app.assignment != "group" else []),
             *(["app.position"] if app is not None and app.position != "in-transaction" else []),

@@ -11,11 +11,10 @@ from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.cluster.admin_api import short_reads
 from onceproof.harness.cluster.admin_api.admin import Admin
 from onceproof.harness.cluster.external import access, registry_access
-from onceproof.harness.codecs import schema_ids
+from onceproof.harness.codecs import decoding, schema_ids
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.registry_http import Registry
 from onceproof.harness.model.pipelines.numbering import NUMBER
-from onceproof.suite.drafting import decoding
 from onceproof.suite.drafting.samples import Samples, few
 from onceproof.workloads.sample_load import Content
 

@@ -29,6 +29,7 @@ from onceproof.harness.context.fixed_port import FixedPort
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import wiring_slips
 from onceproof.harness.model.applications.app import AppSpec
+from onceproof.harness.model.applications.effects import FIRST_ID_MAX
 from onceproof.harness.model.pipelines.numbering import BAIT, ODD
 from onceproof.harness.model.plans import odd_loads, traits
 from onceproof.harness.model.plans.plan import TAIL_S
@@ -42,6 +43,7 @@ from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark import shortcuts
 from onceproof.verifiers.spark.time_limit import limit_s
 from onceproof.workloads import load, processes
+from onceproof.workloads.episodes.script import Script, read_renaming
 
 _KAFKA = "kafka"
 # Client → the first release in which the consumer protocol (KIP-848) is not a preview.
@@ -349,9 +351,11 @@ def _load(scenario: Scenario) -> str:
 
     Of a file, only the records are read that every run sends.
     """
-    for index, source in enumerate(
-        load_settings.of_sources(scenario, scenario.pipeline, 0) if scenario.outputs else ()
-    ):
+    sources = load_settings.of_sources(scenario, scenario.pipeline, 0) if scenario.outputs else []
+    Script(read_renaming(sources, FIRST_ID_MAX), [source for source in sources if source["samples"]]).check()
+    for index, source in enumerate(sources):
+        if source["samples"]:
+            continue
         made, key = load.load(source), "workload" if index == 0 else source["where"]
         least = source["records"] if index == 0 or source["preloaded"] else 1
         of_file = scenario.loads[source["name"]].from_file
@@ -373,7 +377,7 @@ def further_inputs(scenario: Scenario) -> str:
         if odd_loads.ids_in_keys(pipeline, source):
             does = map(traits.of, scenario.faults)
             numbers |= {str(each.brings): ODD for each in does if each.odd_records and each.topic == source.name}
-        for what, number in numbers.items():
+        for what, number in () if settings["samples"] else numbers.items():
             try:
                 load.load(settings).record(number)
             except BadInput as error:

@@ -61,6 +61,7 @@ def why_alone(scenario: Scenario) -> str:
         "its database exists": databases - {"", SQLITE, POSTGRESQL, OF_THE_RUN},
         "its store exists": any(each.traits.shared for each in pipeline.sinks),
         "it has reference runs": pipeline.expectation.reference,
+        "it may need a control run": pipeline.expectation.episodes,
         "its load is large": 2 * scenario.workload.records > jvm.FEW,
         "it uses an existing Schema Registry": app and app.schema_registry,
         "its topics have fixed names": app and app.names_are == "fixed",

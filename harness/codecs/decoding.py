@@ -3,11 +3,14 @@
 import io
 import json
 import math
+import re
 import struct
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date, time
+from decimal import Decimal
+from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
@@ -16,11 +19,11 @@ import fastavro
 from onceproof.harness.codecs import avro_schemas, registry_client, schema_ids
 from onceproof.harness.codecs.codec import Codec, Format
 from onceproof.harness.codecs.registry_http import Registry
-from onceproof.workloads.sample_load import document
 
 _INTEGERS: Mapping[int, Format] = {2: "short", 4: "integer", 8: "long"}
 _LONG_MAX = 2**53  # the bytes of any ordinary double are those of a greater number
 _SCHEMAS_MAX = 20
+_CONTROL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f]")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -32,6 +35,15 @@ class Decoded:
 
     codec: Codec
     items: list[Any]
+
+
+def document(data: bytes | None) -> Any:
+    """Return the object or array that bytes spell, or else their text. Raises UnicodeDecodeError."""
+    text = None if data is None else data.decode()
+    if text and text.lstrip()[:1] in ("{", "["):
+        with suppress(ValueError, RecursionError):
+            return json.loads(text, parse_float=Decimal)
+    return text
 
 
 def decoded(items: Sequence[bytes | None], registry: str | Registry = "") -> Decoded:
@@ -62,7 +74,7 @@ def format_key(codec: Codec, schema: str = "") -> str | dict[str, Any]:
 
 def _is_text(data: bytes) -> bool:
     try:
-        return not any(each < " " and each not in "\t\r\n" for each in data.decode())
+        return not _CONTROL.search(data.decode())
     except UnicodeDecodeError:
         return False
 
@@ -82,25 +94,49 @@ def _with_schema(data: bytes, codecs: Mapping[int, Codec]) -> tuple[Codec, Any]:
     if codec.format == "json":
         return codec, document(rest.read())
     if codec.format == "avro":
-        schema = avro_schemas.parse(codec.schema)
-        return codec, _plain(fastavro.schemaless_reader(rest, fastavro.parse_schema(schema.root, dict(schema.named))))
-    return _of_protobuf(codec, rest)
+        return codec, _of_avro(codec, rest)
+    count = _read_varint(rest)
+    codec = _with_message(codec, tuple(_read_varint(rest) for _ in range(count)) or (0,))
+    return codec, _of_message(codec, rest)
 
 
-def _of_protobuf(codec: Codec, rest: io.BytesIO) -> tuple[Codec, Any]:
-    from google.protobuf import json_format, message_factory
+def _read_varint(data: io.BytesIO) -> Any:
+    return fastavro.schemaless_reader(data, "int")  # Avro's int has the same encoding
+
+
+def _of_avro(codec: Codec, data: io.BytesIO) -> Any:
+    return _plain(fastavro.schemaless_reader(data, _avro_schema(codec)))
+
+
+@lru_cache
+def _avro_schema(codec: Codec) -> Any:
+    schema = avro_schemas.parse(codec.schema)
+    return fastavro.parse_schema(schema.root, dict(schema.named))
+
+
+@lru_cache
+def _with_message(codec: Codec, indexes: tuple[int, ...]) -> Codec:
+    from onceproof.harness.codecs import descriptors
+
+    file = list(descriptors.files_of(codec).values())[-1]
+    return replace(codec, message=next(name for name, at, _ in descriptors.messages(file) if at == indexes))
+
+
+@lru_cache
+def _message_class(codec: Codec) -> Any:
+    from google.protobuf import message_factory
 
     from onceproof.harness.codecs import descriptors
 
-    def varint() -> Any:
-        return fastavro.schemaless_reader(rest, "int")  # Avro's int has the same encoding
+    return message_factory.GetMessageClass(descriptors.message_of(codec))
 
-    indexes = tuple(varint() for _ in range(varint())) or (0,)
-    file = list(descriptors.files_of(codec).values())[-1]
-    codec = replace(codec, message=next(name for name, at, _ in descriptors.messages(file) if at == indexes))
-    message = message_factory.GetMessageClass(descriptors.message_of(codec)).FromString(rest.read())
+
+def _of_message(codec: Codec, data: io.BytesIO) -> Any:
+    from google.protobuf import json_format
+
+    message = _message_class(codec).FromString(data.read())
     options = ("always_print_fields_with_no_presence", "preserving_proto_field_name", "unquote_int64_if_possible")
-    return codec, document(json.dumps(json_format.MessageToDict(message, **dict.fromkeys(options, True))).encode())  # type: ignore[arg-type]
+    return document(json.dumps(json_format.MessageToDict(message, **dict.fromkeys(options, True))).encode())  # type: ignore[arg-type]
 
 
 def _plain(value: Any) -> Any:
@@ -112,3 +148,31 @@ def _plain(value: Any) -> Any:
     if isinstance(value, bytes):
         return value.decode("latin-1")
     return value.isoformat() if isinstance(value, date | time) else str(value) if isinstance(value, UUID) else value
+
+
+class LenientDecoder:
+    """Decodes single keys and values of any format. What fits none stays bytes."""
+
+    def __init__(self, registry: str | Registry) -> None:
+        self._registry = registry
+        self._schemas: dict[bytes, dict[int, Codec]] = {}
+
+    def decode(self, data: bytes | None, declared: Codec) -> Any:
+        """Return what the bytes stand for. Raises HarnessError if the registry does not answer."""
+        if data is None:
+            return None
+        if _INTEGERS.get(len(data)) == declared.format:
+            return int.from_bytes(data, signed=True)
+        codecs = self._named_schemas(data) if self._registry and data and data[0] in schema_ids.LENGTHS else {}
+        with suppress(Exception):  # whatever a library raises for bytes that only look as if they had a schema
+            if codecs:
+                return _with_schema(data, codecs)[1]
+            if declared.schema and declared.format in ("avro", "protobuf") and not declared.registry:
+                return (_of_avro if declared.format == "avro" else _of_message)(declared, io.BytesIO(data))
+        return decoded([data]).items[0]
+
+    def _named_schemas(self, data: bytes) -> dict[int, Codec]:
+        header = data[: schema_ids.LENGTHS[data[0]]]
+        if header not in self._schemas:
+            self._schemas[header] = _schemas([data], self._registry)
+        return self._schemas[header]

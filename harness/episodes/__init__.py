@@ -1,0 +1,15 @@
+"""Episodes: the user's samples, copied with new ids, as both the load and the model of an application.
+
+Each copy must leave the effects of the standard episode, up to that renaming. These modules need neither a cluster nor
+Spark, so that `init`, the wait at the end of a run and the verdict all use the same rules.
+
+    fields, renaming    the values in the samples, and their replacements in each copy
+    copies              which copies there are, and how each is sent
+    masking, cells      the fields of rows and records, without what the program generates
+    reading             rows and records as effects, and to which episode each belongs
+    effect, standard    an effect, and those that each episode must have
+    differences         what is wrong with the effects of one episode
+    shared              what is wrong with the effects that belong to no single episode
+    outcome             both, for a whole run
+    evidence, words     how all this is stored, and how it is told
+"""

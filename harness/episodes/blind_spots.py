@@ -1,0 +1,65 @@
+"""What episodes with this standard cannot show. `init` and the verdict both say it."""
+
+from collections.abc import Collection, Iterator
+
+from onceproof.harness.episodes import shared, words
+from onceproof.harness.episodes.effect import GENERATED_ID, LINKS, Effect, field_of
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.standard import Standard
+
+
+def steps_without_effect(standard: Standard, promises: Promises) -> list[int]:
+    """Return the steps that change no compared effect of their own episode."""
+    return [step for step in range(standard.steps) if not _changes(standard, promises, step)]
+
+
+def _changes(standard: Standard, promises: Promises, step: int) -> list[Effect]:
+    changed = (*standard.added_by(step), *standard.removed_by(step))
+    return [effect for effect in changed if not promises.waives(effect.output)]
+
+
+def of_standard(
+    standard: Standard, promises: Promises, tables: Collection[str], *, repeats_a_key: bool
+) -> Iterator[str]:
+    """Yield each blind spot as a sentence."""
+    yield (
+        "each episode is compared with what the program itself made of the samples, and has their times; so a mistake "
+        "that it always makes is not found, and neither is one that needs other inputs or a window to close"
+    )
+    if not repeats_a_key:
+        yield "no two samples have the same key, so a mistake that needs two records of one key is not found"
+    effects = [
+        *standard.known,
+        *(effect for effect, _ in standard.shared_after if effect.output in standard.shared_outputs),
+    ]
+    effects = [effect for effect in effects if effect.output != LINKS and not promises.waives(effect.output)]
+    for mask, what in (("<time", "the times"), (GENERATED_ID, "the values of the generated ids")):
+        cells = ((effect.output, path) for effect in effects for path, text in effect.cells.items() if mask in text)
+        if fields := sorted({f"{output}.{field_of(path)}" for output, path in cells}):
+            yield f"{what} in {words.listed(fields)} are not compared"
+    if standard.shares_rows:
+        yield from _of_shared(standard, promises, tables)
+
+
+def _of_shared(standard: Standard, promises: Promises, tables: Collection[str]) -> Iterator[str]:
+    if standard.is_late:
+        yield "the effects that all episodes share are not compared in a run whose fault hits the first batch"
+        return
+    moved = {total.effect.output for total in shared.steps_of(standard, promises, tables)}
+    if moved:
+        yield (
+            f"all episodes share effects in {words.listed(sorted(moved))}, which are compared only as totals; a loss "
+            "and a duplicate can cancel each other there"
+        )
+    if unmoved := sorted(set(standard.shared_outputs) - moved):
+        yield (
+            f"a whole episode leaves the shared rows of {words.listed(unmoved)} as they were, so its loss or its "
+            "repetition does not show there"
+        )
+    if overwritten := [step for step in range(standard.steps) if _is_overwritten(standard, promises, step)]:
+        yield f"later samples overwrite all that is written for {words.of_samples(overwritten)}, so a loss may not show"
+
+
+def _is_overwritten(standard: Standard, promises: Promises, step: int) -> bool:
+    changed = _changes(standard, promises, step)
+    return bool(changed) and set(changed).isdisjoint(standard.beginnings[-1])

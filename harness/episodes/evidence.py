@@ -1,0 +1,85 @@
+"""Store the episodes of a run in its folder, and read them.
+
+tables/episodes/standard.json     the samples, and the effects that each episode must have
+tables/episodes/copies.parquet    the episodes that were sent
+tables/episodes/effects.parquet   the effects that they had when the run was at rest
+tables/control/                   the same of the control run, if one was needed
+"""
+
+import json
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+from pydantic import ConfigDict, TypeAdapter
+
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.effect import SHARED, Effect
+from onceproof.harness.episodes.reading import Effects
+from onceproof.harness.episodes.standard import Standard
+from onceproof.harness.record import documents, tables
+from onceproof.harness.record.tables import COPIES, EPISODE_EFFECTS
+
+SCHEMA_VERSION = 1
+OF_RUN = "tables/episodes"
+OF_CONTROL = "tables/control"
+EFFECTS_FILE = "effects.parquet"
+COPIES_FILE = "copies.parquet"
+_STANDARD_FILE = "standard.json"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Summary:
+    """The content of standard.json. `samples` has each step in words, and the rest is of the final `Effects`."""
+
+    __pydantic_config__ = ConfigDict(extra="forbid")
+    first_id: int
+    samples: list[str]
+    repeats_a_key: bool
+    standard: Standard
+    tables: list[str]
+    highest_ids: list[int]
+    schema_version: int = SCHEMA_VERSION
+
+
+_SUMMARY = TypeAdapter(Summary)
+
+
+def write(folder: Path, summary: Summary, copies: Iterable[Copy], effects: Effects) -> None:
+    """Write the three files into a new folder."""
+    folder.mkdir(parents=True)
+    (folder / _STANDARD_FILE).write_text(json.dumps(asdict(summary)) + "\n")
+    tables.write_rows(map(vars, copies), COPIES, folder / COPIES_FILE)
+    tables.write_rows(_rows(effects), EPISODE_EFFECTS, folder / EFFECTS_FILE)
+
+
+def numbered_rows(effects: Sequence[Effect], unordered: Iterable[str]) -> Iterator[dict[str, Any]]:
+    """Yield the effects of an episode as rows. `nth` is the place of a record among those of its key, or else 0."""
+    seen = Counter[tuple[str, str]]()
+    for effect in effects:
+        if effect.key and effect.output not in unordered:
+            seen[effect.output, effect.key] += 1
+        yield {**effect._asdict(), "nth": seen[effect.output, effect.key]}
+
+
+def _rows(effects: Effects) -> Iterator[dict[str, Any]]:
+    for episode, of_episode in effects.of_episodes.items():
+        for row in numbered_rows(of_episode, effects.tables):
+            yield {"episode": episode, **row}
+    for effect in effects.shared.elements():
+        yield {"episode": SHARED, **effect._asdict(), "nth": 0}
+
+
+def read_summary(folder: Path) -> Summary:
+    """Read standard.json. Raises BadInput if it is missing or damaged."""
+    path = folder / _STANDARD_FILE
+    raw = documents.read(path, schema_version=SCHEMA_VERSION, missing="a run with episodes has this file")
+    return documents.parse(path, raw, _SUMMARY)
+
+
+def read_copies(paths: Iterable[Path], *, numbers: bool = True) -> list[Copy]:
+    """Read files of the table `copies`; the input `numbers` take most of their memory."""
+    columns = [name for name in COPIES.columns if numbers or name != "numbers"]
+    return [Copy(**row) for path in paths for part in tables.parts(path, columns) for row in part.to_pylist()]

@@ -1,0 +1,76 @@
+"""The fields of a sample record, by their paths.
+
+    {"key": "k1", "value": {"items": [{"sku": 7}]}, "headers": {"id": "e1"}}     key, value.items.sku, headers.id
+
+JSON inside a string counts as nested fields. A value that is plain text, such as a line of CSV, has a field for each
+word: `value.1`, `value.2` and so on.
+"""
+
+import json
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Any
+
+from onceproof.harness.codecs.encoders import json_text
+
+Change = Callable[[str, Any], Any]
+_WORD = re.compile(r"\w+(?:[-.@:]\w+)*")
+_DECODER = json.JSONDecoder(parse_float=Decimal)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Step:
+    """A sample: the name of its input, and its decoded `key`, `value` and `headers`."""
+
+    source: str
+    record: Mapping[str, Any]
+
+
+def nested_json(text: str) -> Any:
+    """Return the object or array that a text spells, or None."""
+    if not text.lstrip().startswith(("{", "[")):
+        return None
+    try:
+        return _DECODER.decode(text)
+    except (ValueError, RecursionError):
+        return None
+
+
+def change_fields(record: Mapping[str, Any], change: Change) -> dict[str, Any]:
+    """Return a record in which each field has what `change` returns for its path and its value."""
+    return {part: _change(content, part, change) for part, content in record.items()}
+
+
+def list_fields(record: Mapping[str, Any]) -> list[tuple[str, Any]]:
+    """Return the path and the value of each field."""
+    found = []
+
+    def note(path: str, value: Any) -> Any:
+        found.append((path, value))
+        return value
+
+    change_fields(record, note)
+    return found
+
+
+def _change(content: Any, path: str, change: Change) -> Any:
+    if isinstance(content, Mapping):
+        return {name: _change(member, f"{path}.{name}", change) for name, member in content.items()}
+    if isinstance(content, list):
+        return [_change(item, path, change) for item in content]
+    if not isinstance(content, str):
+        return change(path, content)
+    if (document := nested_json(content)) is not None:
+        changed = _change(document, path, change)
+        return content if changed == document else json_text(changed)
+    if path == "value" and not _WORD.fullmatch(content):
+        numbers = iter(range(1, len(content) + 1))
+        return _WORD.sub(lambda word: change(f"value.{next(numbers)}", word[0]), content)
+    return change(path, content)
+
+
+def repeats_a_key(steps: Sequence[Step]) -> bool:
+    """Return whether two samples have the same key. Records without keys share theirs."""
+    return len({repr(step.record["key"]) for step in steps}) < len(steps)

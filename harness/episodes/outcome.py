@@ -1,0 +1,125 @@
+"""The differences of a whole run, and which of them are still open."""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from onceproof.harness.episodes import shared
+from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
+from onceproof.harness.episodes.differences import Difference, Doubt, EpisodeJudge, in_doubt
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.reading import Effects
+from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.episodes.standard import Standard
+
+Damage = tuple[Copy, Difference]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Outcome:
+    """The differences of single episodes and of shared totals, without the `allowed` ones, which are counted."""
+
+    damages: Sequence[Damage]
+    shared: Sequence[SharedDifference]
+    allowed: Mapping[str, int]
+
+    @property
+    def differences(self) -> list[Difference | SharedDifference]:
+        """Both kinds of difference."""
+        return [*(difference for _, difference in self.damages), *self.shared]
+
+    @property
+    def may_change(self) -> bool:
+        """Whether the program seems to hold work that it has not finished."""
+        return any(difference.doubt in ("may-come", "ends-otherwise") for difference in self.differences)
+
+    @property
+    def needs_control(self) -> bool:
+        """Whether only a run without faults can show that the episodes have not just influenced each other."""
+        is_steady = all(copy.episode != STANDARD for copy, _ in self.damages)
+        return any(
+            not difference.doubt and not (is_steady and is_repeat(difference)) for difference in self.differences
+        )
+
+
+def is_repeat(difference: Difference | SharedDifference) -> bool:
+    """Return whether it is exactly what repeated steps give. That needs no control run."""
+    return isinstance(difference, Difference) and difference.happened == "repeated"
+
+
+def of_run(
+    standard: Standard,
+    promises: Promises,
+    copies: Sequence[Copy],
+    effects: Effects,
+    *,
+    suspects: Collection[int] | None = None,
+    unprocessed: Collection[int] = (),
+    odd_records: int = 0,
+) -> Outcome:
+    """Return the outcome of the copies that were sent.
+
+    If `suspects` is given, all other episodes are known to equal the standard. The `unprocessed` episodes have a step
+    that the program has not committed, or that it may never have got.
+    """
+    judge = EpisodeJudge(standard, promises, effects.tables)
+    damages = [
+        (copy, difference)
+        for copy in copies
+        if suspects is None or copy.episode in suspects
+        for difference in judge.differences(copy.length, effects.of_episodes.get(copy.episode, ()))
+    ]
+    damages = list(_with_doubts(standard, promises, copies, effects, damages, unprocessed))
+    loaded = sum(copy.episode >= first_of_load(standard.steps) for copy in copies)
+    totals = shared.differences(standard, promises, effects, episodes=loaded, odd_records=odd_records)
+    if standard.is_late:  # nothing says where the totals began
+        totals = []
+    if doubt := _doubt_of_totals(copies, damages, unprocessed):
+        totals = [replace(difference, doubt=difference.doubt or doubt) for difference in totals]
+    allowed: dict[str, int] = {}
+    for difference in Outcome(damages=damages, shared=totals, allowed={}).differences:
+        if difference.is_allowed:
+            allowed[difference.output] = allowed.get(difference.output, 0) + 1
+    return Outcome(
+        damages=[(copy, difference) for copy, difference in damages if not difference.is_allowed],
+        shared=[difference for difference in totals if not difference.is_allowed],
+        allowed=allowed,
+    )
+
+
+def _doubt_of_totals(copies: Sequence[Copy], damages: Sequence[Damage], unprocessed: Collection[int]) -> Doubt:
+    if unprocessed:
+        return "not-processed"
+    if not all(copy.in_order for copy in copies):
+        return "no-order"
+    return "may-come" if any(difference.doubt in ("may-come", "ends-otherwise") for _, difference in damages) else ""
+
+
+def _with_doubts(
+    standard: Standard,
+    promises: Promises,
+    copies: Sequence[Copy],
+    effects: Effects,
+    damages: Sequence[Damage],
+    unprocessed: Collection[int],
+) -> Iterator[Damage]:
+    """A program that has stored an episode has given its effects up only when it has finished a later one."""
+    lacking = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
+    finished: dict[int, float] = {}
+    for copy in copies:
+        if copy.length == standard.steps and copy.episode not in lacking:
+            finished[copy.partition] = max(copy.ended, finished.get(copy.partition, 0.0))
+    for copy, difference in damages:
+        stored = {effect.output for effect in effects.of_episodes.get(copy.episode, ())} & effects.tables
+        may_hold = promises.hides_work or bool(stored - {difference.output})
+        if copy.episode in unprocessed:
+            yield copy, in_doubt(difference, "not-processed")
+        elif not copy.in_order:
+            yield copy, in_doubt(difference, "no-order")
+        elif _may_be_behind(difference) and may_hold and finished.get(copy.partition, 0.0) <= copy.ended:
+            yield copy, in_doubt(difference, "may-come")
+        else:
+            yield copy, difference
+
+
+def _may_be_behind(difference: Difference) -> bool:
+    return difference.happened != "repeated" and difference.cls != "reordered"

@@ -1,0 +1,52 @@
+"""What a description promises for each output, as far as episodes are compared by it."""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+
+from onceproof.harness.episodes.effect import LINKS
+from onceproof.harness.model.applications.effects import is_waived
+from onceproof.harness.model.pipelines import service_parts
+from onceproof.harness.model.pipelines.pipeline import Guarantee
+from onceproof.harness.model.scenarios.scenario import Scenario
+
+
+@dataclass(frozen=True, kw_only=True)
+class Promises:
+    """`default` holds for an output without one of its own `guarantees`. The keys of `unordered` topics have no order.
+
+    `hides_work` is whether the program may hold inputs where no run can look: in files, in another service, or behind
+    a position that it does not commit.
+    """
+
+    default: Guarantee = "exactly-once"
+    guarantees: Mapping[str, Guarantee] = field(default_factory=dict)
+    unordered: Collection[str] = ()
+    latest: Collection[str] = ()
+    waivers: Collection[str] = ()
+    independent: bool = False
+    hides_work: bool = False
+
+    def guarantee(self, output: str) -> Guarantee:
+        """Return the guarantee of an output."""
+        return self.guarantees.get(output, self.default)
+
+    def waives(self, output: str) -> bool:
+        """Return whether a whole output is not compared."""
+        return output != LINKS and is_waived(self.waivers, output)
+
+
+def of_scenario(scenario: Scenario) -> Promises:
+    """Return the promises of an application's description."""
+    app = scenario.app
+    assert app is not None
+    outputs = scenario.outputs.items()
+    positions = {program.position for program in app.programs}
+    return Promises(
+        default=service_parts.weakest([program.guarantee for program in app.programs]),
+        guarantees={name: output.guarantee for name, output in outputs if output.guarantee},
+        unordered=[name for name, output in outputs if output.order == "none" or "share-group" in positions],
+        latest=[name for name, output in outputs if output.latest],
+        waivers=[*scenario.effects.waive, *(name for name, output in outputs if output.internal)],
+        independent=scenario.episodes.independent,
+        hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
+    )

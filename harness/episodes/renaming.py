@@ -1,0 +1,130 @@
+"""Give each copy of the samples ids of its own, and tell from an id which copy it belongs to.
+
+A part of each renamed value is replaced by a *token*: nine digits, which fit a 32-bit integer and survive any change of
+case. Equal parts get equal tokens, in whichever field they are, and numbers keep their order.
+
+    17                                      312000016
+    order-17                                order-312000016
+    ann@example.com                         ann312000032@example.com
+    fcc9e97f-6a4b-4989-89d4-59c502eee0ab    fcc9e97f-6a4b-4989-89d4-59c312000048
+
+Each part has sixteen tokens in each copy, among which the sender chooses one whose key hashes to the wanted partition.
+"""
+
+import re
+import time
+from collections.abc import Collection, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from onceproof.harness.episodes.fields import Step, change_fields, list_fields
+from onceproof.harness.model.applications.effects import FIRST_ID_MAX, FIRST_ID_MIN
+
+Field = tuple[str, str]  # the name of an input, and a path in its records
+TOKEN_DIGITS = 9
+VARIANTS = 16
+_IDS_PER_S = 20_011  # more than a usual load takes, so that runs which follow each other share no id
+_LONG_END = re.compile(rf"[A-Za-z0-9]{{{TOKEN_DIGITS}}}\Z")
+_DIGITS = re.compile(r"[0-9]+")
+_NESTED_MIN = 3  # a shorter value occurs inside another one by chance
+
+
+class _Part(NamedTuple):
+    """The text that a token replaces. A word without digits loses nothing, and has the token appended."""
+
+    text: str
+    word: str = ""
+
+
+def new_first_id() -> int:
+    """Return the first token of a run that begins now."""
+    return FIRST_ID_MIN + int(time.time() * _IDS_PER_S) % (FIRST_ID_MAX - FIRST_ID_MIN)
+
+
+def can_rename(value: object) -> bool:
+    """Return whether a value is an integer or a text that is not empty."""
+    return type(value) in (int, str) and value != ""
+
+
+class Renaming:
+    """The copies of `steps` in which `fields` are renamed. `values` has the samples' values in these fields."""
+
+    def __init__(self, steps: Sequence[Step], fields: Collection[Field], first_id: int) -> None:
+        self.steps = steps
+        self.fields = frozenset(fields)
+        self.first_id = first_id
+        self.values = frozenset(value for step in steps for _, value in self._renamed_in(step))
+        pieces = _split_all(self.values)
+        parts = {piece for of_value in pieces.values() for piece in of_value if isinstance(piece, _Part)}
+        self._parts = sorted(parts, key=lambda part: (len(part.text), part))
+        slots = {part: slot for slot, part in enumerate(self._parts)}
+        self._templates = {
+            value: [slots[piece] if isinstance(piece, _Part) else piece for piece in of_value]
+            for value, of_value in pieces.items()
+        }
+        self._tokens_per_episode = max(1, len(parts)) * VARIANTS
+
+    @property
+    def episodes_max(self) -> int:
+        """How many copies there are tokens for."""
+        return (10**TOKEN_DIGITS - self.first_id) // self._tokens_per_episode
+
+    def tokens(self, episodes: int) -> range:
+        """Return the tokens of the first episodes."""
+        return range(self.first_id, self.first_id + episodes * self._tokens_per_episode) if self._parts else range(0)
+
+    def origin(self, token: int) -> tuple[int, str]:
+        """Return the episode of a token, and the text that it has replaced."""
+        episode, rest = divmod(token - self.first_id, self._tokens_per_episode)
+        return episode, self._parts[rest // VARIANTS].text
+
+    def key_slots(self, step: Step) -> list[int]:
+        """Return the numbers of the parts that are renamed in the key of a step."""
+        in_key = (value for path, value in self._renamed_in(step) if path.partition(".")[0] == "key")
+        return [piece for value in in_key for piece in self._templates[value] if isinstance(piece, int)]
+
+    def copy(self, step: Step, episode: int, variants: Mapping[int, int]) -> dict[str, Any]:
+        """Return the record of a step in an episode. `variants` says which of its tokens a part gets."""
+        first = self.first_id + episode * self._tokens_per_episode
+
+        def rename(path: str, value: Any) -> Any:
+            if (step.source, path) not in self.fields or not can_rename(value):
+                return value
+            pieces = (
+                piece if isinstance(piece, str) else str(first + piece * VARIANTS + variants.get(piece, 0))
+                for piece in self._templates[str(value)]
+            )
+            return type(value)("".join(pieces))
+
+        return change_fields(step.record, rename)
+
+    def _renamed_in(self, step: Step) -> list[tuple[str, str]]:
+        fields = list_fields(step.record)
+        return [
+            (path, str(value)) for path, value in fields if (step.source, path) in self.fields and can_rename(value)
+        ]
+
+
+def _split_all(values: Collection[str]) -> dict[str, list[str | _Part]]:
+    """Split each value into fixed text and parts. One that is made of others, as `u-1/o-7` is, has their parts."""
+    pieces: dict[str, list[str | _Part]] = {}
+    for value in sorted(values, key=lambda value: (len(value), value)):
+        inner = [other for other in reversed(pieces) if len(other) >= _NESTED_MIN and other in value]
+        pattern = rf"(?<![^\W_])({'|'.join(map(re.escape, inner))})(?![^\W_])"
+        sections = re.split(pattern, value) if inner else [value]
+        if len(sections) == 1 or re.fullmatch(r"[0-9a-fA-F-]{36}", value):
+            pieces[value] = _split(value)
+            continue
+        pieces[value] = []
+        for index, section in enumerate(sections):
+            pieces[value] += pieces[section] if index % 2 else [section]
+    return pieces
+
+
+def _split(value: str) -> list[str | _Part]:
+    name, at, domain = value.partition("@")
+    numbers = list(_DIGITS.finditer(name))
+    if not numbers:
+        return [name, _Part("", name.lower()), at + domain]
+    is_random = len(numbers) > 1 or len(numbers[0][0]) >= TOKEN_DIGITS
+    found = (_LONG_END.search(name) if is_random else None) or numbers[-1]
+    return [name[: found.start()], _Part(found[0]), name[found.end() :] + at + domain]

@@ -1,0 +1,96 @@
+"""The standard: the effects that the samples had on this program, in this run and without a fault."""
+
+from collections import Counter, defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from onceproof.harness.episodes.copies import STANDARD
+from onceproof.harness.episodes.effect import LINKS, Effect, field_of
+from onceproof.harness.episodes.reading import EffectReader
+from onceproof.harness.record.written import Written
+
+
+@dataclass(frozen=True, kw_only=True)
+class Standard:
+    """What each episode must leave.
+
+    `beginnings` has the effects of an episode with no step, with the first one, and so on up to all steps.
+    `shared_before` and `shared_after` have the shared effects around one whole episode, each with its count, and
+    `highest_ids` is as in `Effects` after it. `shared_outputs` are those whose shared effects any episode has
+    changed. `is_late` is whether it was measured only after the faults.
+    """
+
+    beginnings: list[list[Effect]]
+    shared_before: list[tuple[Effect, int]]
+    shared_after: list[tuple[Effect, int]]
+    shared_outputs: list[str]
+    highest_ids: list[int]
+    is_late: bool = False
+
+    @property
+    def steps(self) -> int:
+        """The number of steps of a whole episode."""
+        return len(self.beginnings) - 1
+
+    @property
+    def shares_rows(self) -> bool:
+        """Whether episodes change anything that they share."""
+        return bool(self.shared_outputs)
+
+    @cached_property
+    def known(self) -> frozenset[Effect]:
+        """The effects that an episode has at rest, after any of its steps."""
+        return frozenset(effect for effects in self.beginnings for effect in effects)
+
+    @cached_property
+    def values(self) -> Mapping[tuple[str, str], set[str]]:
+        """The texts that these have, by output and field."""
+        found = defaultdict[tuple[str, str], set[str]](set)
+        for effect in self.known:
+            for path, text in effect.cells.items():
+                found[effect.output, field_of(path)].add(text)
+        return dict(found)
+
+    @cached_property
+    def outputs(self) -> frozenset[str]:
+        """The outputs on which an episode has effects of its own."""
+        return frozenset(effect.output for effect in self.known) - {LINKS}
+
+    def added_by(self, step: int) -> list[Effect]:
+        """Return what a step writes; steps count from 0."""
+        return _without(self.beginnings[step + 1], self.beginnings[step])
+
+    def removed_by(self, step: int) -> list[Effect]:
+        """Return what a step replaces or deletes."""
+        return _without(self.beginnings[step], self.beginnings[step + 1])
+
+
+def _without(effects: Sequence[Effect], others: Sequence[Effect]) -> list[Effect]:
+    return [effect for effect in (Counter(effects) - Counter(others)).elements() if effect.output != LINKS]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Moments:
+    """The outputs before the first input, after the `beginnings` of the episode, and after the `whole` one."""
+
+    before: Sequence[Written]
+    beginnings: Sequence[Written]
+    whole: Sequence[Written]
+
+
+def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: int) -> Standard:
+    """Return the standard, and let the reader learn from it. All episodes so far have numbers below `episodes`."""
+    reader.learn(moments.beginnings, moments.whole, episodes)
+    before = reader.read(moments.before, episodes)
+    earlier = reader.read(moments.beginnings, episodes)
+    later = reader.read(moments.whole, episodes)
+    changed = (before.shared.items() ^ earlier.shared.items()) | (earlier.shared.items() ^ later.shared.items())
+    numbers = [*range(STANDARD + 1, STANDARD + steps), STANDARD]
+    return Standard(
+        beginnings=[[], *(later.of_episodes.get(episode, []) for episode in numbers)],
+        shared_before=list(earlier.shared.items()),
+        shared_after=list(later.shared.items()),
+        shared_outputs=sorted({effect.output for effect, _ in changed if not reader.promises.waives(effect.output)}),
+        highest_ids=sorted(later.highest_ids),
+    )

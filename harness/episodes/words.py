@@ -1,0 +1,94 @@
+"""Samples, effects and their differences, as a person reads them."""
+
+from collections.abc import Collection, Iterable, Sequence
+from decimal import Decimal
+
+from onceproof.harness.base.text import shown
+from onceproof.harness.codecs.encoders import json_text
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import LINKS, Effect, differing_fields, field_of, unmarked
+from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.shared import COUNT, SharedDifference, Total
+
+NOTHING = "(nothing)"
+_LINE_MAX = 160
+_CELL_MAX = 60
+_LISTED_MAX = 8
+
+
+def shortened(text: str, most: int = _LINE_MAX) -> str:
+    """Return the beginning of a text, in one line."""
+    line = shown(" ".join(text[: 4 * most].split()))
+    return line if len(line) <= most else f"{line[: most - 1]}…"
+
+
+def listed(items: Iterable[object]) -> str:
+    """Return the first few items, and how many more there are."""
+    texts = [str(item) for item in items]
+    more = f" and {len(texts) - _LISTED_MAX:,} more" if len(texts) > _LISTED_MAX else ""
+    return ", ".join(texts[:_LISTED_MAX]) + more
+
+
+def of_samples(steps: Sequence[int]) -> str:
+    """Return `sample 3` or `samples 3, 5` for steps, which count from 0."""
+    return f"{'sample' if len(steps) == 1 else 'samples'} {listed(step + 1 for step in steps)}"
+
+
+def of_step(step: Step) -> str:
+    """Return a sample with its topic and its key."""
+    key, value = (part if isinstance(part, str) else json_text(part) for part in map(step.record.get, ("key", "value")))
+    return shortened(f"{step.source}, key {key}: {value}")
+
+
+def of_effect(effect: Effect | None, first: Collection[str] = ()) -> str:
+    """Return the fields of an effect. Its key and the fields `first` come before the others, which may be cut off."""
+    if effect is None:
+        return NOTHING
+    if effect.output == LINKS:
+        return f"one generated id in {' and '.join(effect.cells)}"
+    in_key = effect._replace(content=effect.key or "{}").cells
+    paths = sorted(effect.cells, key=lambda path: (path not in in_key, field_of(path) not in first, "headers." in path))
+    return shortened(unmarked(", ".join(f"{path}={shortened(effect.cells[path], _CELL_MAX)}" for path in paths)))
+
+
+def of_total(total: Total) -> str:
+    """Return what a total is of."""
+    what = "the count" if total.path == COUNT else total.path
+    return f"{what} of ({of_effect(total.effect)})" if total.effect.cells else what
+
+
+def of_amount(amount: Decimal) -> str:
+    """Return a number without an exponent."""
+    return f"{amount.normalize():,f}"
+
+
+def side_by_side(difference: Difference | SharedDifference) -> list[list[str]]:
+    """Return rows of the output, what was expected, and what is there."""
+    if isinstance(difference, SharedDifference):
+        expected = f"{of_total(difference.total)} is {of_amount(difference.expected)}"
+        return [[difference.output, expected, f"it is {of_amount(difference.actual)}"]]
+    rows = []
+    for wanted, actual in difference.pairs():
+        fields = differing_fields(wanted, actual) if wanted and actual else ()
+        if difference.cls == "duplicate":
+            rows.append([difference.output, of_effect(actual), "the same, once more"])
+        else:
+            rows.append([difference.output, of_effect(wanted, fields), of_effect(actual, fields)])
+    return rows
+
+
+def example(difference: Difference | SharedDifference) -> str:
+    """Return the first row of a difference as a part of a sentence."""
+    output, expected, actual = side_by_side(difference)[0]
+    return f"in {output}, expected: {expected}; found: {actual}"
+
+
+def waivers_for(difference: Difference | SharedDifference) -> list[str]:
+    """Return the narrowest waivers under which there would be no such difference."""
+    if isinstance(difference, SharedDifference):
+        fields = {field_of(difference.total.path)} - {COUNT}
+    elif any(effect.output == LINKS for effect in difference.extra):
+        return list(difference.extra[0].cells)
+    else:
+        fields = difference.fields
+    return sorted(f"{difference.output}.{field}" for field in fields) or [difference.output]

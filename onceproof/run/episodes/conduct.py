@@ -1,0 +1,230 @@
+"""The episodes of one run: measure the standard, wait for the effects of the load, and store them.
+
+The standard is measured in each run, before its faults, so that a description stays right when the program changes.
+Only if a fault must hit the program's first batch is it measured after the faults.
+"""
+
+import time
+from collections import Counter
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.base.deadlines import coded, until_none
+from onceproof.harness.base.text import counted
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.settled import lags
+from onceproof.harness.episodes import copies, evidence, outcome, promises, standard, words
+from onceproof.harness.episodes.copies import STANDARD, Copy
+from onceproof.harness.episodes.fields import repeats_a_key
+from onceproof.harness.episodes.outcome import Outcome
+from onceproof.harness.episodes.reading import EffectReader, Effects
+from onceproof.harness.episodes.standard import Moments, Standard
+from onceproof.harness.model.pipelines.numbering import STRIDE
+from onceproof.harness.record.client_profile import FIRST_COMMIT_S
+from onceproof.harness.record.events import OddRecordsSent
+from onceproof.run import rest
+from onceproof.run.episodes.outputs import RunOutputs
+from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
+from onceproof.workloads.episodes.script import read_renaming
+
+_UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that was sent in a burst
+_UNTRACKED_S = 4.0  # more, where no committed offset shows that the inputs are processed
+_QUICK_COMMITS_S = 1.5  # with slower ones, an episode that waits at each step would outlast the run
+_WRONG_S = 3.0
+_MISSING_S = 12.0
+_KEPT_S = 65.0
+
+
+class EpisodeConduct:
+    """It is the `Program` of its rig. `say` prints a line. `needs_control` is known once the effects are stored."""
+
+    def __init__(self, context: FaultContext, folder: Path, master: str, say: Callable[[str], None]) -> None:
+        processes = context.workers.processes
+        self._context = context
+        self._folder = folder
+        self._master = master
+        self._say = say
+        self._promises = promises.of_scenario(context.plan.scenario)
+        self._renaming = read_renaming(processes.sources(), processes.first_id)
+        self._steps = len(self._renaming.steps)
+        self._outputs = self._new_outputs()
+        self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()
+        self._before: Look = []
+        self._reader = self._new_reader()
+        self._standard: Standard | None = None
+        self._own_copies: list[Copy] = []
+        self._sent: dict[str, int] = {}
+        self.needs_control = False
+
+    def look(self) -> Look:
+        """Return what the outputs hold."""
+        return self._outputs.look()
+
+    def is_behind(self) -> bool:
+        """Return whether the program has a lag."""
+        return self._records_progress and bool(lags(self._context))
+
+    def groups(self, source: str) -> Collection[str]:
+        """Return the consumer groups that commit offsets of a source."""
+        pipeline = self._context.names.pipeline
+        reading = (stage for stage in pipeline.stages if source in stage.reads and not stage.share)
+        return [stage.group for stage in reading] if pipeline.claim.commits_offsets else []
+
+    def check(self) -> None:
+        """Raise the failure of the instances, if there is one."""
+        self._context.workers.failures.check()
+
+    def begin(self, *, measures: bool) -> dict[str, Any]:
+        """Measure the standard if that can be done now, and return what the generator must know of it."""
+        if measures:
+            self._before = self._new_rig().settle(0, at_most_s=0)
+            self._reader = self._new_reader()
+            self._standard = self._measure()
+        tracker = self._context.workers.tracker
+        groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
+        commits_quickly = tracker is not None and 0 < tracker.profile.usual_interval_s < _QUICK_COMMITS_S
+        return {
+            "sent": self._sent,
+            "groups": groups,
+            "timestamp_ms": self._timestamp_ms,
+            "shortens": self._standard is None or not self._standard.shares_rows,
+            "spreads": commits_quickly and all(groups.values()),
+        }
+
+    def await_effects(self) -> None:
+        """Wait until the effects are those of the standard, or have stopped changing. The lag is 0 by now."""
+        if self._standard is None:
+            sources = self._context.names.pipeline.sources
+            self._sent = Counter(sources[number // STRIDE].name for copy in self._copies() for number in copy.numbers)
+            self._standard = replace(self._measure(), is_late=True)
+        if rest.follows_from_offsets(self._context.names.pipeline):
+            return
+        sent = self._copies()
+        look: Look | None = None
+        last: Outcome | None = None
+        changed_at = time.monotonic()
+        has_told = False
+
+        def remaining() -> str:
+            nonlocal look, last, changed_at, has_told
+            if (latest := self.look()) != look:
+                look = latest
+                if (found := self._outcome(sent, self._effects(latest, sent))) != last:
+                    last = found
+                    changed_at = time.monotonic()
+            assert last is not None
+            quiet_s = time.monotonic() - changed_at
+            differences = counted(len(last.differences), "difference")
+            if last.may_change and quiet_s > _WRONG_S and not has_told:
+                has_told = True
+                self._say(
+                    f"the program may still hold work, as in an outbox ({differences} from the standard); waiting "
+                    f"until nothing has changed for {self._patience_s(last):.0f} s"
+                )
+            return "" if quiet_s >= self._patience_s(last) else differences
+
+        deadline_s = 2 * max(_KEPT_S, self._context.plan.scenario.done.quiet_s or 0) + self._quiet_s
+        until_none("the effects to stop changing", remaining, deadline_s=deadline_s, every_s=0.5, abort=self.check)
+
+    def store(self) -> None:
+        """Read all outputs afresh, since a log may have lost records, and write them among the run's tables."""
+        if self._standard is None:
+            return
+        sent = self._copies()
+        effects = self._effects(self._new_outputs().look(), sent)
+        summary = evidence.Summary(
+            first_id=self._renaming.first_id,
+            samples=[words.of_step(step) for step in self._renaming.steps],
+            repeats_a_key=repeats_a_key(self._renaming.steps),
+            standard=self._standard,
+            tables=sorted(effects.tables),
+            highest_ids=sorted(effects.highest_ids),
+        )
+        evidence.write(self._folder / evidence.OF_RUN, summary, sent, effects)
+        self.needs_control = self._outcome(sent, effects).needs_control and not self._promises.independent
+
+    @property
+    def load(self) -> tuple[int, int]:
+        """The number of inputs that the generator has sent, and their timestamp."""
+        return sum(copy.length for copy in self._copies()[len(self._own_copies) :]), self._timestamp_ms
+
+    @property
+    def _records_progress(self) -> bool:
+        return self._context.names.pipeline.claim.records_progress
+
+    @property
+    def _quiet_s(self) -> float:
+        return self._context.plan.scenario.episodes.settle_s + (0 if self._records_progress else _UNTRACKED_S)
+
+    def _patience_s(self, found: Outcome) -> float:
+        if not found.differences:
+            return self._quiet_s
+        if found.may_change:
+            least_s = _KEPT_S
+        else:
+            is_surplus = all(difference.went_too_far for difference in found.shared)
+            is_surplus &= all(outcome.is_repeat(difference) for _, difference in found.damages)
+            least_s = _WRONG_S if is_surplus else _MISSING_S
+        return max(least_s + self._quiet_s, self._context.plan.scenario.done.quiet_s or 0)
+
+    @coded("no-standard")
+    def _measure(self) -> Standard:
+        rig = self._new_rig()
+        episodes = self._episodes(self._copies())
+        sinks = self._context.names.pipeline.sinks
+        required = {sink.name for sink in sinks if sink.least and not self._promises.waives(sink.name)}
+        earlier = {output.name: output.items for output in self.look()}
+
+        def has_all_outputs(look: Look) -> bool:
+            return required <= {output.name for output in look if output.items != earlier.get(output.name, [])}
+
+        def equals_the_burst(look: Look) -> bool:
+            of_episodes = self._reader.read(look, episodes).of_episodes
+            whole, burst = (of_episodes.get(episode, ()) for episode in (STANDARD, STANDARD + self._steps))
+            return Counter(effect.output for effect in whole) >= Counter(effect.output for effect in burst)
+
+        self._say(f"sending the {counted(self._steps, 'sample')} without faults, to learn their effects")
+        rig.send(self._renaming, copies.beginnings(self._steps, "burst"))
+        beginnings = rig.settle(
+            self._quiet_s, is_complete=has_all_outputs, patience_s=FIRST_COMMIT_S, needs_commits=True
+        )
+        rig.send(self._renaming, [Copy(episode=STANDARD, length=self._steps, mode="paced")])
+        whole = rig.settle(self._quiet_s, is_complete=equals_the_burst, patience_s=_UNEQUAL_S, needs_commits=True)
+        rig.write_ledger()
+        self._own_copies = rig.copies
+        self._sent = rig.sent
+        moments = Moments(before=self._before, beginnings=beginnings, whole=whole)
+        return standard.of_moments(self._reader, moments, steps=self._steps, episodes=episodes)
+
+    def _new_rig(self) -> Rig:
+        processes = self._context.workers.processes
+        partitions = {source.name: source.partitions for source in self._context.names.pipeline.sources}
+        common = {**processes.client_settings(), "schema_registry": processes.schema_registry}
+        sources = [{**common, **source, "partitions": partitions[source["name"]]} for source in processes.sources()]
+        rig = Rig(
+            self, [source for source in sources if source["samples"]], self._folder / "ledger", self._timestamp_ms
+        )
+        rig.sent = self._sent
+        return rig
+
+    def _new_outputs(self) -> RunOutputs:
+        return RunOutputs(self._context, self._folder, self._master, self._promises.waivers)
+
+    def _new_reader(self) -> EffectReader:
+        return EffectReader(self._renaming, self._before, self._promises, began_s=self._timestamp_ms / 1000)
+
+    def _copies(self) -> list[Copy]:
+        return self._own_copies + evidence.read_copies(sorted(self._folder.glob("ledger/copies-*.parquet")))
+
+    def _episodes(self, sent: Collection[Copy]) -> int:
+        return max([copies.first_of_load(self._steps), *(copy.episode + 1 for copy in sent)])
+
+    def _effects(self, look: Look, sent: Collection[Copy]) -> Effects:
+        return self._reader.read(look, self._episodes(sent))
+
+    def _outcome(self, sent: list[Copy], effects: Effects) -> Outcome:
+        assert self._standard is not None
+        odd_records = sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent))
+        return outcome.of_run(self._standard, self._promises, sent, effects, odd_records=odd_records)

@@ -1,0 +1,136 @@
+"""Read all that a program has written: every table of the run's database, and every topic that it has produced to."""
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.cluster.admin_api import short_reads
+from onceproof.harness.cluster.admin_api.described import Partition
+from onceproof.harness.cluster.network import topology
+from onceproof.harness.codecs import schema_ids
+from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.codecs.decoding import LenientDecoder
+from onceproof.harness.context import database_scan
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.model.applications.effects import is_waived
+from onceproof.harness.model.pipelines.numbering import NUMBER
+from onceproof.harness.model.pipelines.pipeline import Sink
+from onceproof.harness.model.stores.databases import POSTGRESQL, SQLITE, SQLITE_URL, is_sqlite, is_sqlite_file
+from onceproof.harness.record.written import Written
+
+_NOT_OF_THE_PROGRAM = (NUMBER, "__key_schema_id", "__value_schema_id")
+
+
+class TopicReader:
+    """Reads the committed records of topics, each only once."""
+
+    def __init__(self, context: FaultContext) -> None:
+        self._context = context
+        self._positions: dict[Partition, int] = {}
+        self._records: dict[Partition, list[Mapping[str, Any]]] = {}
+        self._decoder = LenientDecoder(context.workers.processes.schema_registry)
+
+    def read(self, topic: str, key: Codec, value: Codec) -> list[Mapping[str, Any]]:
+        """Return all records of a topic so far. Raises HarnessError."""
+        cluster = self._context.cluster
+        places = [(topic, number) for number in sorted(cluster.patient_admin.partitions(topic))]
+        ends = cluster.patient_admin.offsets(places, "latest", "read_committed")
+        ranges = {place: (self._positions.get(place, 0), ends[place]) for place in places}
+        new = short_reads.records(cluster.connection(topology.OBSERVER_LANE), ranges, "read_committed")
+        for place, content in [(record.partition, self._decoded(record, key, value)) for record in new]:
+            self._records.setdefault(place, []).append(content)
+        self._positions |= {place: max(span) for place, span in ranges.items()}
+        return [record for place in places for record in self._records.get(place, ())]
+
+    def _decoded(self, record: short_reads.Record, key: Codec, value: Codec) -> dict[str, Any]:
+        content = {}
+        for part, codec in (("key", key), ("value", value)):
+            data = None if part in record.nulls else getattr(record, part)
+            content[part] = self._decoder.decode(schema_ids.with_header_id(part, data, record.headers), codec)
+        own = ((name, data) for name, data in record.headers if name not in _NOT_OF_THE_PROGRAM)
+        if headers := {name: self._decoder.decode(data, Codec()) for name, data in own}:
+            content["headers"] = headers
+        return content
+
+
+def general_name(context: FaultContext, name: str) -> str:
+    """Return the name of a topic or table as it is in every run, with `*` for the run's prefix."""
+    prefix = context.names.prefix
+    return name.replace(prefix, "*").replace(prefix.replace("-", "_"), "*")
+
+
+def scan(url: str) -> list[Written]:
+    """Return the tables of a database; none if there is no database, or no SQLite file yet."""
+    if not url or (is_sqlite(url) and not is_sqlite_file(Path(url.removeprefix(SQLITE_URL)))):
+        return []
+    return database_scan.tables(url)
+
+
+def renamed(tables: Collection[Written], names: Mapping[str, str]) -> Iterator[Written]:
+    """Yield tables under the names that a description has for them."""
+    for table in tables:
+        references = {
+            column: (names.get(parent, parent), target) for column, (parent, target) in table.references.items()
+        }
+        yield replace(table, name=names.get(table.name, table.name), references=references)
+
+
+def name_of_table(table: str, topics: Collection[str]) -> str:
+    """Return the name of a table as an output, which must differ from those of the topics."""
+    return f"{table}-table" if table in topics else table
+
+
+class RunOutputs:
+    """The outputs of a run, whether its description lists them or not. `master` is Spark's, for other stores."""
+
+    def __init__(self, context: FaultContext, folder: Path, master: str, waivers: Collection[str]) -> None:
+        self._context = context
+        self._folder = folder
+        self._master = master
+        self._waivers = waivers
+        self._topics = TopicReader(context)
+
+    def look(self) -> list[Written]:
+        """Return what they hold now. Raises HarnessError."""
+        scenario = self._context.plan.scenario
+        pipeline = self._context.names.pipeline
+        found = list(self._of_topics())
+        scanned = {}
+        if scenario.workload.database in (SQLITE, POSTGRESQL):
+            scanned = {
+                sink.location: sink.name for sink in pipeline.sinks if scenario.outputs[sink.name].in_database_of_run
+            }
+            tables = scan(self._context.workers.processes.database)
+            taken = {*pipeline.endpoints, *(topic.name for topic in found)}
+            names = {table.name: name_of_table(general_name(self._context, table.name), taken) for table in tables}
+            found += renamed(tables, names | scanned)
+        others = (sink for sink in pipeline.sinks if not sink.traits.log and sink.name not in scanned.values())
+        return found + [self._of_store(sink) for sink in others]
+
+    def _of_topics(self) -> Iterator[Written]:
+        pipeline = self._context.names.pipeline
+        tracker = self._context.workers.tracker
+        assert tracker is not None
+        sinks = [sink for sink in pipeline.sinks if sink.traits.log]
+        for topic in sorted(tracker.usage.written - set(pipeline.on_cluster)):
+            sinks.append(Sink(name=general_name(self._context, topic), location=topic))
+        for sink in sinks:
+            if not is_waived(self._waivers, sink.name):
+                yield Written(name=sink.name, items=self._topics.read(sink.location, sink.key, sink.value))
+
+    def _of_store(self, sink: Sink) -> Written:
+        from onceproof.verifiers.collect import store_rows
+        from onceproof.verifiers.spark.frames import rows
+        from onceproof.verifiers.spark.session import session
+
+        store = self._context.stores[sink.name]
+        items = []
+        if store.size():
+            staged = self._folder / "state" / "rows" / f"{sink.name}.parquet"
+            decoder = LenientDecoder("")
+            for row in rows(store_rows.read(session(self._master), sink.name, store, staged).select("key", "value")):
+                key, value = (decoder.decode(data and bytes(data), Codec()) for data in row)
+                columns = value if isinstance(value, dict) else {"value": value}
+                items.append(columns if key is None else {"key": key, **columns})
+        return Written(name=sink.name, items=items, is_table=True)

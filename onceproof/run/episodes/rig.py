@@ -1,0 +1,147 @@
+"""Send single episodes to a program that is running, and wait for their effects."""
+
+import time
+from collections.abc import Callable, Collection, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Protocol
+
+from confluent_kafka import Producer
+
+from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.text import counted
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.record.tables import LOAD
+from onceproof.harness.record.written import Written
+from onceproof.workloads.episodes.commits import Commits
+from onceproof.workloads.episodes.script import Script, SpareLoad
+from onceproof.workloads.episodes.sender import Sender
+from onceproof.workloads.processes.parts import Parts
+from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, producer_config
+
+Look = Sequence[Written]
+_DEADLINE_S = 90.0  # without progress; Kafka Connect commits once a minute
+_SEND_EVERY_S = 0.01
+_LOOK_EVERY_S = 0.1
+
+
+class Program(Protocol):
+    """The program, as a run or the trial of `init` sees it."""
+
+    def look(self) -> Look:
+        """Return what its outputs hold."""
+        ...
+
+    def is_behind(self) -> bool:
+        """Return whether it is known to have inputs that it has not processed."""
+        ...
+
+    def groups(self, source: str) -> Collection[str]:
+        """Return the consumer groups that commit its offsets of a source."""
+        ...
+
+    def check(self) -> None:
+        """Raise an error if it has failed."""
+        ...
+
+
+def common_timestamp_ms() -> int:
+    """Return a timestamp for all episodes. Each step adds a millisecond, and still no second ends within an episode."""
+    return int(time.time()) * 1000 + 1
+
+
+class Rig:
+    """`sources` are configured as for the generator. `sent` has the number of inputs of each, and `copies` all episodes."""
+
+    def __init__(self, program: Program, sources: Sequence[Mapping[str, Any]], ledger: Path, timestamp_ms: int) -> None:
+        self._program = program
+        self._sources = [{**source, "aborted": 0} for source in sources]
+        self._producer = Producer({**producer_config(self._sources[0]), "linger.ms": 5})
+        self._commits = Commits(self._sources, program.groups)
+        self._ledger = Ledger(ledger, "sent-standard")
+        self._contents = Parts(ledger, "load-standard", LOAD.arrow, most=PART_RECORDS)
+        self.timestamp_ms = timestamp_ms
+        self.sent: dict[str, int] = {}
+        self.copies: list[Copy] = []
+
+    def send(self, renaming: Renaming, copies: Sequence[Copy], *, first_step: int = 0) -> None:
+        """Send episodes side by side, until the brokers have them. Raises BadInput and HarnessError.
+
+        The timestamps are those of the steps from `first_step` on.
+        """
+        script = Script(renaming, self._sources)
+        streams = {}
+        for source in self._sources:
+            name = source["name"]
+            streams[name] = Stream(source, self._producer, self._ledger, self._contents, SpareLoad(script, name))
+            streams[name].sent = self.sent.get(name, 0)
+        sender = Sender(
+            script,
+            streams,
+            committed=self._commits,
+            finished=self.copies.append,
+            timestamp_ms=self.timestamp_ms + first_step,
+        )
+        acknowledged = self._ledger.acknowledged
+        for copy in copies:
+            sender.begin(copy)
+
+        def remaining() -> str:
+            sender.advance()
+            self._producer.poll(0)
+            return f"{sender.sent} steps are sent, and {counted(sender.open, 'episode')} wait" if sender.open else ""
+
+        what = "the program to commit the steps that others wait for"
+        until_none(what, remaining, deadline_s=_DEADLINE_S, every_s=_SEND_EVERY_S, abort=self._program.check)
+        self._producer.flush(_DEADLINE_S)
+        self.sent = {name: stream.sent for name, stream in streams.items()}
+        if lacking := sender.sent - (self._ledger.acknowledged - acknowledged):
+            raise HarnessError(f"the brokers have not acknowledged {counted(lacking, 'input')} of the episodes")
+
+    def settle(
+        self,
+        quiet_s: float,
+        *,
+        is_complete: Callable[[Look], bool] | None = None,
+        patience_s: float = 0.0,
+        needs_commits: bool = False,
+        at_most_s: float = float("inf"),
+    ) -> Look:
+        """Return the outputs once they have stayed as they are for `quiet_s`, and the program has committed its inputs.
+
+        Outputs that `is_complete` accepts need no commits, unless `needs_commits`. Others get `patience_s` more. Outputs
+        that change all the time, as with a heartbeat, are taken as they are. Raises DeadlineError.
+        """
+        began = changed_at = behind_at = time.monotonic()
+        look: Look | None = None
+        complete = False
+
+        def remaining() -> str:
+            nonlocal look, changed_at, behind_at, complete
+            is_behind = self._program.is_behind()
+            latest = self._program.look()
+            now = time.monotonic()
+            if latest != look:
+                look = latest
+                changed_at = now
+                complete = is_complete is not None and is_complete(latest)
+            if is_behind and (needs_commits or not complete):
+                behind_at = now
+            needed_s = quiet_s if complete else quiet_s + patience_s
+            is_restless = now - behind_at > 3 * needed_s + 5
+            if now - max(changed_at, behind_at) > needed_s or is_restless or now - began > at_most_s:
+                return ""
+            written = counted(sum(len(output.items) for output in latest), "row|rows or record|records")
+            return f"it has written {written}, and has {'not ' if is_behind else ''}committed its inputs"
+
+        deadline_s = _DEADLINE_S + quiet_s + patience_s
+        what = "the effects of the samples"
+        until_none(what, remaining, deadline_s=deadline_s, every_s=_LOOK_EVERY_S, abort=self._program.check)
+        assert look is not None
+        return look
+
+    def write_ledger(self) -> None:
+        """Add what was sent to the run's ledger."""
+        self._ledger.write()
+        self._contents.write()

@@ -1,0 +1,157 @@
+"""Make findings of damaged episodes: one for each output and class, whose samples are episodes that one can read.
+
+A sample has `episode`, with its `steps`, its `faults` in a sentence, and `effects`: rows of an output, what was
+expected there, and what is there. `harness/record/episode_text.py` prints it.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from math import inf
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.base.text import counted
+from onceproof.harness.episodes import words
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.differences import Class, Difference
+from onceproof.harness.episodes.outcome import Damage, Outcome
+from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.record.events import FaultBegins, FaultHealed
+from onceproof.harness.record.results import SAMPLES_MAX, Finding, Happened, InputRange
+from onceproof.verifiers.evidence.episodes import StoredEpisodes
+from onceproof.verifiers.evidence.findings import Sample
+from onceproof.verifiers.evidence.tables import Tables
+
+_SAYS: Mapping[Class, str] = {
+    "lost": "episodes lack effects in {} that the samples have without faults",
+    "duplicate": "episodes have effects in {} more often than the samples have them without faults",
+    "wrong-aggregate": "episodes end with other values in {} than the samples do without faults",
+    "corrupted": "episodes have effects in {} that the samples do not have without faults",
+    "reordered": "episodes have the records of a key of {} in another order than without faults",
+}
+_MODES = {"burst": "in one burst", "paced": "step by step", "spread": "step by step, over several partitions"}
+_ROWS_MAX = 12
+
+
+def of_outcome(tables: Tables, episodes: StoredEpisodes, proved: Outcome) -> list[Finding]:
+    """Return the findings of differences that are proved."""
+    teller = _Teller(tables, episodes, proved.damages)
+    of_episodes = grouped(
+        ((difference.output, difference.cls), (copy, difference)) for copy, difference in proved.damages
+    )
+    of_totals = grouped(((difference.output, difference.cls), difference) for difference in proved.shared)
+    return [
+        *(teller.finding(damages) for _, damages in sorted(of_episodes.items())),
+        *(_of_totals(tables, differences) for differences in of_totals.values()),
+    ]
+
+
+def nowhere(tables: Tables, output: str, where: str) -> Sample:
+    """Return the coordinates of a sample that is at no single offset."""
+    return {"topic": tables.topic(output), "partition": -1, "offset": -1, "where": where}
+
+
+def _of_totals(tables: Tables, differences: Sequence[SharedDifference]) -> Finding:
+    first = differences[0]
+    faults = words.listed(event.fault for event in tables.events.of(FaultBegins)) or "none"
+    told = {
+        "steps": [],
+        "faults": f"All episodes share these totals, so no single one can be named. The faults of the run: {faults}.",
+        "effects": [row for difference in differences[:_ROWS_MAX] for row in words.side_by_side(difference)],
+    }
+    return Finding(
+        cls=first.cls,
+        count=len(differences),
+        says=f"totals of {first.output} have not moved by the same step for each episode",
+        samples=[{**nowhere(tables, first.output, "its shared effects"), "episode": told}],
+    )
+
+
+class _Teller:
+    def __init__(self, tables: Tables, episodes: StoredEpisodes, damages: Sequence[Damage]) -> None:
+        self._tables = tables
+        self._samples = episodes.summary.samples
+        self._differences = grouped((copy.episode, difference) for copy, difference in episodes.outcome.damages)
+        self._inputs = episodes.inputs({copy.episode for copy, _ in damages}) if damages else {}
+        healed = {event.fault: event.at for event in tables.events.of(FaultHealed)}
+        self._faults = [
+            (event.fault, event.at, healed.get(event.fault, inf)) for event in tables.events.of(FaultBegins)
+        ]
+
+    def finding(self, damages: Sequence[Damage]) -> Finding:
+        first = damages[0][1]
+        ranges = [*self._ranges(damages, "dropped"), *self._ranges(damages, "repeated")]
+        listed = sorted(damages, key=lambda damage: (not damage[1].steps, damage[0].episode))[
+            : self._tables.samples_max
+        ]
+        return Finding(
+            cls=first.cls,
+            count=len(damages),
+            says=_SAYS[first.cls].format(first.output),
+            samples=[self._sample(*damage, is_told=index < SAMPLES_MAX) for index, damage in enumerate(listed)],
+            inputs=sum(span.inputs for span in ranges) or None,
+            ranges=ranges,
+            reproduced=sum(bool(difference.steps) for _, difference in damages),
+        )
+
+    def _sample(self, copy: Copy, difference: Difference, *, is_told: bool) -> Sample:
+        _, index, offset = self._inputs[copy.episode, next(iter(difference.steps), copy.length - 1)]
+        sample = nowhere(self._tables, difference.output, f"episode {copy.episode}")
+        sample["input"] = self._tables.input_place(index, offset)
+        if is_told:
+            others = [other for other in self._differences[copy.episode] if other != difference]
+            sample["episode"] = {
+                "steps": [self._step(copy, step, difference) for step in range(copy.length)],
+                "faults": f"Its {counted(copy.length, 'step|steps was|were')} sent {_MODES[copy.mode]}. {self._when(copy)}",
+                "effects": [row for told in (difference, *others) for row in words.side_by_side(told)][:_ROWS_MAX],
+            }
+        return sample
+
+    def _step(self, copy: Copy, step: int, difference: Difference) -> list[str]:
+        _, index, offset = self._inputs[copy.episode, step]
+        place = f"partition {self._tables.pipeline.source_at(index)[1]}, offset {offset}"
+        return [
+            str(step + 1),
+            self._samples[step],
+            place,
+            f"as if {difference.happened}" if step in difference.steps else "",
+        ]
+
+    def _when(self, copy: Copy) -> str:
+        """Return which faults came during an episode, or else the nearest ones on both sides."""
+        if between := [name for name, began, _ in self._faults if copy.began <= began <= copy.ended]:
+            return f"The fault {between[0]} began between them."
+        if during := [name for name, began, ended in self._faults if began <= copy.began <= ended]:
+            return f"That was during the fault {during[-1]}."
+        earlier = [
+            f"{name} had ended {copy.began - end:.1f} s before" for name, _, end in self._faults if end < copy.began
+        ]
+        later = [f"{name} began {at - copy.ended:.1f} s later" for name, at, _ in self._faults if at > copy.ended]
+        near = [*earlier[-1:], *later[:1]]
+        return f"The fault {', and '.join(near)}." if near else "The run had no fault."
+
+    def _ranges(self, damages: Sequence[Damage], happened: Happened) -> Iterator[InputRange]:
+        """Yield the steps to which this has happened. Between them may lie others that leave no trace on the output."""
+        places = sorted(
+            (index, offset, copy.began)
+            for copy, difference in damages
+            if difference.happened == happened
+            for _, index, offset in (self._inputs[copy.episode, step] for step in difference.steps)
+            if offset is not None
+        )
+        runs: list[list[tuple[int, int, float]]] = []
+        for index, offset, began in places:
+            if not runs or runs[-1][-1][0] != index or offset - runs[-1][-1][1] > 2 * len(self._samples):
+                runs.append([])
+            runs[-1].append((index, offset, began))
+        for run in runs:
+            source, partition = self._tables.pipeline.source_at(run[0][0])
+            sent_at = max(began for *_, began in run)
+            begun = [fault for fault in self._faults if fault[1] <= sent_at] or self._faults[:1]
+            yield InputRange(
+                happened=happened,
+                topic=source.location,
+                partition=partition,
+                first=run[0][1],
+                last=run[-1][1],
+                inputs=len(run),
+                fault=begun[-1][0] if begun else "",
+            )

@@ -1,0 +1,84 @@
+"""The samples of all inputs as the steps of one episode, and the encoded records of its copies."""
+
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from itertools import islice
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.base.errors import BadInput, suggestion
+from onceproof.harness.episodes.copies import BAIT_EPISODES, ODD_EPISODES
+from onceproof.harness.episodes.fields import Step, list_fields
+from onceproof.harness.episodes.renaming import Renaming, can_rename
+from onceproof.harness.model.pipelines.numbering import BAIT
+from onceproof.workloads import sample_load
+from onceproof.workloads.load import Encoding, Record
+from onceproof.workloads.load_files import reader
+
+SAMPLES_MAX = 100  # of one input; the standard takes half the square of their number in records
+Source = Mapping[str, Any]
+
+
+def read_renaming(sources: Sequence[Source], first_id: int) -> Renaming:
+    """Return the samples of the sources that have some, with the fields to rename. Raises BadInput."""
+    sampled = [source for source in sources if source["samples"]]
+    steps = [step for source in sampled for step in _read_steps(source)]
+    return Renaming(steps, [(source["name"], path) for source in sampled for path in source["rename"]], first_id)
+
+
+def _read_steps(source: Source) -> list[Step]:
+    where = source["where"]
+    try:
+        with closing(reader.records(Path(source["samples"]))) as records:
+            contents = [sample_load.content(record) for record in islice(records, SAMPLES_MAX + 1)]
+    except BadInput as error:
+        raise BadInput(f"{where}.samples: {error}") from None
+    if len(contents) > SAMPLES_MAX:
+        raise BadInput(f"{where}.samples: {source['samples']} has too many records; allowed: at most {SAMPLES_MAX}")
+    steps = [Step(source=source["name"], record=vars(content)) for content in contents]
+    paths = sorted({path for step in steps for path, value in list_fields(step.record) if can_rename(value)})
+    for path in source["rename"]:
+        if path not in paths:
+            raise BadInput(
+                f"{where}.rename: {path:.100}: no sample has text or an integer there{suggestion(path, paths)}; "
+                f"allowed: {', '.join(paths):.500}"
+            )
+    return steps
+
+
+class Script:
+    """Encodes the copies of a renaming for its sources."""
+
+    def __init__(self, renaming: Renaming, sources: Sequence[Source]) -> None:
+        self.renaming = renaming
+        self._encodings = {source["name"]: Encoding(source) for source in sources}
+
+    def record(self, step: Step, episode: int, variants: Mapping[int, int], number: int) -> Record:
+        """Return a step of an episode as the input with this number in its source. Raises BadInput."""
+        content = self.renaming.copy(step, episode, variants)
+        key, value = (sample_load.spelled(content.get(part)) for part in ("key", "value"))
+        headers = [(name, text if text is None else text.encode()) for name, text in content.get("headers", {}).items()]
+        return self._encodings[step.source].record(number, "a renamed sample", (key, value, headers, None))
+
+    def key(self, step: Step, episode: int, variants: Mapping[int, int]) -> bytes | None:
+        """Return only the key of that record."""
+        return self.record(Step(source=step.source, record={"key": step.record["key"]}), episode, variants, 0).key
+
+    def check(self) -> None:
+        """Raise BadInput if a renamed sample does not fit its format."""
+        for step in self.renaming.steps:
+            self.record(step, 0, {}, 0)
+
+
+class SpareLoad:
+    """The `Load` from which the bait and the odd records of a source are made. They belong to no episode that is sent."""
+
+    def __init__(self, script: Script, source: str) -> None:
+        self._script = script
+        self._steps = [step for step in script.renaming.steps if step.source == source]
+
+    def record(self, number: int) -> Record:
+        """Return the record with this number."""
+        episodes = BAIT_EPISODES if number >= BAIT else ODD_EPISODES
+        turn, index = divmod(number % BAIT, len(self._steps))
+        return self._script.record(self._steps[index], episodes[turn % len(episodes)], {}, number)
