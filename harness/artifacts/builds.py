@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 
-from onceproof.harness.base import programs
+from onceproof.harness.base import programs, users_java
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.paths import builds_dir, made
 from onceproof.harness.base.redaction import Redaction, data_without_passwords, secrets_in
@@ -31,12 +31,20 @@ def built(command: tuple[str, ...], place: Path) -> Path:
     It is run once in each process of onceproof, however many runs use it. Raises BadInput when its program is missing,
     or with the last lines of its output when it fails.
     """
-    if shutil.which(command[0]) is None:
+    environment = users_java.environment()
+    if shutil.which(command[0], path=environment.get("PATH")) is None:
         program = data_without_passwords(command[0])
         raise BadInput(f"app.build: {program!r:.80}: no such program; allowed: one that is installed")
     target = made(folder(command, place))
     filled = [each.replace("{build}", str(target)) for each in command]
-    done = programs.run(f"app.build: {command[0]}", filled, deadline_s=_DEADLINE_S, folder=place, failure=BadInput)
+    done = programs.run(
+        f"app.build: {command[0]}",
+        filled,
+        deadline_s=_DEADLINE_S,
+        folder=place,
+        environment=environment,
+        failure=BadInput,
+    )
     if done.returncode != 0:
         said = " ".join(Redaction(secrets=secrets_in(command)).text(done.stdout + done.stderr).split())[-_SAID_MAX:]
         raise BadInput(f"app.build: {command[0]} ended with exit status {done.returncode}: {said}")

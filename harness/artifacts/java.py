@@ -1,7 +1,7 @@
-"""Chooses one Java runtime for this process and its children: Spark, JPype, Ivy, brokers and applications.
+"""Chooses one Java runtime for this process and its children: Spark, JPype, Ivy and brokers.
 
 It is the first usable one of JAVA_HOME, `java` on PATH, and conda-forge's Java 17 in the cache, which is downloaded if
-it is missing. The choice is made known by JAVA_HOME and PATH.
+it is missing. The choice is made known by JAVA_HOME and PATH; `users_java` undoes that for a user's programs.
 """
 
 import logging
@@ -14,7 +14,7 @@ from functools import cache
 from pathlib import Path
 
 from onceproof.harness.artifacts import conda_forge, java_options
-from onceproof.harness.base import programs
+from onceproof.harness.base import programs, users_java
 from onceproof.harness.base.errors import HarnessError, Unavailable
 
 # Spark 4.0 is compiled for Java 17. Hadoop, a part of it, calls Subject.getSubject, which fails from Java 23 on.
@@ -45,10 +45,7 @@ def use() -> Runtime:
     """
     runtime, passed_over = _of_machine()
     runtime = runtime or _downloaded(passed_over)
-    os.environ["JAVA_HOME"] = str(runtime.home)
-    on_path = shutil.which("java")
-    if on_path is None or Path(on_path).resolve() != runtime.program.resolve():
-        os.environ["PATH"] = os.pathsep.join([str(runtime.program.parent), os.environ.get("PATH", os.defpath)])
+    users_java.displace(runtime.home)
     if passed_over:
         logging.getLogger(__name__).info("using Java %d in %s: %s", runtime.version, runtime.home, passed_over)
     return runtime

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from onceproof.harness.base import users_java
 from onceproof.harness.base.errors import HarnessError
 
 _SAID_MAX = 300
@@ -66,7 +67,7 @@ def output(
 def detached(
     what: str, command: Sequence[str], *, deadline_s: float, folder: Path, redact: Callable[[str], str]
 ) -> None:
-    """Run a program that may leave a daemon behind. Raises HarnessError, with the end of what it printed, if it fails.
+    """Run a user's program that may leave a daemon behind. Raises HarnessError, with its last output, if it fails.
 
     It prints to a file, since a daemon would hold a pipe open, and die of it when this process ends. It has a session
     of its own, so that Ctrl-C reaches neither it nor the daemon. After the deadline, its process group is killed.
@@ -74,7 +75,13 @@ def detached(
     with tempfile.TemporaryFile() as printed:
         try:
             process = subprocess.Popen(
-                command, cwd=folder, stdin=subprocess.DEVNULL, stdout=printed, stderr=printed, start_new_session=True
+                command,
+                cwd=folder,
+                env=users_java.environment(),
+                stdin=subprocess.DEVNULL,
+                stdout=printed,
+                stderr=printed,
+                start_new_session=True,
             )
         except OSError as error:
             raise HarnessError(f"{what} cannot be started: {error.filename}: {error.strerror}") from None

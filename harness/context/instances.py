@@ -309,6 +309,7 @@ class Instances(WorkerSet):
             "env": {**of_s3, **env},
             "folder": str(app.place),
             "stop_s": app.stop_s,
+            "users_java": not app.needs_our_java,
             "secrets": {str(number): each for number, each in enumerate(self._secrets)},
         }
         if of_s3:

@@ -100,7 +100,13 @@ def test_the_verdict_is_the_same_in_the_environment_of_another_spark(good_run: G
     assert told["settings"] == [None, None, "77", "kept"]
     assert told["uri"] == "hdfs://127.0.0.1:1/runs/a"
     # PySpark sets the first two for each context; the others choose the Java.
-    assert set(told["changed"]) <= {"SPARK_AUTH_SOCKET_TIMEOUT", "SPARK_BUFFER_SIZE", "JAVA_HOME", "PATH"}
+    assert set(told["changed"]) <= {
+        "SPARK_AUTH_SOCKET_TIMEOUT",
+        "SPARK_BUFFER_SIZE",
+        "JAVA_HOME",
+        "PATH",
+        "ONCEPROOF_DISPLACED_JAVA",
+    }
 
 
 @pytest.mark.long

@@ -16,7 +16,7 @@ import threading
 from collections.abc import Mapping
 from typing import Any, Protocol
 
-from onceproof.harness.base import host
+from onceproof.harness.base import host, users_java
 from onceproof.harness.context.process import EXIT_WORKLOAD
 from onceproof.workloads.processes.child import Child
 
@@ -50,9 +50,10 @@ class _Process:
     def __init__(self, config: Mapping[str, Any]) -> None:
         host.adopt_orphans()
         unset = tuple(config.get("unset", ()))  # beginnings of names
+        inherited = users_java.environment() if config.get("users_java") else os.environ
         self._process = subprocess.Popen(
             host.ending_with_parent(config["command"]),
-            env={name: each for name, each in os.environ.items() if not name.startswith(unset)} | config["env"],
+            env={name: value for name, value in inherited.items() if not name.startswith(unset)} | config["env"],
             cwd=config["folder"],
             stdin=subprocess.DEVNULL,
             start_new_session=True,

@@ -413,6 +413,12 @@ class AppSpec(Extended):
         return self.image is not None or self.compose is not None
 
     @property
+    def needs_our_java(self) -> bool:
+        """Whether onceproof compiles it, or provides its Python, whose PySpark does not run on every Java."""
+        has_our_python = any("python" in templates.placeholders(word) for word in self.command)
+        return has_our_python or bool(self.java and self.java.sources and not self.build)
+
+    @property
     def project(self) -> projects.Project | None:
         """Its Compose project, if it is one. Raises BadInput when that cannot be read, or is refused."""
         return projects.of(self.compose, self.place) if self.compose else None

@@ -22,6 +22,7 @@ from typing import Annotated, Any, ClassVar
 
 from pydantic import BeforeValidator
 
+from onceproof.harness.base import users_java
 from onceproof.harness.base.redaction import data_without_passwords, secrets_in, without_password
 from onceproof.harness.context.store import Place, StoreTraits, Unavailable
 from onceproof.harness.model.applications import templates
@@ -111,7 +112,7 @@ def _programs(key: str, words: Sequence[str], params: CommandSpec, place: Place)
         program = Program(
             what=f"its {key}",
             words=[address(templates.fill(each, values)) for each in words],
-            environment=os.environ,
+            environment=os.environ if _names(words, ["python"]) else users_java.environment(),
             folder=run.app_folder if run else Path(),
             timeout_s=params.timeout_s,
             output_mb=params.output_mb,
