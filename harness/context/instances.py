@@ -44,7 +44,7 @@ from onceproof.harness.model.pipelines.names import Names
 from onceproof.harness.model.pipelines.pipeline import Stage
 from onceproof.harness.model.plans.plan import Plan
 from onceproof.harness.model.spec import When
-from onceproof.harness.model.stores.databases import address
+from onceproof.harness.model.stores.databases import address, variables_in
 from onceproof.harness.record.events import Event, FaultBegins, FaultHealed, FaultNotDone, Spawned, parse
 from onceproof.harness.record.history import History
 from onceproof.harness.record.transaction_tracker import TransactionTracker
@@ -271,7 +271,8 @@ class Instances(WorkerSet):
         """What an instance is given, and neither its log nor its configuration files may keep."""
         database = address(databases.url(self._plan, self._cluster, self._folder))
         found = [run_secret.of(self._folder), *self._plan.scenario.secrets, *project_services.secrets(self._plan)]
-        found += secrets_in([database, self.processes.schema_registry])
+        of_shell = variables_in(*(f"{{{name}}}" for name in self._app.variables))
+        found += [*of_shell, *secrets_in([database, self.processes.schema_registry, *of_shell])]
         of_s3 = self.servers.environment(0) if self._app.users_s3 else {}
         return [*found, *(of_s3[name] for name in s3.SECRETS if name in of_s3)]
 

@@ -40,7 +40,7 @@ from onceproof.harness.model.applications.endpoints import Name
 from onceproof.harness.model.pipelines.pipeline import Guarantee, Pipeline
 from onceproof.harness.model.spec import AS_TEXT, Extended, Strict
 from onceproof.harness.model.stores import store_servers
-from onceproof.harness.model.stores.databases import OF_THE_RUN, SQLITE_URL
+from onceproof.harness.model.stores.databases import OF_THE_RUN, SQLITE_URL, address
 from onceproof.harness.model.stores.store_servers import CatalogSpec, S3ServerSpec
 from onceproof.harness.model.stores.store_traits import Server
 from onceproof.harness.model.workload import Claim
@@ -69,7 +69,7 @@ PACKAGES = "application's packages"  # a key of the versions of a run
 _PYSPARK_VERSION = "{pyspark_version}"
 _KINDS = ("file:", "service:", "store:", "table:", "topic:")
 Position = Literal["in-transaction", "transactional", "group", "none", "share-group"]
-Variable = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_]*$")]
+Variable = Annotated[str, Field(pattern=r"^[A-Za-z_][A-Za-z0-9_.-]*$")]
 Artifact = Annotated[str, Field(pattern=r"^[\w.-]+:[\w.-]+:([\w.-]+|\{pyspark_version\})$")]
 Word = Annotated[str, Field(min_length=1, max_length=4_000, pattern=r"^[^\x00]*$")]
 
@@ -263,7 +263,8 @@ class AppSpec(Extended):
       URL of an output that is an HTTP endpoint, and `{store:NAME}` the location of an output in any store.
       `{schema_registry}` is the URL of the Schema Registry. If you use `{s3_endpoint}`, `{s3_bucket}`, `{s3_prefix}`,
       `{s3_region}`, `{s3_access_key}` or `{s3_secret_key}`, the run starts an S3 server. If you use
-      `{iceberg_catalog}`, it also starts a REST catalog. `{secret}` is a random word that only this run knows. Write
+      `{iceberg_catalog}`, it also starts a REST catalog. `{secret}` is a random word that only this run knows.
+      `{env:NAME}` is the value of a variable of your shell, such as a password, and is not recorded. Write
       `{{word}}` to get the text `{word}`. Other braces, as in `${HOME}` or in JSON, are left as they are.
     - `files`: configuration files to generate. Each entry maps a name to a template file, relative to `folder`. A
       template may use the same placeholders as `env`, and is filled in for each instance. `{file:NAME}` is the path of
@@ -429,7 +430,8 @@ class AppSpec(Extended):
         Whether there is such a topic, table or file is not looked at.
         """
         used = set(templates.placeholders(text))
-        if name := templates.unknown(text, {*PLAIN, *(each for each in used if each.startswith(_KINDS))}):
+        known = {*PLAIN, *templates.variables(text), *(name for name in used if name.startswith(_KINDS))}
+        if name := templates.unknown(text, known):
             allowed = ", ".join(f"{{{each}}}" for each in (*PLAIN, *(f"{kind}NAME" for kind in _KINDS)))
             return f"{{{name}}}: unknown placeholder; allowed: {allowed}; to get this text itself, write {{{{{name}}}}}"
         if "python" in used and self.in_container:
@@ -478,6 +480,11 @@ class AppSpec(Extended):
         """Yield everything that may have placeholders. Raises BadInput as `template` does."""
         for program in self.programs:
             yield from program.own_texts()
+
+    @property
+    def variables(self) -> list[str]:
+        """Its placeholders that read the environment, such as `env:TOKEN`."""
+        return [name for text in self.texts() for name in templates.variables(text)]
 
     def own_texts(self) -> list[str]:
         """Return those of `texts` that are of no stage and no next version."""
@@ -555,6 +562,7 @@ class AppSpec(Extended):
         """Return the first placeholder, such as `topic:orders`, that names none of these or of its files."""
         known = {*PLAIN, "topic:input", *(f"topic:{each}" for each in topics), *(f"table:{each}" for each in tables)}
         known |= {f"file:{each}" for each in self.files}
+        known.update(self.variables)
         return next(filter(None, (templates.unknown(text, known) for text in self.texts())), "")
 
     def filled(
@@ -596,6 +604,7 @@ class AppSpec(Extended):
             "state": str(state),
             "transactional_id": names.transactional_id(instance),
             **(of_servers or {}),
+            **{name: address(f"{{{name}}}") for text in self.own_texts() for name in templates.variables(text)},
             **{place: found[each.name] for each in pipeline.endpoints.values() for place in each.placeholders},
             **{f"file:{name}": str(rendered / name) for name in self.files},
         }

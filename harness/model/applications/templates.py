@@ -19,6 +19,12 @@ def placeholders(text: str) -> Iterator[str]:
     return (found["name"] for found in _BRACES.finditer(text) if found["name"])
 
 
+def variables(text: str) -> list[str]:
+    """Return the placeholders that read the environment, such as `env:TOKEN`. Kafka's `${env:TOKEN}` is none."""
+    names = (found["name"] for found in _BRACES.finditer(text) if found["name"] and not found["dollar"])
+    return [name for name in names if re.fullmatch(r"env:[A-Za-z_]\w*", name)]
+
+
 def unknown(text: str, known: Container[str]) -> str:
     """Return the first placeholder that is not known; empty if there is none."""
     names = (found["name"] for found in _BRACES.finditer(text) if found["name"] and not found["dollar"])
@@ -31,6 +37,8 @@ def fill(text: str, values: Mapping[str, str]) -> str:
     def filled(found: re.Match[str]) -> str:
         if found["text"]:
             return found["text"]
+        if found[0].startswith("${env:"):
+            return found[0]
         return found["dollar"] + values[found["name"]] if found["name"] in values else found[0]
 
     return _BRACES.sub(filled, text)

@@ -223,7 +223,7 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
     for program, key, text in (*texts, *((each, "app", text) for each in app.programs for text in each.own_texts())):
         if problem := program.misplaced(text):
             return f"{key}: {problem}"
-        if name := templates.unknown(text, known):
+        if name := templates.unknown(text, {*known, *templates.variables(text)}):
             allowed = ", ".join(f"{{{each}}}" for each in named)
             return (
                 f"{key}: {{{name}}}: unknown placeholder; allowed: {allowed}; to add one, declare it in [inputs], "

@@ -39,7 +39,7 @@ _WORDS = {
         "a name of up to 200 letters, digits, dots, underscores and dashes, starting with a letter or a digit"
     ),
     r"^[A-Za-z0-9._-]{1,100}$": "a service name of up to 100 letters, digits, dots, underscores and dashes",
-    r"^[A-Za-z_][A-Za-z0-9_]*$": "a name of letters, digits and underscores, not starting with a digit",
+    r"^[A-Za-z_][A-Za-z0-9_.-]*$": "a letter or underscore, and then letters, digits, underscores, dots and dashes",
     r"^[A-Za-z_]\w{0,79}$": _COLUMN,
     r"^([A-Za-z_]\w{0,79})?$": _COLUMN,
     r"^[\w.-]+(:\d+)?(/[\w.-]+)*(:[\w.-]+)?(@sha256:[0-9a-f]{64})?$": "an image name, such as shop/billing:1.2",

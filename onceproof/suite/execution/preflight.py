@@ -325,7 +325,7 @@ def _missing_program(app: AppSpec) -> str:
 
 
 def _databases(scenario: Scenario) -> str:
-    """Return which variable of the environment that a store or the URL of a database names is not set."""
+    """Return which variable of the environment that the application, a store or a database's URL names is not set."""
     own, described = scenario.workload.database, scenario.description
     tables = {**described.loads, **described.outputs} if described else {}
     urls = {
@@ -334,6 +334,7 @@ def _databases(scenario: Scenario) -> str:
         if described
     }
     urls["app.schema_registry"] = scenario.app.schema_registry if scenario.app else ""
+    urls["app"] = " ".join(f"{{{name}}}" for name in scenario.app.variables) if scenario.app else ""
     for key in ("s3", "iceberg_catalog"):
         urls[f"app.{key}"] = server.model_dump_json() if (server := getattr(scenario.app, key, None)) else ""
     for where, url in {**urls, "workload.database": own}.items():
