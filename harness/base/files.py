@@ -34,10 +34,15 @@ def lines_of(path: Path, *, bytes_max: int) -> Iterator[str]:
 
 def typed_lines(path: Path, *, bytes_max: int, where: str) -> list[str]:
     """Return the lines of a file that a user has saved, also as UTF-16. Raises BadInput, which begins with `where`."""
+    return typed_text(path, bytes_max=bytes_max, where=where).splitlines()
+
+
+def typed_text(path: Path, *, bytes_max: int, where: str) -> str:
+    """Return the text of a file that a user has saved. Raises BadInput as `typed_lines` does."""
     try:
         if regular(path) > bytes_max:
             raise ValueError(f"allowed: at most {bytes_max:,} bytes")
-        return encodings.decoded(path.read_bytes()).splitlines()
+        return encodings.decoded(path.read_bytes())
     except (OSError, ValueError) as error:
         raise BadInput(f"{where}: {getattr(error, 'strerror', None) or error}") from None
 

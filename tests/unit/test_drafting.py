@@ -337,7 +337,7 @@ def test_a_users_text_stays_text(trial):
             "postgres://a:b@db/shop?sslmode=disable",
             "postgres://postgres@127.0.0.1:{database_port}/postgres?sslmode=disable",
         ),
-        ("http://localhost:8081", "{schema_registry}"),
+        ("--schema-registry=http://localhost:8081", "--schema-registry={schema_registry}"),
         ("http://localhost:9093/alerts", "http://localhost:9093/alerts"),
         ('{name} in {state}, ${name} and {"a": {b}}', '{{name}} in {state}, ${name} and {"a": {{b}}}'),
     ],

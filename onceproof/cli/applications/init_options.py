@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
+from onceproof.cli.applications import init_environment
 from onceproof.cli.examine import clusters
-from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -16,9 +16,7 @@ if TYPE_CHECKING:
     from onceproof.suite.drafting.samples import Samples
     from onceproof.suite.drafting.start import Start
 
-_SETTING = re.compile(r"(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*)", re.DOTALL)
 _OF_TOPIC = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]*)=(.+)")
-_ENV_BYTES_MAX = 1_000_000
 # Those that mean nothing without a program.
 OF_A_PROGRAM = (
     "sample",
@@ -129,14 +127,7 @@ def start(options: argparse.Namespace) -> "Start":
     """Return how the program is started. Raises BadInput."""
     from onceproof.suite.drafting.start import Start
 
-    env, command = _of_file(options.env_file) if options.env_file else {}, list(options.program)
-    for each in options.env:
-        if not (found := _SETTING.fullmatch(each)) and each not in os.environ:
-            raise BadInput(f"--env {each:.40}: allowed: NAME=VALUE, or the name of a variable that is set")
-        env[found[1] if found else each] = found[2] if found else os.environ[each]
-    while command and (found := _SETTING.fullmatch(command[0])):  # as in a shell
-        env[found[1]] = found[2]
-        del command[0]
+    env, command = init_environment.read(options.env_file, options.env, options.program)
     if len(command) == 1 and " " in command[0] and not Path(command[0]).exists():
         command = ["sh", "-c", command[0]]
     return Start(
@@ -171,18 +162,6 @@ def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
     spec = ComposeSpec(file=relative, service=options.service, services=options.beside)
     project.of(spec, Path.cwd())
     return spec
-
-
-def _of_file(path: Path) -> dict[str, str]:
-    lines = files.typed_lines(path, bytes_max=_ENV_BYTES_MAX, where=f"--env-file {path}")
-    env = {}
-    for number, line in enumerate(map(str.strip, lines), 1):
-        if found := _SETTING.fullmatch(line):
-            quoted = re.fullmatch(r"""(["'])(.*)\1(\s+#.*)?""", found[2])
-            env[found[1]] = quoted[2] if quoted else re.sub(r"\s+#.*", "", found[2])
-        elif line and not line.startswith("#"):
-            raise BadInput(f"--env-file {path}: line {number}; allowed: NAME=VALUE, or a comment after #")
-    return env
 
 
 def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":

@@ -1,6 +1,7 @@
 """Draft the description of a program from one trial without faults: what `onceproof init -- COMMAND` does.
 
     start, offers                how the program is started, and the addresses that it is offered
+    *_settings                   which of its settings name the user's Kafka or database, or hold a secret
     samples, sample_topic        the user's records, and which of their fields a load varies
     trial                        starts the program, creates the topics that it asks for, and sends it some inputs
     traffic, footprint, written  what the trial sees: requests; ports and files; the records and rows that result

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from onceproof.harness.record import memberships
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
+from onceproof.suite.drafting.secret_settings import without_secrets
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.text import Table, Tables
 from onceproof.suite.drafting.traffic import is_of_framework
@@ -32,6 +33,9 @@ def describe(seen: Observation, tables: Tables, folder: Path, *, keeps_state: bo
     if with_own_ids != start and (start.instances or 1 + (not why_alone)) > 1:
         start = with_own_ids
         app.note("{instance} gives each instance a transactional id of its own. Remove it if yours share one.")
+    start, exported = without_secrets(_with_temporary_stores(start, seen))
+    if exported:
+        app.note(f"Secrets are not written here. Before a run, export {', '.join(exported)}.")
     if start.command:
         app.set("command", list(start.command))
     _compose(tables.of("app", "compose"), start)
@@ -184,11 +188,17 @@ def _leftovers(app: Table, seen: Observation, kept: list[Path]) -> None:
         )
 
 
+def _with_temporary_stores(start: Start, seen: Observation) -> Start:
+    if not seen.has_temporary_stores:
+        return start
+    options = " ".join(filter(None, [start.env.get("JAVA_TOOL_OPTIONS"), TEMPORARY_FILES]))
+    return replace(start, env={**start.env, "JAVA_TOOL_OPTIONS": options})
+
+
 def _environment(env: Table, start: Start, seen: Observation) -> None:
-    if seen.has_temporary_stores:
-        options = " ".join(filter(None, [start.env.get("JAVA_TOOL_OPTIONS"), TEMPORARY_FILES]))
-        start = replace(start, env={**start.env, "JAVA_TOOL_OPTIONS": options})
-    for name, each in (each for each in seen.taken.env.items() if each[0] not in start.env):
-        env.set(name, each, "it connected to the address in this variable" * ("{" in each))
-    for name, each in start.env.items():
-        env.set(name, each, "so that each run begins without state" * (TEMPORARY_FILES in each))
+    for name, value in seen.taken.env.items():
+        if name not in start.env:
+            is_address = "{" in value and value != "{secret}"
+            env.set(name, value, "it connected to the address in this variable" if is_address else "")
+    for name, value in start.env.items():
+        env.set(name, value, "so that each run begins without state" if TEMPORARY_FILES in value else "")

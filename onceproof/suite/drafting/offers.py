@@ -4,18 +4,21 @@ Each variable, and each port that a program may have built in, leads to its serv
 connection shows where the program has its address from, and the description keeps only that.
 """
 
+import os
 import re
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Literal
 
+from onceproof.harness.base import secret_parts
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.forwarding import Forwarder
 from onceproof.harness.model.applications import templates
-from onceproof.suite.drafting.start import USUAL_PORTS, Start
+from onceproof.suite.drafting import database_settings, kafka_settings
+from onceproof.suite.drafting.start import LOOPBACK, USUAL_PORTS, Start
 
 Server = Literal["kafka", "database", "registry"]
 _HOST = "127.0.0.1"
@@ -42,19 +45,19 @@ _DATABASE = (
     {"QUARKUS_DATASOURCE_JDBC_URL": "{database}", "QUARKUS_DATASOURCE_USERNAME": "postgres"},
     {"JDBC_DATABASE_URL": "{database}"},
     {"DATABASE_URL": "postgresql://postgres@127.0.0.1:{database_port}/postgres", "PGSSLMODE": "disable"},
-    {
-        "PGHOST": _HOST,
-        "PGPORT": "{database_port}",
-        "PGUSER": "postgres",
-        "PGDATABASE": "postgres",
-        "PGSSLMODE": "disable",
-    },
+    database_settings.LIBPQ,
 )
 _OFFERS: tuple[tuple[Server, Mapping[str, str]], ...] = (
     *(("kafka", {name: "{bootstrap}"}) for name in _KAFKA),
     *(("registry", {name: "{schema_registry}"}) for name in _REGISTRY),
     *(("database", each) for each in _DATABASE),
 )
+_SERVERS: Mapping[str, Server] = {
+    "bootstrap": "kafka",
+    "database": "database",
+    "database_port": "database",
+    "schema_registry": "registry",
+}
 _BUILT_IN = re.compile(r"(?i)(?:bootstrap|broker)[^\n]{0,40}?(?:localhost|127\.0\.0\.1):([1-9]\d{3,4})\b")
 _SETTINGS_BYTES_MAX = 200_000
 
@@ -84,10 +87,13 @@ class Taken:
 class Offers:
     """Listens until it is closed. `address` returns the `HOST:PORT,…` of a server. Raises BadInput if `port` is taken.
 
-    A variable that the user has set is left alone. `busy` has the usual ports that another program listens on.
+    An address that `start` has is left alone, and one of the shell is overridden. `busy` has the usual ports that
+    another program listens on. Also raises BadInput if the program could reach the user's server in spite of that.
     """
 
     def __init__(self, start: Start, address: Callable[[Server], str]) -> None:
+        offers = _offers(start) if start.command else []
+        self._port = start.port
         self._variables: list[tuple[Server, Mapping[str, str], _Entrance]] = []
         self._built_in: list[_Entrance] = []
         self.busy: list[int] = []
@@ -98,15 +104,21 @@ class Offers:
                 if start.port:
                     raise BadInput(f"--port {port}: {error.strerror}; allowed: a free port of {_HOST}") from None
                 self.busy.append(port)
-        for server, env in _OFFERS if start.command else ():
-            if start.env.keys().isdisjoint(env.keys() - {"PGSSLMODE"}) and not (server == "kafka" and start.port):
-                self._variables.append((server, env, _Entrance(0, partial(address, server))))
+        for name, host, port in start.addresses():
+            if host in LOOPBACK and port in self.busy:
+                self.close()
+                raise BadInput(
+                    f"{name}: the server at {host}:{port} may be a broker of yours; allowed: {{bootstrap}} in its "
+                    "place, or another port if it is no broker"
+                )
+        for server, env in offers:
+            self._variables.append((server, env, _Entrance(0, partial(address, server))))
 
     @property
     def env(self) -> dict[str, str]:
         """The variables that are offered."""
         return {
-            name: templates.fill(text, _values(entrance.port))
+            name: templates.fill(text, _values(entrance.port, is_single=bool(self._port)))
             for _, env, entrance in self._variables
             for name, text in env.items()
         }
@@ -123,11 +135,14 @@ class Offers:
     def taken(self) -> Taken:
         """Return what has been used so far."""
         used = [(server, env) for server, env, entrance in self._variables if entrance.used]
-        return Taken(
-            env={name: text for _, env in used for name, text in env.items()},
-            ports=tuple(each.port for each in self._built_in if each.used),
-            servers=frozenset(server for server, _ in used),
-        )
+        variables = {name: text for _, env in used for name, text in env.items()}
+        ports = tuple(entrance.port for entrance in self._built_in if entrance.used)
+        servers = frozenset(server for server, _ in used)
+        if self._port and "kafka" in servers:
+            brokers = f"localhost:{self._port}"
+            variables = {name: text.replace("{bootstrap}", brokers) for name, text in variables.items()}
+            ports = (self._port,)
+        return Taken(env=variables, ports=ports, servers=servers)
 
     def close(self) -> None:
         """Stop listening. Each port takes a moment to notice it, so all are closed at once."""
@@ -138,10 +153,50 @@ class Offers:
             each.join()
 
 
-def _values(port: int) -> dict[str, str]:
+def _offers(start: Start) -> list[tuple[Server, Mapping[str, str]]]:
+    """Return the offers for which `start` has no address of its own. A user name alone is no address."""
+    if "PGSERVICE" in os.environ:
+        raise BadInput(
+            "PGSERVICE: this variable of your shell would lead the program to your own database; allowed: a shell "
+            "without it, as after `unset PGSERVICE`"
+        )
+    offers = []
+    addressed = set(start.env)
+    for server, env in (*_offers_for_shell(start), *_OFFERS):
+        addresses = {name for name, value in env.items() if _server_of(value)}
+        if addresses and addressed.isdisjoint(addresses):
+            offers.append((server, env))
+            addressed |= addresses
+    return offers
+
+
+def _offers_for_shell(start: Start) -> Iterator[tuple[Server, Mapping[str, str]]]:
+    """Yield offers for the further variables of the shell that name a broker, a database or a registry."""
+    usual = {name for _, env in _OFFERS for name in env}
+    for family in database_settings.redirect_families({**os.environ, **start.env}):
+        yield "database", family
+    for name, value in os.environ.items():
+        if name in usual or name in start.env or not name.isidentifier() or any(templates.placeholders(value)):
+            continue
+        new = kafka_settings.redirect(name, database_settings.redirect(name, value), "{bootstrap}")
+        if server := _server_of(new):
+            if kafka_settings.is_bare_host(name, value) or secret_parts.in_value(new) != new:
+                raise BadInput(
+                    f"{name}: this variable of your shell names a server of yours; allowed: --env {name}, which "
+                    "replaces the address, or a shell without it"
+                )
+            yield server, {name: new}
+
+
+def _server_of(value: str) -> Server | None:
+    return next((_SERVERS[name] for name in templates.placeholders(value) if name in _SERVERS), None)
+
+
+def _values(port: int, *, is_single: bool) -> dict[str, str]:
     address = f"{_HOST}:{port}"
     return {
-        "bootstrap": ",".join([address] * 3),  # a run gives a list, which a program that takes one address refuses
+        # Without a fixed port a run gives a list, which a program that takes one address refuses.
+        "bootstrap": address if is_single else ",".join([address] * 3),
         "schema_registry": f"http://{address}",
         "database": f"jdbc:postgresql://{address}/postgres?user=postgres",
         "database_port": str(port),
@@ -152,7 +207,14 @@ def _ports(start: Start) -> list[int]:
     """Return the ports that a program may have built in: the usual ones, and those in the files that it is given."""
     if start.port:
         return [start.port]
-    found = list(USUAL_PORTS)
+    # Another server may have a usual port, or the program itself may listen on it.
+    named = {int(port) for text in start.texts for port in re.findall(r"(?:^|[:=])(\d{4,5})\b", text)}
+    dialled = {
+        port
+        for name, host, port in start.addresses()
+        if host in LOOPBACK and not kafka_settings.is_of_other_server(name)
+    }
+    found = [port for port in USUAL_PORTS if port == USUAL_PORTS[0] or port not in named - dialled]
     for _, value in start.settings():
         with suppress(OSError, ValueError):
             path = start.folder / value.removeprefix("file:")

@@ -1,5 +1,7 @@
 """How the program is started: its command and its environment, with placeholders for what a run provides."""
 
+import logging
+import os
 import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
@@ -11,20 +13,15 @@ from onceproof.harness.model.applications.app import PLAIN
 from onceproof.harness.model.applications.compose import project as projects
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
 from onceproof.harness.model.pipelines.pipeline import Guarantee
+from onceproof.suite.drafting import database_settings, kafka_settings
+from onceproof.suite.drafting.kafka_settings import HOST, words_of
 
-USUAL_PORTS = (9092, 9093, 9094, 19092, 29092, 39092)
-_BROKER = rf"[\w.-]+:(?:{'|'.join(map(str, USUAL_PORTS))})\b"
-_BROKERS = re.compile(rf"(?<![\w.-])(?<!http://)(?<!https://){_BROKER}(?:,[\w.-]+:\d+)*")
+USUAL_PORTS = kafka_settings.USUAL_PORTS
+LOOPBACK = ("localhost", "127.0.0.1")
 _OF_A_DESCRIPTION = ("topic:", "table:", "file:", "service:", "store:")
-# What a user's own addresses become, since the program must not reach the servers that they name.
-_ADDRESSES = (
-    (re.compile(r"jdbc:postgresql://[^\s\"']+"), "{database}"),
-    (
-        re.compile(r"(?<!jdbc:)\b(postgres(?:ql)?(?:\+\w+)?)://[^\s\"'?]+(\?sslmode=disable\b)?[^\s\"']*"),
-        r"\1://postgres@127.0.0.1:{database_port}/postgres\2",
-    ),
-    (re.compile(r"https?://[\w.-]+:8081\b/?(?![\w/])"), "{schema_registry}"),
-)
+_ADDRESS = re.compile(rf"(?<![\w./:@-])({HOST}):(\d{{2,5}})(?![\w.:@])")
+_SERVER = re.compile(r"(?i)://[\w\[]|\b(?:host|server|data source)=")
+_LISTENING = ("0.0.0.0", "[::]")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,6 +61,13 @@ class Start:
             yield (name, value) if equals else (before if before.startswith("-") else "", each)
         yield from self.env.items()
 
+    def addresses(self) -> Iterator[tuple[str, str, int]]:
+        """Yield the setting, host and port of each `HOST:PORT` that is no part of a URL."""
+        for name, value in self.settings():
+            for host, port in _ADDRESS.findall(value):
+                if host not in _LISTENING and not host.isdecimal():
+                    yield _label(name), host, int(port)
+
     def with_value(self, name: str, old: str, new: str) -> "Start":
         """Return it with another value in each setting that has this name and the value `old`."""
         own = [
@@ -82,22 +86,98 @@ class Start:
 def with_placeholders(given: Start) -> Start:
     """Return what a user has typed, with placeholders for the addresses of brokers, PostgreSQL and a Schema Registry.
 
-    With a `port`, the brokers are at that port of localhost. Raises BadInput for a placeholder that names a table
-    of a description, since there is none yet.
+    With a `port`, the brokers are at that port of localhost. A warning names the settings whose servers stay. Raises
+    BadInput for a broker or database that cannot be replaced, and for a placeholder that names a table of a
+    description, since there is none yet.
     """
-    brokers = f"localhost:{given.port}" if given.port else "{bootstrap}"
+    start = given.changed(_escape)
+    if start.compose:  # its addresses lead nowhere but to the run
+        return start
+    start = _redirect_values(_redirect_database_families(start))
+    _report_other_servers(start)
+    return start
 
-    def change(text: str) -> str:
-        for name in (each for each in templates.placeholders(text) if each.startswith(_OF_A_DESCRIPTION)):
+
+def _escape(text: str) -> str:
+    for name in templates.placeholders(text.replace("${", "")):
+        if name.startswith(_OF_A_DESCRIPTION):
             raise BadInput(
                 f"{{{name}}}: this placeholder cannot be used with `init`, which finds out the names by watching "
                 "your application; allowed: the name itself, as your application uses it"
             )
-        text = templates.escaped(text, PLAIN)
-        if given.compose:  # its addresses lead nowhere but to the run
-            return text
-        for address, placeholder in _ADDRESSES:
-            text = address.sub(placeholder, text)
-        return _BROKERS.sub(brokers, text)
+    return templates.escaped(text, {*PLAIN, *templates.variables(text)})
 
-    return given.changed(change)
+
+def _redirect_database_families(start: Start) -> Start:
+    env = {name: value for name, value in start.env.items() if name != "PGSERVICE"}  # it would win over PGHOST
+    start = replace(start, env=env)
+    settings = {name: value for name, value in start.settings() if _label(name) == name and not _is_option(name, value)}
+    for family in database_settings.redirect_families({**os.environ, **settings}):
+        if family.keys().isdisjoint(settings):  # only the shell has it, so it is offered
+            continue
+        for name, value in family.items():
+            if name in settings:
+                start = start.with_value(name, settings[name], value)
+            else:
+                start = replace(start, env={**start.env, name: value})
+    return start
+
+
+def _is_option(name: str, value: str) -> bool:
+    """Return whether what follows an option is the next option, or the option has its value after an equals sign."""
+    return name.startswith("-") and (value.startswith("--") or "=" in name)
+
+
+def _redirect_values(start: Start) -> Start:
+    """A program that wants a broker's host alone, or an array, cannot take `{bootstrap}`, so it gets a fixed port."""
+    hosts = [name for name, value in start.settings() if kafka_settings.is_bare_host(name, value)]
+    ports = [re.sub(r"host(name)?$", "port", words_of(name)) for name in hosts]
+    has_array = any(kafka_settings.is_array(name, value) for name, value in start.settings())
+    port = start.port or (USUAL_PORTS[0] if hosts or has_array else None)
+    brokers = f"localhost:{port}" if port else "{bootstrap}"
+
+    def redirect(name: str, value: str) -> str:
+        if name in hosts:
+            return "localhost"
+        if words_of(name) in ports:
+            return str(port)
+        return kafka_settings.redirect(name, database_settings.redirect(name, value), brokers)
+
+    command = []
+    for before, argument in zip(("", *start.command), start.command, strict=False):
+        if found := re.fullmatch(r"(-[\w.-]+)=(.*)", argument, re.DOTALL):
+            command.append(f"{found[1]}={redirect(found[1], found[2])}")
+        elif before.startswith("-") and not _is_option(before, argument):
+            command.append(redirect(before, argument))
+        else:
+            command.append(redirect("", argument))
+    env = {name: redirect(name, value) for name, value in start.env.items()}
+    return replace(start, command=tuple(command), env=env, port=port)
+
+
+def _report_other_servers(start: Start) -> None:
+    unchanged = []
+    for label, host, port in start.addresses():
+        if port == USUAL_PORTS[0] and host not in LOOPBACK:  # the trial would stop it too, but only once it is there
+            raise BadInput(
+                f"{label}: {host:.100}:{port} may be a broker of yours; allowed: {{bootstrap}} in its place, or "
+                "another port if it is no broker"
+            )
+        if host not in LOOPBACK or port != start.port:
+            unchanged.append(label)
+    for name, value in start.settings():
+        is_host = words_of(name).endswith(("host", "hosts", "brokers", "servers")) and not _is_option(name, value)
+        is_ours = any(templates.placeholders(value)) or value in (*LOOPBACK, *_LISTENING, "")
+        if (is_host or _SERVER.search(value)) and not is_ours and f"localhost:{start.port}" not in value:
+            unchanged.append(_label(name))
+    if unchanged:
+        logging.getLogger(__name__).warning(
+            "your program can reach the servers in %s, which are not replaced; for Kafka, PostgreSQL or a Schema "
+            "Registry, pass {bootstrap}, {database} or {schema_registry}",
+            ", ".join(dict.fromkeys(unchanged)),
+        )
+
+
+def _label(name: str) -> str:
+    """Return how a message names a setting. Anything but a plain name may hold a secret."""
+    return name if re.fullmatch(r"[\w.-]+", name) else "the command"

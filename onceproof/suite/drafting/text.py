@@ -22,7 +22,8 @@ class Table:
     def set(self, key: str, value: object, why: str = "") -> None:
         """Add a key, with a comment that says what was observed."""
         self.keys[key] = value
-        line = f"{toml_key(key)} = {_value(value)}"
+        is_exact = self.path == ("app", "env")  # a block of lines would add a final line break
+        line = f"{toml_key(key)} = {toml_value(value) if is_exact else _value(value)}"
         beside = f"{line:<{_COMMENT_COLUMN - 2}}  # {shown(why)}"
         fits = len(beside) <= _WIDTH and "\n" not in line
         self._lines += [line] if not why else [beside] if fits else [*_comment(why), line]
