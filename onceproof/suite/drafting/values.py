@@ -74,12 +74,15 @@ def expression(sent: Sent, field: str) -> str:
 def literal(value: object) -> str:
     """Return a value as SQL."""
     if isinstance(value, str):
-        return (
-            "'"
-            + "".join(each if each.isalnum() or each in " ._-:/@" else f"\\u{ord(each):04x}" for each in value)
-            + "'"
-        )
+        return "'" + "".join(map(_sql_character, value)) + "'"
     return str(value).lower()
+
+
+def _sql_character(character: str) -> str:
+    if character.isalnum() or character in " ._-:/@":
+        return character
+    code = ord(character)
+    return f"\\u{code:04x}" if code <= 0xFFFF else f"\\U{code:08x}"
 
 
 def column_name(selector: str, taken: Iterable[str]) -> str:
