@@ -19,11 +19,21 @@ _IMPORT = re.compile(r"""\bimport\s*(?:public|weak)?\s*["']( *)["']\s*;""")
 _CUSTOM_OPTION = re.compile(r"\boption\s*\(|[\[,]\s*\(")
 
 
+def imports(text: str) -> list[str]:
+    """Return the names of the files that a text imports."""
+    return [text[slice(*found.span(1))] for found in _IMPORT.finditer(_code(text))]
+
+
+def has_custom_options(text: str) -> bool:
+    """Return whether a text uses an option that Protobuf itself does not declare."""
+    return _CUSTOM_OPTION.search(_code(text)) is not None
+
+
 def with_built_in_imports(text: str, built_in: Mapping[str, FileDescriptorProto]) -> str:
     """Add the import of each built-in file of which the text names a type or an option without importing it."""
     code = _code(text)
     names = set(re.findall(r"(?<![\w.])\.?((?:google|confluent)\.[\w.]+)", code))
-    imported = {text[slice(*each.span(1))] for each in _IMPORT.finditer(code)}
+    imported = set(imports(text))
     imported |= {
         built_in[name].dependency[at] for name in imported & set(built_in) for at in built_in[name].public_dependency
     }

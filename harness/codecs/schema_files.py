@@ -5,11 +5,15 @@ from pathlib import Path
 from typing import get_args
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.codecs import avro_schemas
+from onceproof.harness.codecs import avro_files, schema_text
 from onceproof.harness.codecs.codec import Codec, Format
 
 _Stamps = dict[Path, tuple[int, int] | None]
 _cache: dict[tuple[Format, Path, str, bool], tuple[_Stamps, Codec]] = {}
+
+
+class UnclearMessageError(BadInput):
+    """A schema file has several types, and no name selects one of them."""
 
 
 def load(format: Format, path: Path | None, message: str, registry: bool) -> Codec:
@@ -40,11 +44,13 @@ def load(format: Format, path: Path | None, message: str, registry: bool) -> Cod
         return _cache[key][1]
     stamps = {path.absolute(): _stamp(path)}
     try:
-        schema, name = _protobuf(path, message, stamps) if format == "protobuf" else (_json(path, format), "")
+        schema, name = _protobuf(path, message, stamps) if format == "protobuf" else (_json(path, format, stamps), "")
     except OSError as error:
         raise BadInput(f"{path}: cannot read the schema: {error.strerror}") from None
     except ValueError as error:
         raise BadInput(f"{path}: {error}") from None
+    except RecursionError:
+        raise BadInput(f"{path}: {schema_text.TOO_DEEP}") from None
     _cache[key] = stamps, Codec(format=format, schema=schema, message=name, registry=registry)
     return _cache[key][1]
 
@@ -57,21 +63,22 @@ def _stamp(path: Path) -> tuple[int, int] | None:
     return status.st_mtime_ns, status.st_size
 
 
-def _json(path: Path, format: Format) -> str:
-    text = path.read_text(encoding="utf-8-sig")
-    if format == "avro":
-        avro_schemas.parse(text)
-    return json.dumps(json.loads(text), separators=(",", ":"))
+def _json(path: Path, format: Format, stamps: _Stamps) -> str:
+    if format != "avro":
+        return json.dumps(schema_text.read_json(path), separators=(",", ":"))
+    text, sources = avro_files.read(path)
+    stamps |= {source: _stamp(source) for source in sources if source not in stamps}
+    return text
 
 
 def _protobuf(path: Path, message: str, stamps: _Stamps) -> tuple[str, str]:
     """Return the schema and the full name of the message, and add the imported files to `stamps`."""
-    from onceproof.harness.codecs import descriptors
+    from onceproof.harness.codecs import descriptors, proto_files
 
-    data = path.read_bytes()
+    data = schema_text.read_bytes(path)
     if path.suffix == ".proto":
-        files = descriptors.compile_file(path)
-        stamps |= {source: _stamp(source) for name in files if (source := path.absolute().parent / name) not in stamps}
+        files, sources = proto_files.read(path)
+        stamps |= {source: _stamp(source) for source in sources if source not in stamps}
     else:
         files = descriptors.read_set(data)
     imported = {name for file in files.values() for name in file.dependency}
@@ -91,7 +98,9 @@ def _protobuf(path: Path, message: str, stamps: _Stamps) -> tuple[str, str]:
         found = [name for name in declared if name.endswith(f".{wanted}")]
         found = [name for name in found if name == f"{declared[name][0].package}.{wanted}"] or found
         found = [name for name in found if name in own] or found
+    if not found and not own:
+        raise ValueError("defines no message")
     if len(found) != 1:
         problem = f"message {message} is {'ambiguous' if found else 'not defined'}" if wanted else "name the message"
-        raise ValueError(f"{problem}; allowed: {', '.join(found or own)}" if found or own else "defines no message")
+        raise UnclearMessageError(f"{path}: {problem}; allowed: {', '.join(found or own)}")
     return descriptors.schema_of(declared[found[0]][0].name, files), found[0]
