@@ -105,10 +105,10 @@ class Converter:
     def _of_value(self, row: Row) -> FileRecord:
         key_field, timestamp_field = self._options.key_field, self._options.timestamp_field
         return FileRecord(
-            key=self._key(_nested(row.content, key_field, "key_field")) if key_field else None,
+            key=self._key(nested_field(row.content, key_field, "key_field")) if key_field else None,
             value=fields.as_bytes(_csv_object(row.content) if self._options.format == "csv" else row.content),
             timestamp_ms=(
-                timestamps.epoch_ms(_nested(row.content, timestamp_field, "timestamp_field"))
+                timestamps.epoch_ms(nested_field(row.content, timestamp_field, "timestamp_field"))
                 if timestamp_field
                 else None
             ),
@@ -128,7 +128,7 @@ def _csv_object(content: Field) -> Json:
     return Json(json.dumps(named, separators=(",", ":"), ensure_ascii=False))
 
 
-def _nested(content: Field, path: str, option: str) -> Field:
+def nested_field(content: Field, path: str, option: str) -> Field:
     """Return the field at a dotted path. A name may have dots in it, and its case may differ if only one fits."""
     rest = path
     while True:

@@ -27,11 +27,11 @@ def records(
     """
     if layout not in get_args(Layout):
         raise BadInput(f"{path}: layout {layout!r} is unknown; allowed: {', '.join(get_args(Layout))}")
-    form, rows = _rows(path)
+    form, file_rows = rows(path)
     converter = Converter(Options(format=form, layout=layout, key_field=key_field, timestamp_field=timestamp_field))
     record = None
-    with closing(rows):
-        for row in rows:
+    with closing(file_rows):
+        for row in file_rows:
             try:
                 record = converter.record(row)
                 check_size(record)
@@ -44,7 +44,8 @@ def records(
         raise BadInput(f"{path}: no records; allowed: at least one{', below a header row' if form == 'csv' else ''}")
 
 
-def _rows(path: Path) -> tuple[Format, Generator[Row, None, None]]:
+def rows(path: Path) -> tuple[Format, Generator[Row, None, None]]:
+    """Return the format that a file's name gives, and its rows. Raises BadInput."""
     name = path.name.lower()
     try:
         if not (name.endswith(".parquet") and path.is_dir()):

@@ -37,6 +37,7 @@ class Record:
     value: bytes
     nulls: frozenset[str] = frozenset()
     headers: tuple[tuple[str, bytes | None], ...] = ()
+    timestamp_ms: int = -1
 
 
 def records(
@@ -76,4 +77,6 @@ def _record(place: Partition, read: Any) -> Record:
     key, value = (b"" if each is None else bytes(each) for each in parts.values())
     nulls = frozenset(name for name, each in parts.items() if each is None)
     headers = tuple((str(it.key()), None if it.value() is None else bytes(it.value())) for it in read.headers())
-    return Record(partition=place, key=key, value=value, nulls=nulls, headers=headers)
+    return Record(
+        partition=place, key=key, value=value, nulls=nulls, headers=headers, timestamp_ms=int(read.timestamp())
+    )

@@ -66,7 +66,8 @@ _HELP = CommandHelp(
         "what to write": "folder --for",
         "your program": "program --env --env-file --guarantee --instances --port",
         "your Compose project": "--compose --service --beside",
-        "samples in a file": "--sample --key-field --schema --message --no-registry",
+        "samples in a file": "--sample --sample-format --key-separator --key-field",
+        "their encoding": "--schema --message --key-format --key-schema --key-message --avro-decimals --no-registry",
         "samples in a topic": "--sample-topic --bootstrap --command-config --schema-registry",
         "the trial run": "--runtime --keep --quiet",
     },
@@ -134,13 +135,15 @@ def _inside(folder: Path) -> str:
 
 def _draft(options: argparse.Namespace) -> int:
     """Draft the description of the user's program, and return 1 if it leaves a choice open."""
-    from onceproof.suite.drafting import draft
+    from onceproof.suite.drafting import draft, sample_summary
     from onceproof.suite.execution.runner import Runner
 
     draft.refuse_existing(options.folder)
     start = init_options.start(options)
     with tempfile.TemporaryDirectory(prefix="onceproof-init-") as scratch:
         samples = init_options.samples(options, Path(scratch))
+        if not options.quiet:
+            commands.say("\n".join(map(sample_summary.text, samples)))
         runner = Runner(folder=Path(scratch, "runs"), keep=options.keep, quiet=options.quiet)
         drafted = draft.draft(runner, start, samples, options.folder)
     if not options.quiet:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
-from onceproof.cli.examine import clusters
+from onceproof.cli.applications import sample_options
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 
@@ -17,14 +17,12 @@ if TYPE_CHECKING:
     from onceproof.suite.drafting.start import Start
 
 _SETTING = re.compile(r"(?:export\s+)?([A-Za-z_][A-Za-z0-9_]*)=(.*)", re.DOTALL)
-_OF_TOPIC = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]*)=(.+)")
 _ENV_BYTES_MAX = 1_000_000
 # Those that mean nothing without a program.
 OF_A_PROGRAM = (
     "sample",
     "sample_topic",
-    "schema",
-    "key_field",
+    *sample_options.OF_A_FILE,
     "env",
     "env_file",
     "guarantee",
@@ -75,41 +73,7 @@ def add(init: argparse.ArgumentParser) -> None:
         help="a Compose service to start beside the tested one; then only the named services and their dependencies "
         "start; may be repeated",
     )
-    add_one(
-        "--sample",
-        action="append",
-        default=[],
-        metavar="[TOPIC=]FILE",
-        help="a file of sample input records (JSON lines, CSV, Parquet or text); give one for each input",
-    )
-    add_one(
-        "--key-field",
-        default="",
-        metavar="FIELD",
-        help="the field to use as the record key, if the file has only values",
-    )
-    add_one(
-        "--schema",
-        action="append",
-        default=[],
-        metavar="[TOPIC=]FILE",
-        help="the .avsc, .proto or JSON Schema file with which to encode the sample values",
-    )
-    add_one("--message", default="", metavar="NAME", help="the message type, if the .proto file has several")
-    add_one(
-        "--no-registry",
-        action="store_true",
-        help="send the values without the Schema Registry's magic byte and schema id",
-    )
-    add_one(
-        "--sample-topic",
-        action="append",
-        default=[],
-        metavar="TOPIC",
-        help="read the samples and their schemas from this topic of your cluster; nothing is written there",
-    )
-    clusters.add_access(init, "that cluster")
-    add_one("--schema-registry", default="", metavar="URL", help="the URL of that cluster's Schema Registry")
+    sample_options.add(init)
     add_one("--keep", action="store_true", help="leave the run's cluster up for the next run")
     add_one(
         "--quiet",
@@ -187,31 +151,4 @@ def _of_file(path: Path) -> dict[str, str]:
 
 def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
     """Return the samples of each input. Schemas from a registry are written into `scratch`. Raises BadInput."""
-    from onceproof.suite.drafting import samples as sampled
-    from onceproof.suite.drafting import topic_reads
-
-    if not options.sample and not options.sample_topic:
-        raise BadInput("--sample: missing; allowed: a file with about ten input records, or --sample-topic TOPIC")
-    if bool(options.sample_topic) != bool(options.bootstrap):
-        given, missing = ("--bootstrap", "--sample-topic") if options.bootstrap else ("--sample-topic", "--bootstrap")
-        raise BadInput(f"{missing}: missing, but {given} needs it; allowed: both, or neither of these two options")
-    found = [
-        sampled.of_file(path, topic=topic, key_field=options.key_field) for topic, path in map(_named, options.sample)
-    ]
-    for topic, path in map(_named, options.schema):
-        fitting = [nth for nth, each in enumerate(found) if topic in (each.topic, each.stem) or len(found) == 1]
-        if len(fitting) != 1:
-            raise BadInput(
-                f"--schema {path}: it is not clear which samples it belongs to; allowed: TOPIC=FILE, with the TOPIC "
-                "of a --sample"
-            )
-        found[fitting[0]] = sampled.with_schema(
-            found[fitting[0]], path, message=options.message, registry=not options.no_registry
-        )
-    access = options.bootstrap, options.command_config, options.schema_registry
-    return found + [topic_reads.samples(each, *access, scratch) for each in options.sample_topic]
-
-
-def _named(text: str) -> tuple[str, Path]:
-    found = None if Path(text).exists() else _OF_TOPIC.fullmatch(text)
-    return (found[1], Path(found[2])) if found else ("", Path(text))
+    return sample_options.samples(options, scratch)

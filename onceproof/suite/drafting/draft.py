@@ -1,9 +1,7 @@
 """Draft a description: try the program, describe what it did, and write the files into a folder."""
 
 import keyword
-import os
 import re
-import shutil
 from collections.abc import Mapping, Sequence
 from contextlib import chdir
 from dataclasses import dataclass
@@ -12,7 +10,7 @@ from pathlib import Path
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenarios import scenario
-from onceproof.suite.drafting import behaviour, comparison, decoding, parts, samples, trial
+from onceproof.suite.drafting import behaviour, comparison, parts, sample_formats, samples, trial
 from onceproof.suite.drafting.observation import PARTITIONS, Observation
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start, with_placeholders
@@ -54,23 +52,23 @@ def write(seen: Observation, folder: Path) -> Draft:
     found = parts.of(seen) or [[]]
     names = [DESCRIPTION, *(re.sub(r"[^\w.-]", "-", f"app-{each[0].output.name}.toml") for each in found[1:])]
     keeps_state = any(each.needs_earlier_inputs and not each.output.is_table for part in found for each in part)
-    described, texts, copies = dict[str, Tables](), dict[str, str](), dict[str, Path]()
+    described, texts, schemas = dict[str, Tables](), dict[str, str](), dict[str, bytes]()
     for name, part in zip(names, found, strict=True):
         described[name] = tables = _beginning(seen, [each for each in names if each != name])
-        texts, copies = _inputs(seen, tables, folder)
+        texts, schemas = _inputs(seen, tables, folder)
         comparison.describe(part, seen, tables)
         behaviour.describe(seen, tables, folder, keeps_state=keeps_state)
     descriptions = {name: each.text() for name, each in described.items()}
     try:
         (folder / SAMPLES).mkdir(parents=True, exist_ok=True)
-        for target, original in copies.items():
-            shutil.copyfile(original, folder / target)
+        for target, data in schemas.items():
+            (folder / target).write_bytes(data)
         for target, text in (texts | descriptions).items():
             files.write(folder / target, text)
     except OSError as error:
         raise BadInput(f"{folder}: cannot be written: {error.strerror}") from None
     choices = [it for name, each in described.items() for it in (*each.choices, *_refusal(folder, name))]
-    written = [folder / each for each in (*descriptions, *sorted({*texts, *copies}))]
+    written = [folder / each for each in (*descriptions, *sorted({*texts, *schemas}))]
     return Draft(files=written, descriptions=descriptions, choices=list(dict.fromkeys(choices)))
 
 
@@ -92,9 +90,9 @@ def _beginning(seen: Observation, others: Sequence[str]) -> Tables:
     return tables
 
 
-def _inputs(seen: Observation, tables: Tables, folder: Path) -> tuple[dict[str, str], dict[str, Path]]:
-    """Fill `[inputs]`, and return the files to write and to copy for them."""
-    texts, copies, loads = {}, {}, dict[str, tuple[str, samples.Varied]]()
+def _inputs(seen: Observation, tables: Tables, folder: Path) -> tuple[dict[str, str], dict[str, bytes]]:
+    """Fill `[inputs]`, and return the texts and the schemas to write for them."""
+    texts, schemas, loads = {}, dict[str, bytes](), dict[str, tuple[str, samples.Varied]]()
     for sent in seen.sent:
         table, file = tables.of("inputs", sent.topic), f"{SAMPLES}/{sent.topic}.jsonl"
         texts[file] = sent.samples.jsonl()
@@ -114,16 +112,8 @@ def _inputs(seen: Observation, tables: Tables, folder: Path) -> tuple[dict[str, 
             table.set("offsets", "none", "no group assigned it")
         if seen.partitions.get(sent.topic, PARTITIONS) != PARTITIONS:
             table.set("partitions", seen.partitions[sent.topic], "as the program created it")
-        for part in (each for each in ("key", "value") if getattr(sent.samples, each).format != "raw"):
-            original = sent.samples.schemas.get(part)
-            # A .proto file may import its neighbours, so it stays where it is.
-            schema = "" if original is None else f"{SAMPLES}/{original.name}"
-            if original is not None and original.suffix == ".proto":
-                schema = os.path.relpath(original, folder.resolve())
-            elif original is not None:
-                copies[schema] = original
-            table.set(f"{part}_format", decoding.format_key(getattr(sent.samples, part), schema))
-    return {**texts, LOAD: samples.load_file(loads)}, copies
+        schemas |= sample_formats.describe(table, sent.samples, stem=f"{SAMPLES}/{sent.topic}", folder=folder)
+    return {**texts, LOAD: samples.load_file(loads)}, schemas
 
 
 def _refusal(folder: Path, name: str) -> list[str]:

@@ -2,28 +2,21 @@
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Generator, Iterator, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import islice
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
-from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.codecs import encoders, schema_files
+from onceproof.harness.codecs import encoders
 from onceproof.harness.codecs.codec import Codec, Format
 from onceproof.harness.judge import id_fields
 from onceproof.harness.model.applications.fields import below
+from onceproof.suite.drafting.sampling import containers, schemas, selection
+from onceproof.suite.drafting.sampling.export import Reading
 from onceproof.workloads import sample_load
-from onceproof.workloads.load_files import reader
-from onceproof.workloads.load_files.record import FileRecord
 from onceproof.workloads.sample_load import Content
 
-_FORMATS: Mapping[str, Format] = {".avsc": "avro", ".proto": "protobuf", ".desc": "protobuf", ".json": "json"}
-# A trial sends each sample about ten times. Otherwise a loss would look like a filter, and a total like a function.
-_SAMPLES_MAX, _READ_MAX = 40, 1_000
-_TEXT_BYTES_MAX = 10_000_000
 _OWN_ID = re.compile(r"(?i)^(json: \$\.|key: \$\.)((event|message|msg)_?)?(id|uuid|number|seq|sequence)$")
 _EMAIL = re.compile(r"[\w.+-]+@[\w-]+(\.[\w-]+)+")
 _NUMBERING = re.compile(r"(?i)(\b|_)(number|no|nr|seq|sequence|ref|reference)$|[a-z](Number|No|Ref)$")
@@ -34,6 +27,7 @@ class Samples:
     """Records with their formats. `topic` is empty if the user has not said which input they are of.
 
     `stem` is the name of their file or topic. `schemas` has the file of the schema of `key` and of `value`.
+    `read_as` is the `--sample-format` of their file, and `notes` say what was left out or moved.
     """
 
     records: Sequence[Content]
@@ -42,6 +36,8 @@ class Samples:
     key: Codec = field(default_factory=Codec)
     value: Codec = field(default_factory=Codec)
     schemas: Mapping[str, Path] = field(default_factory=dict)
+    read_as: str = ""
+    notes: Sequence[str] = ()
 
     def jsonl(self) -> str:
         """Return the records as a load file."""
@@ -62,42 +58,33 @@ class Varied:
     first: int = 0
 
 
-def of_file(path: Path, *, topic: str = "", key_field: str = "") -> Samples:
-    """Return the records of a load file, without tombstones. Raises BadInput."""
-    is_text = path.suffix.lower() in ("", ".txt", ".log") and not key_field
-    with closing(_lines_of(path) if is_text else reader.records(path, key_field=key_field)) as records:
-        found = [sample_load.content(each) for each in islice(records, _READ_MAX)]
-    if not (found := [each for each in found if each.value is not None]):
-        raise BadInput(f"{path}: no record has a value; allowed: some records with a value")
-    return Samples(records=few(found), stem=path.name.partition(".")[0], topic=topic)
+def of_file(path: Path, *, topic: str = "", **options: Any) -> Samples:
+    """Return the first records of an export, oldest first. `options` are the fields of `Reading`. Raises BadInput."""
+    reading = Reading(**options)
+    export = containers.export(path, reading)
+    records, notes = selection.select(export, reading, source=str(path), topic=topic)
+    found = Samples(records=records, stem=path.name.partition(".")[0], topic=topic, read_as=export.format, notes=notes)
+    if not reading.key_format:
+        return found
+    codec = Codec(format=cast("Format", reading.key_format))
+    return _with_codec(found, "key", codec, f"--key-format {reading.key_format}")
 
 
-def few(records: Sequence[Content]) -> Sequence[Content]:
-    """Return as many records as a trial can repeat, at even distances."""
-    return records[:: -(-len(records) // _SAMPLES_MAX)]
+def with_schema(
+    samples: Samples, path: Path, *, message: str, registry: bool, part: str = "value", decimals: str = ""
+) -> Samples:
+    """Return samples whose `key` or `value` has a schema. Raises BadInput if it is wrong, or one does not fit it."""
+    codec = schemas.codec_of(path, part=part, message=message, registry=registry)
+    encoded = _with_codec(samples, part, codec, str(path), decimals)
+    return replace(encoded, schemas={**samples.schemas, part: path.absolute()})
 
 
-def _lines_of(path: Path) -> Generator[FileRecord, None, None]:
-    """Yield each line as a value without a key, as a console consumer has printed it."""
-    lines = files.typed_lines(path, bytes_max=_TEXT_BYTES_MAX, where=f"{path}: cannot be read")
-    yield from (FileRecord(key=None, value=each.encode(), where=str(path)) for each in lines if each.strip())
-
-
-def with_schema(samples: Samples, path: Path, *, message: str, registry: bool) -> Samples:
-    """Return samples whose values are encoded with a schema. Raises BadInput if it is wrong, or one does not fit it."""
-    if (form := _FORMATS.get(path.suffix.lower())) is None:
-        raise BadInput(
-            f"--schema {path}: the schema's format cannot be told from the file's name; allowed: a file whose name "
-            f"ends with {', '.join(_FORMATS)}"
-        )
-    codec = schema_files.load(form, path, message, registry)
-    encode = encoders.encoder(codec)
-    for number, each in enumerate(samples.records, 1):
-        try:
-            encode(sample_load.spelled(each.value))
-        except ValueError as error:
-            raise BadInput(f"sample {number} of {samples.stem} does not fit {path}: {error}") from None
-    return replace(samples, value=codec, schemas={**samples.schemas, "value": path.absolute()})
+def _with_codec(samples: Samples, part: str, codec: Codec, origin: str, decimals: str = "") -> Samples:
+    try:
+        fitted = replace(samples, records=schemas.fit(samples.records, part, codec, decimals))
+    except ValueError as error:
+        raise BadInput(f"the samples of {samples.stem} do not fit {origin}: {error}") from None
+    return replace(fitted, key=codec) if part == "key" else replace(fitted, value=codec)
 
 
 def fields(record: Content) -> dict[str, Any]:

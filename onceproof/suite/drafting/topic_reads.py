@@ -16,7 +16,8 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.registry_http import Registry
 from onceproof.harness.model.pipelines.numbering import NUMBER
 from onceproof.suite.drafting import decoding
-from onceproof.suite.drafting.samples import Samples, few
+from onceproof.suite.drafting.samples import Samples
+from onceproof.suite.drafting.sampling import limits, order
 from onceproof.workloads.sample_load import Content
 
 _SAMPLES = 20
@@ -66,7 +67,7 @@ def _texts(headers: Sequence[tuple[str, bytes | None]]) -> dict[str, str | None]
 
 
 def samples(topic: str, bootstrap: str, properties: Path | None, registry_url: str, folder: Path) -> Samples:
-    """Return the newest records of a topic on the user's cluster, and write their schemas into a folder.
+    """Return the newest records of a topic on the user's cluster, oldest first, and write their schemas into a folder.
 
     It joins no group and writes nothing there. Raises BadInput when they cannot be read or decoded.
     """
@@ -78,9 +79,16 @@ def samples(topic: str, bootstrap: str, properties: Path | None, registry_url: s
                 f"--sample-topic {topic}: no such topic{suggestion(topic, there)}; allowed: a topic of the cluster at "
                 f"{bootstrap}"
             )
-        records = [each for each in last_records(admin, reached, topic, _SAMPLES) if "value" not in each.nulls]
-    if not records:
-        raise BadInput(f"--sample-topic {topic}: no committed record with a value; allowed: a topic that has some")
+        ends = last_records(admin, reached, topic, 2 * limits.SAMPLES_MAX)  # every other offset may be a marker
+    ordered = order.by_timestamp([record for record in ends if not record.nulls >= {"key", "value"}])
+    # Further back, the records of a busy partition would be missing between those of a quiet one.
+    records = ordered[-limits.SAMPLES_MAX :]
+    notes = [f"Only the newest {len(records)} records are used."] if len(records) < len(ordered) else []
+    limits.check_bytes(sum(len(record.key) + len(record.value) for record in records), f"--sample-topic {topic}")
+    if all("value" in record.nulls for record in records):
+        raise BadInput(
+            f"--sample-topic {topic}: no recent committed record has a value; allowed: a topic that has some"
+        )
     read = decoded(records, registry_access.registry(registry_url, properties) if registry_url else "")
     schemas = {}
     for part, codec in (("key", read.key), ("value", read.value)):
@@ -92,6 +100,25 @@ def samples(topic: str, bootstrap: str, properties: Path | None, registry_url: s
             schemas[part].write_bytes(
                 base64.b64decode(codec.schema) if codec.format == "protobuf" else codec.schema.encode()
             )
-    for each in read.contents:
-        each.headers.pop(NUMBER, None)
-    return Samples(records=few(read.contents), stem=topic, topic=topic, key=read.key, value=read.value, schemas=schemas)
+    notes += _restore_headers(read)
+    limits.check_contents(read.contents, f"--sample-topic {topic}")
+    return Samples(
+        records=read.contents, stem=topic, topic=topic, key=read.key, value=read.value, schemas=schemas, notes=notes
+    )
+
+
+def _restore_headers(read: Read) -> list[str]:
+    """Give each sample all of its own headers that are text or null, and return sentences about the others."""
+    notes = set()
+    for record, content in zip(read.records, read.contents, strict=True):
+        content.headers = {}
+        for name, value in record.headers:
+            if name in (NUMBER, "__key_schema_id", "__value_schema_id"):
+                continue
+            if name in content.headers:
+                notes.add(f"Of several headers {name}, only the last is sent.")
+            try:
+                content.headers[name] = None if value is None else value.decode()
+            except UnicodeDecodeError:
+                notes.add(f"The header {name} is left out where it is binary data.")
+    return sorted(notes)
