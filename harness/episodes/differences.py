@@ -24,7 +24,7 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
 Class = Literal["lost", "duplicate", "wrong-aggregate", "corrupted", "reordered"]
-Doubt = Literal["", "ends-otherwise", "may-come", "guarantee", "not-processed", "no-order"]
+Doubt = Literal["", "ends-otherwise", "may-come", "guarantee", "not-processed", "no-order", "question"]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]
 _ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}

@@ -22,6 +22,7 @@ from onceproof.harness.model.applications.effects import FIRST_ID_MAX, FIRST_ID_
 Field = tuple[str, str]  # the name of an input, and a path in its records
 TOKEN_DIGITS = 9
 VARIANTS = 16
+_TOKENS_END = 1_000_000_000
 _IDS_PER_S = 20_011  # more than a usual load takes, so that runs which follow each other share no id
 _LONG_END = re.compile(rf"[A-Za-z0-9]{{{TOKEN_DIGITS}}}\Z")
 _DIGITS = re.compile(r"[0-9]+")
@@ -66,7 +67,7 @@ class Renaming:
     @property
     def episodes_max(self) -> int:
         """How many copies there are tokens for."""
-        return (10**TOKEN_DIGITS - self.first_id) // self._tokens_per_episode
+        return (_TOKENS_END - self.first_id) // self._tokens_per_episode
 
     def tokens(self, episodes: int) -> range:
         """Return the tokens of the first episodes."""

@@ -13,7 +13,7 @@ from pydantic import Field, TypeAdapter
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
-from onceproof.harness.record import documents
+from onceproof.harness.record import documents, episode_text
 from onceproof.harness.record.results import BY_PROTOCOL, Finding, Lint, Proof, Reason, Results
 
 SCHEMA_VERSION = 1
@@ -53,9 +53,12 @@ class Habits:
 
 
 def what_to_do(results: Results) -> list[str]:
-    """Return a line with the advice of each cause that a run has found."""
+    """Return the lines of the first damaged episode, and one with the advice of each cause that a run has found."""
     every: list[Finding | Reason] = [*results.findings, *results.reasons]
-    return list(dict.fromkeys(f"What to do: {it.cause.advice}" for it in every if it.cause and it.cause.advice))
+    episode = next(filter(None, map(episode_text.lines, results.findings)), [])
+    return episode + list(
+        dict.fromkeys(f"What to do: {it.cause.advice}" for it in every if it.cause and it.cause.advice)
+    )
 
 
 class Outcome(documents.Model):

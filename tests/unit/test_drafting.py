@@ -13,6 +13,7 @@ from decimal import Decimal
 from pathlib import Path
 
 import pytest
+from onceproof.suite.drafting.written import Item, Output, Sent
 
 from onceproof import BadInput, SampleLoad
 from onceproof.harness.codecs.encoders import json_text
@@ -22,7 +23,6 @@ from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.offers import Taken
 from onceproof.suite.drafting.start import Start, with_placeholders
 from onceproof.suite.drafting.traffic import Traffic
-from onceproof.suite.drafting.written import Item, Output, Sent
 from onceproof.workloads.sample_load import Content
 
 SAMPLES = [

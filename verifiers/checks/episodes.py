@@ -6,7 +6,8 @@
     standard      balances: account=1, cents=-311
     episode 412   balances: account=1, cents=-411             wrong-aggregate, as if its first step were repeated
 
-A difference that is open is a reason (`unknown`). Any other is a finding if one of these holds:
+A difference that is open is a reason (`unknown`), and so is one on an output about which the description has an open
+question. Any other is a finding if one of these holds:
 
 - It is exactly what repeated steps give, and the standard episode has not changed since it was measured.
 - A control run without faults has the same standard and no difference.
@@ -17,13 +18,14 @@ one without any effect, without one on a described output, or with a sample that
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import blind_spots, evidence, outcome, shared, words
 from onceproof.harness.episodes.differences import Difference, Doubt
 from onceproof.harness.episodes.effect import Effect
+from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.record.events import FaultBegins
 from onceproof.verifiers.evidence import episode_findings, episodes
@@ -50,6 +52,7 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
     "not-processed": Reason(
         kind="stalled", code="unprocessed-inputs", says="the program has not committed all steps of these episodes"
     ),
+    "question": Reason(kind="indeterminate", code="open-question", says="a question about this output is still open"),
     "no-order": Reason(
         kind="indeterminate",
         code="steps-without-order",
@@ -60,7 +63,7 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
 
 def _judge(tables: Tables) -> Judged:
     run = episodes.of_run(tables)
-    found = run.outcome
+    found = _with_questions(run.outcome, tables.plan.scenario.effects.questions)
     decided = [difference for difference in found.differences if not difference.doubt]
     objection = _objection(tables, run) if decided else None
 
@@ -90,6 +93,22 @@ def _judge(tables: Tables) -> Judged:
         reasons=reasons,
         limits=list(_limits(tables, run)),
         heeds_guarantees=True,
+    )
+
+
+def _with_questions(found: Outcome, questions: Sequence[str]) -> Outcome:
+    """Return an outcome in which nothing is decided of the outputs with whose names open questions begin."""
+
+    def doubt(difference: Difference | SharedDifference) -> Doubt:
+        is_asked = any(
+            question.startswith((f"{difference.output}.", f"{difference.output}:")) for question in questions
+        )
+        return "question" if is_asked else difference.doubt
+
+    return replace(
+        found,
+        damages=[(copy, replace(difference, doubt=doubt(difference))) for copy, difference in found.damages],
+        shared=[replace(difference, doubt=doubt(difference)) for difference in found.shared],
     )
 
 

@@ -98,9 +98,10 @@ class _Teller:
         sample["input"] = self._tables.input_place(index, offset)
         if is_told:
             others = [other for other in self._differences[copy.episode] if other != difference]
+            sent = f"Its {counted(copy.length, 'step|steps was|were')} sent {_MODES[copy.mode]}."
             sample["episode"] = {
                 "steps": [self._step(copy, step, difference) for step in range(copy.length)],
-                "faults": f"Its {counted(copy.length, 'step|steps was|were')} sent {_MODES[copy.mode]}. {self._when(copy)}",
+                "faults": f"{sent} {self._when(copy)}",
                 "effects": [row for told in (difference, *others) for row in words.side_by_side(told)][:_ROWS_MAX],
             }
         return sample

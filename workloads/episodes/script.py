@@ -71,7 +71,7 @@ class Script:
 
 
 class SpareLoad:
-    """The `Load` from which the bait and the odd records of a source are made. They belong to no episode that is sent."""
+    """The `Load` of a source's bait and odd records. They belong to no episode that is sent."""
 
     def __init__(self, script: Script, source: str) -> None:
         self._script = script

@@ -80,7 +80,7 @@ class Generator:
         return sum(each.sent for each in self._streams)
 
     def run(self) -> None:
-        """Wait for `begin`, send all inputs, and finish the ledger. Exits with an error after an hour without `begin`."""
+        """Wait for `begin`, send all inputs, and finish the ledger. Fails after an hour without `begin`."""
         if self._config["preload"]:
             self._preload()
         elif "closing" in self._config:

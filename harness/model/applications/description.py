@@ -152,7 +152,7 @@ class Description:
             if output.latest and not output.traits.log:
                 yield f"outputs.{name}.latest: allowed only for a topic, not for a {output.traits.noun}"
             if output.traits.read_after_stop:
-                yield f"outputs.{name}: it is read only at the end; allowed with `samples`: one that can be read at once"
+                yield f"outputs.{name}: it is read only at the end; allowed with `samples`: one that is read at once"
 
     def _of_outputs(self) -> Iterator[str]:
         if not self.compared:

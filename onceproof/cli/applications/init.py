@@ -1,18 +1,20 @@
 """The command `onceproof init`: a description of your own program, or an example with its description and a test.
 
-    onceproof init chaos --sample orders.jsonl -- java -jar billing.jar      chaos/app.toml, load.py and samples/
+    onceproof init chaos --sample orders.jsonl -- java -jar billing.jar      chaos/app.toml and samples/
     onceproof init chaos --for flink                                         chaos/app.toml, CopyJob.java, test_app.py
 
 Files that are there are not overwritten.
 """
 
 import argparse
+import select
 import shlex
+import sys
 import tempfile
 import tomllib
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from onceproof.cli import commands
 from onceproof.cli.applications import init_options
@@ -20,6 +22,10 @@ from onceproof.cli.command_help import CommandHelp
 from onceproof.harness.base import files, paths
 from onceproof.harness.base.errors import BadInput
 
+if TYPE_CHECKING:
+    from onceproof.suite.drafting.questions import Question
+
+_ANSWER_S = 600
 _DEFAULT = "confluent-kafka"
 # The folder of an example → its description, which becomes app.toml, and its other files. Where the default
 # settings of a sink do not hold, fixed.toml is a twin that does.
@@ -51,7 +57,7 @@ _EXAMPLES: Mapping[str, tuple[str, ...]] = {
     "spring": ("app.toml", "Copier.java", "application.properties"),
 }
 _HELP = CommandHelp(
-    does="Start your program once without faults, watch what it reads and writes, and write a description (app.toml) "
+    does="Try your program without faults, watch what it reads and writes, and write a description (app.toml) "
     "that the other commands use to test it. The exit status is 1 if the description leaves a choice for you to "
     "make. Without a program, write an example application and its description.",
     examples={
@@ -64,7 +70,8 @@ _HELP = CommandHelp(
     },
     headings={
         "what to write": "folder --for",
-        "your program": "program --env --env-file --guarantee --instances --port",
+        "your program": "program --env --env-file --instances --port",
+        "what you promise": "--guarantee --yes --no --waive",
         "your Compose project": "--compose --service --beside",
         "samples in a file": "--sample --sample-format --key-separator --key-field",
         "their encoding": "--schema --message --key-format --key-schema --key-message --avro-decimals --no-registry",
@@ -136,6 +143,7 @@ def _inside(folder: Path) -> str:
 def _draft(options: argparse.Namespace) -> int:
     """Draft the description of the user's program, and return 1 if it leaves a choice open."""
     from onceproof.suite.drafting import draft, sample_summary
+    from onceproof.suite.drafting.questions import Answers
     from onceproof.suite.execution.runner import Runner
 
     draft.refuse_existing(options.folder)
@@ -145,16 +153,35 @@ def _draft(options: argparse.Namespace) -> int:
         if not options.quiet:
             commands.say("\n".join(map(sample_summary.text, samples)))
         runner = Runner(folder=Path(scratch, "runs"), keep=options.keep, quiet=options.quiet)
-        drafted = draft.draft(runner, start, samples, options.folder)
-    if not options.quiet:
-        commands.say("\n".join(drafted.descriptions.values()))
+        seen = draft.observe(runner, start, samples, options.folder)
+        answers = Answers(yes=options.yes, no=options.no, ask=_ask)
+        say = (lambda _: None) if options.quiet else commands.say
+        drafted = draft.write(seen, options.folder, answers, say)
+    say("\n".join([drafted.text, *drafted.judgement]))
     commands.say(f"written: {', '.join(map(str, drafted.files))}")
-    for choice in drafted.choices:
-        commands.say(f"not decided: {choice}")
-    batteries = (f"onceproof battery {each} --quick" for each in drafted.descriptions)
-    when = " once you have chosen" * bool(drafted.choices)
-    commands.say(f"to test it{when}: {_inside(options.folder)}{' && '.join(batteries)}")
-    return commands.NOT_AS_EXPECTED if drafted.choices else commands.AS_EXPECTED
+    for pattern in answers.unused:
+        commands.say(f"not used: no question has the name {pattern}")
+    undecided = [*(question.line for question in drafted.questions), *filter(None, [drafted.refusal])]
+    for line in undecided:
+        commands.say(f"not decided: {line}")
+    if named := next((question.name for question in drafted.questions if question.if_yes is not None), ""):
+        commands.say(
+            f"to answer, edit {draft.DESCRIPTION} and remove the question there, or draft again with an option such as "
+            f"--yes {shlex.quote(named)} or --no {shlex.quote(named)}"
+        )
+    when = " once you have chosen" if undecided else ""
+    commands.say(f"to test it{when}: {_inside(options.folder)}onceproof battery {draft.DESCRIPTION} --quick")
+    return commands.NOT_AS_EXPECTED if undecided else commands.AS_EXPECTED
+
+
+def _ask(question: "Question") -> bool | None:
+    """Return the answer of the person at the terminal; None if there is nobody, or no answer within ten minutes."""
+    if not (sys.stdin and sys.stdin.isatty() and sys.stdout.isatty()):
+        return None
+    commands.say(f"{question.name}: {question.text} [y/n, or Enter to decide later]")
+    if not select.select([sys.stdin], [], [], _ANSWER_S)[0]:
+        return None
+    return {"y": True, "yes": True, "n": False, "no": False}.get(sys.stdin.readline().strip().lower())
 
 
 def _originals(framework: str) -> Mapping[str, Path]:

@@ -2,15 +2,11 @@
 
 import argparse
 import os
-import re
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
-from onceproof.cli.applications import init_environment
-from onceproof.cli.examine import clusters
-from onceproof.cli.applications import sample_options
-from onceproof.harness.base import files
+from onceproof.cli.applications import init_environment, sample_options
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -18,6 +14,7 @@ if TYPE_CHECKING:
     from onceproof.suite.drafting.samples import Samples
     from onceproof.suite.drafting.start import Start
 
+_GUARANTEES = ("exactly-once", "at-least-once", "at-most-once")
 # Those that mean nothing without a program.
 OF_A_PROGRAM = (
     "sample",
@@ -26,6 +23,9 @@ OF_A_PROGRAM = (
     "env",
     "env_file",
     "guarantee",
+    "yes",
+    "no",
+    "waive",
     "instances",
     "port",
     "beside",
@@ -44,8 +44,23 @@ def add(init: argparse.ArgumentParser) -> None:
         help="an environment variable for your program; may be repeated",
     )
     add_one("--env-file", type=Path, metavar="FILE", help="a file of NAME=VALUE lines, such as a .env file")
-    guarantees = ("exactly-once", "at-least-once", "at-most-once")
-    add_one("--guarantee", choices=guarantees, help="the guarantee that your program promises (default: exactly-once)")
+    add_one(
+        "--guarantee",
+        action="append",
+        default=[],
+        type=_guarantee,
+        metavar="[OUTPUT=]GUARANTEE",
+        help=f"what your program promises, for all outputs or for one: {', '.join(_GUARANTEES)} (default: "
+        "exactly-once); may be repeated",
+    )
+    for option, metavar, says in (
+        ("--yes", "QUESTION", "answer the question of this name with yes: what the trial showed is intended"),
+        ("--no", "QUESTION", "answer the question of this name with no, so that the description stays strict"),
+        ("--waive", "NAME", "leave a table, a topic or a field such as outbox.attempts out of the comparison"),
+    ):
+        add_one(
+            option, action="append", default=[], metavar=metavar, help=f"{says}; * stands for any text; may be repeated"
+        )
     add_one(
         "--instances",
         type=int,
@@ -83,6 +98,13 @@ def add(init: argparse.ArgumentParser) -> None:
     values.add_runtime(init)
 
 
+def _guarantee(text: str) -> tuple[str, str]:
+    output, _, guarantee = text.rpartition("=")
+    if guarantee not in _GUARANTEES:
+        raise argparse.ArgumentTypeError(f"{text!r:.80}: allowed: {', '.join(_GUARANTEES)}, each also after OUTPUT=")
+    return output, guarantee
+
+
 def _port(text: str) -> int:
     if not (text.isdecimal() and 1024 <= int(text) <= 65_535):
         raise argparse.ArgumentTypeError(f"{text!r:.60}: allowed: a port from 1024 to 65535")
@@ -96,11 +118,16 @@ def start(options: argparse.Namespace) -> "Start":
     env, command = init_environment.read(options.env_file, options.env, options.program)
     if len(command) == 1 and " " in command[0] and not Path(command[0]).exists():
         command = ["sh", "-c", command[0]]
+    guarantees = dict(options.guarantee)
+    of_all = guarantees.pop("", None)
     return Start(
         command=tuple(command),
         env=env,
         folder=Path.cwd(),
-        guarantee=options.guarantee or "exactly-once",
+        guarantee=of_all or "exactly-once",
+        is_promised=of_all is not None,
+        guarantees=guarantees,
+        waivers=tuple(options.waive),
         port=options.port,
         instances=options.instances,
         compose=_compose(options),

@@ -26,12 +26,10 @@ from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import OddRecordsSent
 from onceproof.run import rest
 from onceproof.run.episodes.outputs import RunOutputs
-from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
+from onceproof.run.episodes.rig import UNTRACKED_S, Look, Rig, commits_quickly, common_timestamp_ms
 from onceproof.workloads.episodes.script import read_renaming
 
 _UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that was sent in a burst
-_UNTRACKED_S = 4.0  # more, where no committed offset shows that the inputs are processed
-_QUICK_COMMITS_S = 1.5  # with slower ones, an episode that waits at each step would outlast the run
 _WRONG_S = 3.0
 _MISSING_S = 12.0
 _KEPT_S = 65.0
@@ -84,13 +82,12 @@ class EpisodeConduct:
             self._standard = self._measure()
         tracker = self._context.workers.tracker
         groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
-        commits_quickly = tracker is not None and 0 < tracker.profile.usual_interval_s < _QUICK_COMMITS_S
         return {
             "sent": self._sent,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
             "shortens": self._standard is None or not self._standard.shares_rows,
-            "spreads": commits_quickly and all(groups.values()),
+            "spreads": tracker is not None and commits_quickly(tracker.profile) and all(groups.values()),
         }
 
     def await_effects(self) -> None:
@@ -156,7 +153,7 @@ class EpisodeConduct:
 
     @property
     def _quiet_s(self) -> float:
-        return self._context.plan.scenario.episodes.settle_s + (0 if self._records_progress else _UNTRACKED_S)
+        return self._context.plan.scenario.episodes.settle_s + (0 if self._records_progress else UNTRACKED_S)
 
     def _patience_s(self, found: Outcome) -> float:
         if not found.differences:

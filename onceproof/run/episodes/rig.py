@@ -8,10 +8,11 @@ from typing import Any, Protocol
 from confluent_kafka import Producer
 
 from onceproof.harness.base.deadlines import until_none
-from onceproof.harness.base.errors import HarnessError
+from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.text import counted
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
 from onceproof.workloads.episodes.commits import Commits
@@ -21,6 +22,8 @@ from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, producer_config
 
 Look = Sequence[Written]
+UNTRACKED_S = 4.0  # what a program gets for its inputs if no committed offset shows that they are processed
+_QUICK_COMMITS_S = 0.8
 _DEADLINE_S = 90.0  # without progress; Kafka Connect commits once a minute
 _SEND_EVERY_S = 0.01
 _LOOK_EVERY_S = 0.1
@@ -51,8 +54,13 @@ def common_timestamp_ms() -> int:
     return int(time.time()) * 1000 + 1
 
 
+def commits_quickly(profile: ClientProfile) -> bool:
+    """Return whether an episode may wait for a commit at each of its steps, and still end in a few seconds."""
+    return 0 < profile.usual_interval_s < _QUICK_COMMITS_S
+
+
 class Rig:
-    """`sources` are configured as for the generator. `sent` has the number of inputs of each, and `copies` all episodes."""
+    """`sources` are configured as for the generator. `sent` counts their inputs, and `copies` has the episodes."""
 
     def __init__(self, program: Program, sources: Sequence[Mapping[str, Any]], ledger: Path, timestamp_ms: int) -> None:
         self._program = program
@@ -64,6 +72,14 @@ class Rig:
         self.timestamp_ms = timestamp_ms
         self.sent: dict[str, int] = {}
         self.copies: list[Copy] = []
+
+    def can_send(self, renaming: Renaming) -> bool:
+        """Return whether the renamed samples fit the formats of their inputs, as a renamed enum does not."""
+        try:
+            Script(renaming, [{**source, "schema_registry": ""} for source in self._sources]).check()
+        except BadInput:
+            return False
+        return True
 
     def send(self, renaming: Renaming, copies: Sequence[Copy], *, first_step: int = 0) -> None:
         """Send episodes side by side, until the brokers have them. Raises BadInput and HarnessError.
@@ -110,8 +126,8 @@ class Rig:
     ) -> Look:
         """Return the outputs once they have stayed as they are for `quiet_s`, and the program has committed its inputs.
 
-        Outputs that `is_complete` accepts need no commits, unless `needs_commits`. Others get `patience_s` more. Outputs
-        that change all the time, as with a heartbeat, are taken as they are. Raises DeadlineError.
+        Outputs that `is_complete` accepts need no commits, unless `needs_commits`. Others get `patience_s` more.
+        Outputs that change all the time, as with a heartbeat, are taken as they are. Raises DeadlineError.
         """
         began = changed_at = behind_at = time.monotonic()
         look: Look | None = None

@@ -1,14 +1,16 @@
-"""Draft the description of a program from one trial without faults: what `onceproof init -- COMMAND` does.
+"""Draft the description of a program from a trial without faults: what `onceproof init -- COMMAND` does.
 
-    start, offers                how the program is started, and the addresses that it is offered
-    *_settings                   which of its settings name the user's Kafka or database, or hold a secret
-    samples, sample_topic        the user's records, and which of their fields a load varies
-    trial                        starts the program, creates the topics that it asks for, and sends it some inputs
-    traffic, footprint, written  what the trial sees: requests; ports and files; the records and rows that result
-    topic_reads, table_reads     how these records and rows are read
-    behaviour, comparison        the keys of `[app]`, and those of `[outputs]` and `[model]`, that follow from that
-    draft, text                  all steps in their order, and the file with its comments
+    start, offers                 how the program is started, and the addresses that it is offered
+    samples, sampling, feeding    the user's records, and the input and the order that they belong to
+    trial, trial_program          start the program, create the topics that it asks for, and watch it
+    traffic, footprint            what the trial sees beside the outputs: requests, ports and files
+    experiment                    finds the fields that a copy of the samples must rename
+    observation                   all that was seen; what follows needs no cluster
+    behaviour, endpoints          the keys of `[app]`, and those of `[inputs]` and `[outputs]`
+    learned                       what each sample caused
+    questions, effect_questions   what only the user can decide
+    draft, text                   all steps in their order, and the file with its comments
 
 Nothing that is observed may excuse a mistake. If a mistake and a design look alike, the draft keeps the strict key,
-and has the other as an open choice.
+and asks.
 """

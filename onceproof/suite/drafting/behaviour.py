@@ -2,11 +2,13 @@
 
 import os
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
 from onceproof.harness.record import memberships
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
+from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
 from onceproof.suite.drafting.secret_settings import without_secrets
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.text import Table, Tables
@@ -21,15 +23,12 @@ _STATE_FOLDER = re.compile(r"(?i)state|checkpoint")
 _DRAWN = re.compile(rf"{UUID_TEXT.pattern}|[0-9a-f]{{32}}", re.IGNORECASE)
 
 
-def describe(seen: Observation, tables: Tables, folder: Path, *, keeps_state: bool) -> None:
-    """Fill `[app]`, `[app.env]` and `[workload]` of a description in a folder.
-
-    `keeps_state` is whether an output on a topic depends on earlier inputs.
-    """
+def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) -> None:
+    """Fill `[app]`, `[app.env]` and `[workload]` of a description in a folder."""
     app = tables.of("app")
     start, kept = _with_state(seen, folder)
     with_own_ids, shared_id = _with_own_ids(start, seen)
-    why_alone = _why_alone(seen, shared_id, kept, keeps_state=keeps_state)
+    why_alone = _why_alone(seen, shared_id, kept)
     if with_own_ids != start and (start.instances or 1 + (not why_alone)) > 1:
         start = with_own_ids
         app.note("{instance} gives each instance a transactional id of its own. Remove it if yours share one.")
@@ -45,8 +44,8 @@ def describe(seen: Observation, tables: Tables, folder: Path, *, keeps_state: bo
         app.set("port", seen.taken.ports[0], "its built-in broker address has this port")
     app.set("names", "fixed", "the topics and tables have the names that it asked for")
     app.set("guarantee", start.guarantee, "what you promise; the others are at-least-once and at-most-once")
-    _progress(app, seen, has_files=bool(kept) or start.names("state"))
-    _leftovers(app, seen, kept)
+    for question in (*_progress(app, seen, has_files=bool(kept) or start.names("state")), *_leftovers(seen, kept)):
+        answers.decide(question, tables)
     _environment(tables.of("app", "env"), start, seen)
     work = tables.of("workload")
     _instances(work, seen, why_alone)
@@ -65,7 +64,7 @@ def _compose(table: Table, start: Start) -> None:
             table.note(line)
 
 
-def _progress(app: Table, seen: Observation, *, has_files: bool) -> None:
+def _progress(app: Table, seen: Observation, *, has_files: bool) -> Iterator[Question]:
     """Say how it keeps its place. Offsets that are committed beside a transaction stay a mistake."""
     traffic, in_group = seen.traffic, bool(seen.protocols & _ASSIGNING)
     if len(seen.groups) == 1 and not seen.groups[0].startswith(seen.prefix) and "{" not in seen.groups[0]:
@@ -73,14 +72,18 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> None:
     if not in_group:
         app.set("assignment", "fixed", "it joined no group, and chose its partitions itself")
         app.set("ready", "reading")
-    topics = [each.name for each in seen.outputs if not each.is_table]
+    topics = list(seen.topics)
     transactional = bool(traffic.in_transactions.intersection(topics))
     if not transactional:
-        app.set("transactional", False, "it wrote its outputs without a Kafka transaction" * bool(seen.outputs))
+        app.set(
+            "transactional", False, "it wrote its outputs without a Kafka transaction" * bool(topics or seen.tables)
+        )
     elif outside := [each for each in topics if each not in traffic.in_transactions]:
-        app.choose(
-            f"It wrote to {', '.join(outside)} outside its transactions, which a run reports as a mistake. "
-            "If that topic needs no guarantee, remove its table, and let the program create it."
+        yield Question(
+            name="outside-transactions",
+            text=f"It wrote to {', '.join(outside)} outside its transactions, which a run reports as a mistake. May "
+            "a run compare only the effects, and leave its transactions unchecked?",
+            if_yes=[Setting(("app",), "transactional", False)],
         )
     if memberships.SHARE in seen.protocols:
         app.set("position", "share-group", "it is a member of a share group")
@@ -96,10 +99,11 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> None:
     elif not transactional:
         app.set("position", "group", "it committed offsets to its group")
     elif "transaction" not in traffic.commits:
-        app.choose(
-            "It committed its offsets outside the transactions of its outputs, which a run reports as a mistake. "
-            "Only if it resumes from a place that it keeps elsewhere, such as a checkpoint, write:",
-            'position = "none"',
+        yield Question(
+            name="position",
+            text="It committed its offsets outside the transactions of its outputs, which a run reports as a mistake. "
+            "Does it resume from a place that it keeps elsewhere, such as a checkpoint?",
+            if_yes=[Setting(("app",), "position", "none")],
         )
     elif seen.steps:
         app.set(
@@ -145,7 +149,7 @@ def _with_own_ids(start: Start, seen: Observation) -> tuple[Start, str]:
     return start, min(ids, default="")
 
 
-def _why_alone(seen: Observation, shared_id: str, kept: list[Path], *, keeps_state: bool) -> str:
+def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
     reasons = {
         f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens,
         "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING,
@@ -153,9 +157,14 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path], *, keeps_sta
         "two would be the same static member of its group": seen.traffic.static_members
         and not seen.start.names("instance"),
         "two would share its files": kept,
-        "it keeps its state by itself, and may not expect a second instance": keeps_state and not seen.has_changelog,
+        "it keeps its state by itself, and may not expect a second instance": _keeps_state(seen),
     }
     return next((says for says, applies in reasons.items() if applies), "")
+
+
+def _keeps_state(seen: Observation) -> bool:
+    """Return whether it reads its own output outside a group, as a program does that restores a state by itself."""
+    return not seen.has_changelog and any(topic in seen.traffic.fetched for topic in seen.topics.keys() - seen.assigned)
 
 
 def _instances(work: Table, seen: Observation, why_alone: str) -> None:
@@ -167,24 +176,33 @@ def _instances(work: Table, seen: Observation, why_alone: str) -> None:
         work.set("workers", 2, "instances; write 1 if two must never run at once")
 
 
-def _leftovers(app: Table, seen: Observation, kept: list[Path]) -> None:
+def _leftovers(seen: Observation, kept: list[Path]) -> Iterator[Question]:
     if kept:
-        named = ", ".join(map(str, kept[:2])) + f" and {len(kept) - 2:,} more" * (len(kept) > 2)
-        app.choose(
-            f"It changed {named}. A run that begins with the state of an earlier run can report false findings. "
-            "Unless it only logs there, make that folder a setting, and give it {state}."
+        named = ", ".join(map(str, kept[:2])) + (f" and {len(kept) - 2:,} more" if len(kept) > 2 else "")
+        yield Question(
+            name="files",
+            text=f"It changed {named}. A run that begins with the state of an earlier run can report false findings, "
+            "so make such a folder a setting, and give it {state}. Does it only log there?",
+            if_yes=[waiver("its files", "It only logs there.")],
+            if_no=None,
         )
     if seen.calls:
         servers = ", ".join(f"{host}:{port}" for host, port in seen.calls[:5])
-        app.choose(
-            f"It also called {servers}. What it stores there remains after a run, and what it writes there is not "
-            "compared. `init --compose` starts such servers afresh for each run."
+        yield Question(
+            name="servers",
+            text=f"It also called {servers}. What it writes there is not compared, and remains after a run; "
+            "`init --compose` starts such servers afresh for each run. May they be left out?",
+            if_yes=[waiver(f"the servers at {servers}", "No run reads them.")],
+            if_no=None,
         )
-    inputs, written = {each.topic for each in seen.sent}, seen.traffic.written
-    unfed = [each for each in seen.traffic.fetched if each not in (*inputs, *written) and not is_of_framework(each)]
-    if unfed := [each for each in unfed if each not in seen.traffic.created and "retry" not in each.lower()]:
-        app.choose(
-            f"It also reads {', '.join(unfed)}, which stays empty. If that is an input, add --sample {unfed[0]}=FILE."
+    known = {*seen.inputs, *seen.traffic.written, *seen.traffic.created}
+    if unfed := [topic for topic in seen.traffic.fetched if topic not in known and not is_of_framework(topic)]:
+        yield Question(
+            name="other-inputs",
+            text=f"It also reads {', '.join(unfed)}. To send something there, add --sample {unfed[0]}=FILE. May that "
+            "stay empty, as a topic for retries does?",
+            if_yes=[waiver(f"the input {', '.join(unfed)}", "It has no samples.")],
+            if_no=None,
         )
 
 

@@ -1,126 +1,139 @@
-"""Draft a description: try the program, describe what it did, and write the files into a folder."""
+"""Draft a description: try the program, describe what it did, judge the trial by that, and write the files."""
 
-import keyword
 import re
-from collections.abc import Mapping, Sequence
+import tomllib
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import chdir
 from dataclasses import dataclass
 from pathlib import Path
 
-from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.text import counted
+from onceproof.harness.episodes import blind_spots, promises, words
+from onceproof.harness.episodes.fields import repeats_a_key
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.model.applications.effects import EpisodesSpec
 from onceproof.harness.model.scenarios import scenario
-from onceproof.suite.drafting import behaviour, comparison, parts, sample_formats, samples, trial
-from onceproof.suite.drafting.observation import PARTITIONS, Observation
+from onceproof.harness.model.scenarios.scenario import Scenario
+from onceproof.suite.drafting import behaviour, effect_questions, endpoints, learned, trial
+from onceproof.suite.drafting.endpoints import SAMPLES
+from onceproof.suite.drafting.observation import Observation
+from onceproof.suite.drafting.questions import Answers, Question
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start, with_placeholders
 from onceproof.suite.drafting.text import Tables
 from onceproof.suite.execution.runner import Runner
 
-DESCRIPTION, LOAD, SAMPLES, LOG = "app.toml", "load.py", "samples", "init.log"
+DESCRIPTION = "app.toml"
+LOG = "init.log"
+_SENTENCE_MAX = 2_000
 
 
 @dataclass(frozen=True, kw_only=True)
 class Draft:
-    """The files that were written, the text of each description by its name, and the open choices."""
+    """The files that were written, the text of the description, and its open questions.
+
+    `judgement` says what the description makes of the trial. `refusal` is why a run would not take it, if so.
+    """
 
     files: Sequence[Path]
-    descriptions: Mapping[str, str]
-    choices: Sequence[str]
+    text: str
+    questions: Sequence[Question]
+    judgement: Sequence[str]
+    refusal: str
 
 
 def refuse_existing(folder: Path) -> None:
     """Raise BadInput if a draft would overwrite a file."""
-    for name in (it.name for each in (DESCRIPTION, "app-*.toml", LOAD, SAMPLES) for it in folder.glob(each)):
-        raise BadInput(
-            f"{folder / name}: it already exists; allowed: a folder without {DESCRIPTION}, {LOAD}, {SAMPLES}"
-        )
+    for name in (DESCRIPTION, SAMPLES):
+        if (folder / name).exists():
+            raise BadInput(f"{folder / name}: it already exists; allowed: a folder without {DESCRIPTION} and {SAMPLES}")
     if folder.exists() and not folder.is_dir():
         raise BadInput(f"{folder}: not a folder; allowed: a folder, which need not exist")
 
 
-def draft(runner: Runner, start: Start, given: Sequence[Samples], folder: Path) -> Draft:
-    """Write the description of a program into a folder. Raises BadInput and HarnessError as `trial.observe` does."""
+def observe(runner: Runner, start: Start, given: Sequence[Samples], folder: Path) -> Observation:
+    """Try a program, and take its cluster down. Raises BadInput and HarnessError as `trial.observe` does."""
     with runner:
         seen = trial.observe(runner, with_placeholders(start), given, folder / LOG)
         runner.progress.phase("down")
-    return write(seen, folder)
+    return seen
 
 
-def write(seen: Observation, folder: Path) -> Draft:
-    """Write what a trial has shown. Raises BadInput when the folder cannot be written."""
-    found = parts.of(seen) or [[]]
-    names = [DESCRIPTION, *(re.sub(r"[^\w.-]", "-", f"app-{each[0].output.name}.toml") for each in found[1:])]
-    keeps_state = any(each.needs_earlier_inputs and not each.output.is_table for part in found for each in part)
-    described, texts, schemas = dict[str, Tables](), dict[str, str](), dict[str, bytes]()
-    for name, part in zip(names, found, strict=True):
-        described[name] = tables = _beginning(seen, [each for each in names if each != name])
-        texts, schemas = _inputs(seen, tables, folder)
-        comparison.describe(part, seen, tables)
-        behaviour.describe(seen, tables, folder, keeps_state=keeps_state)
-    descriptions = {name: each.text() for name, each in described.items()}
-    try:
-        (folder / SAMPLES).mkdir(parents=True, exist_ok=True)
-        for target, data in schemas.items():
-            (folder / target).write_bytes(data)
-        for target, text in (texts | descriptions).items():
-            files.write(folder / target, text)
-    except OSError as error:
-        raise BadInput(f"{folder}: cannot be written: {error.strerror}") from None
-    choices = [it for name, each in described.items() for it in (*each.choices, *_refusal(folder, name))]
-    written = [folder / each for each in (*descriptions, *sorted({*texts, *schemas}))]
-    return Draft(files=written, descriptions=descriptions, choices=list(dict.fromkeys(choices)))
+def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str], None]) -> Draft:
+    """Show what a trial has taught, ask its questions, and write the draft. Raises BadInput."""
+    waivers = dict.fromkeys(endpoints.own_topics(seen), "The program created this topic for its own use.")
+    waivers |= dict.fromkeys(seen.start.waivers, "You left it out with --waive.")
+    given = Promises(default=seen.start.guarantee, guarantees=seen.start.guarantees, waivers=list(waivers))
+    if lines := list(learned.lines(seen.experiment, given)):
+        say("\n".join(["What each sample caused. Please check it, since every run takes this for right:", *lines, ""]))
+    tables = _beginning(seen)
+    named_files = endpoints.describe_inputs(seen, tables, folder)
+    endpoints.describe_outputs(seen, tables, answers)
+    if seen.experiment.settle_s != EpisodesSpec().settle_s:
+        tables.of("episodes").set("settle_s", seen.experiment.settle_s, "some effects came seconds after their input")
+    tables.of("effects").set("complete", True, "all that the program writes must be compared or waived")
+    for name, reason in waivers.items():
+        tables.of("effects", "waive").set(name, reason)
+    behaviour.describe(seen, tables, folder, answers)
+    for question in effect_questions.of_experiment(seen.experiment, given):
+        answers.decide(question, tables)
+    if answers.open:
+        texts = [words.shortened(question.line, _SENTENCE_MAX) for question in answers.open]
+        tables.of("effects").set("questions", texts, "CHOOSE: answer each of these, and then remove it from the list")
+    text = tables.text()
+    _write_files(folder, named_files)
+    judgement, refusal = _judge_by(text, seen, folder)
+    _write_files(folder, {DESCRIPTION: text.encode()})
+    written = [folder / name for name in (DESCRIPTION, *sorted(named_files))]
+    return Draft(files=written, text=text, questions=answers.open, judgement=judgement, refusal=refusal)
 
 
-def _beginning(seen: Observation, others: Sequence[str]) -> Tables:
+def _beginning(seen: Observation) -> Tables:
     tables = Tables()
     top = tables.of()
     top.note(
-        "`onceproof init` wrote this file after starting the program once without faults. The comments say what it "
-        "saw; please check them."
+        "`onceproof init` wrote this file after trying the program without faults. The comments say what it saw; "
+        "please check them."
     )
-    if others:
-        top.note(f"The other outputs of the program need another model, so test {' and '.join(others)} as well.")
     name = re.sub(r"[^a-z0-9]+", "-", seen.start.folder.resolve().name.lower()).strip("-")[:40]
     top.set("name", name or "application")
-    reads, writes = (", ".join(each) for each in ([e.topic for e in seen.sent], [e.name for e in seen.outputs]))
-    top.set("about", f"It reads {reads}, and writes {writes or 'elsewhere'}."[:2_000])
+    writes = ", ".join([*seen.topics, *seen.tables]) or "elsewhere"
+    top.set("about", words.shortened(f"It reads {', '.join(seen.inputs)}, and writes {writes}.", _SENTENCE_MAX))
     for path in (("app",), ("app", "compose"), ("app", "env"), ("workload",)):
         tables.of(*path)
     return tables
 
 
-def _inputs(seen: Observation, tables: Tables, folder: Path) -> tuple[dict[str, str], dict[str, bytes]]:
-    """Fill `[inputs]`, and return the texts and the schemas to write for them."""
-    texts, schemas, loads = {}, dict[str, bytes](), dict[str, tuple[str, samples.Varied]]()
-    for sent in seen.sent:
-        table, file = tables.of("inputs", sent.topic), f"{SAMPLES}/{sent.topic}.jsonl"
-        texts[file] = sent.samples.jsonl()
-        if sent.preloaded:
-            table.set("value", file)
-            table.set("preload", True, "the first input names its keys, so it is taken for a table")
-        else:
-            name = re.sub(r"\W", "_", sent.topic).lower()
-            name = (
-                f"of_{name}_{len(loads)}"
-                if name in loads or keyword.iskeyword(name) or not name.isidentifier()
-                else name
-            )
-            loads[name] = file, sent.varied
-            table.set("value", f"{LOAD}:{name}", "your samples, with new ids and keys")
-        if seen.traffic.commits and sent.topic not in seen.assigned and seen.assigned:
-            table.set("offsets", "none", "no group assigned it")
-        if seen.partitions.get(sent.topic, PARTITIONS) != PARTITIONS:
-            table.set("partitions", seen.partitions[sent.topic], "as the program created it")
-        schemas |= sample_formats.describe(table, sent.samples, stem=f"{SAMPLES}/{sent.topic}", folder=folder)
-    return {**texts, LOAD: samples.load_file(loads)}, schemas
+def _write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
+    try:
+        (folder / SAMPLES).mkdir(parents=True, exist_ok=True)
+        for name, data in contents.items():
+            (folder / name).write_bytes(data)
+    except OSError as error:
+        raise BadInput(f"{folder}: cannot be written: {error.strerror}") from None
 
 
-def _refusal(folder: Path, name: str) -> list[str]:
-    """Return why a run would refuse the description, as it may for a program with more topics than a run allows."""
+def _judge_by(text: str, seen: Observation, folder: Path) -> tuple[list[str], str]:
+    """Return what a description makes of the trial, or else why a run would refuse it."""
     try:
         with chdir(folder):
-            scenario.load(Path(name))
+            described = scenario.parse(tomllib.loads(text), where=DESCRIPTION)
     except BadInput as error:
-        return [str(error)]
-    return []
+        return [], str(error)
+    return list(_judgement(described, seen)), ""
+
+
+def _judgement(described: Scenario, seen: Observation) -> Iterator[str]:
+    if (load := seen.experiment.load) is None:
+        return
+    promised = promises.of_scenario(described)
+    standard, found = load.judge(promised)
+    if found.differences:
+        differences = counted(len(found.differences), "difference")
+        yield f"By this description, the trial has {differences}; {words.example(found.differences[0])}."
+    else:
+        yield f"By this description, all {len(load.copies)} episodes of the trial have the expected effects."
+    tables = [output.name for output in load.last if output.is_table]
+    for says in blind_spots.of_standard(standard, promised, tables, repeats_a_key=repeats_a_key(seen.experiment.steps)):
+        yield f"blind spot: {says}"

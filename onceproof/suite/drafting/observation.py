@@ -4,11 +4,13 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass
 from pathlib import Path
 
+from onceproof.harness.codecs.codec import Codec
+from onceproof.suite.drafting.experiment.conduct import Experiment
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.offers import Taken
+from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
-from onceproof.suite.drafting.written import Output, Sent
 
 PARTITIONS = 4
 TEMPORARY_FILES = "-Djava.io.tmpdir={state}"  # where Kafka Streams keeps its stores, unless it is told otherwise
@@ -19,7 +21,8 @@ class Observation:
     """What the program was given and what it did.
 
     `calls` are the servers that it called beside the run's. `folder` and `prefix` are those of the trial's run.
-    `dead_letters` has the topics that got a record only for a poison record, and whether that was passed on unchanged.
+    `inputs` are in the order of an episode, and the `preloaded` ones are no part of it. `topics` has the codecs of the
+    topics that the samples reached, and `tables` the name in its database of each table that they changed.
     `given_topics` were created because it asked for them, and `assigned` are those that a group assigned to it.
     `has_database` is whether it used PostgreSQL, and `has_temporary_stores` whether it kept state among its
     temporary files.
@@ -32,9 +35,11 @@ class Observation:
     calls: Sequence[tuple[str, int]]
     folder: Path
     prefix: str
-    sent: Sequence[Sent]
-    outputs: Sequence[Output]
-    dead_letters: Mapping[str, bool]
+    inputs: Mapping[str, Samples]
+    preloaded: Set[str]
+    experiment: Experiment
+    topics: Mapping[str, Mapping[str, Codec]]
+    tables: Mapping[str, str]
     given_topics: Sequence[str]
     partitions: Mapping[str, int]
     assigned: Set[str]
@@ -43,11 +48,6 @@ class Observation:
     has_database: bool
     has_temporary_stores: bool
     records_per_s: int
-
-    @property
-    def streams(self) -> list[Sent]:
-        """The inputs that are not preloaded."""
-        return [each for each in self.sent if not each.preloaded]
 
     @property
     def steps(self) -> list[str]:

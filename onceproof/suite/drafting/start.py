@@ -30,12 +30,16 @@ class Start:
 
     `folder` is its working folder. `port` is the port of its built-in broker address, if the user names one.
     `instances` is None unless the user says how many can run. With `compose`, it is a service and has no command.
+    `is_promised` is whether the user has named the `guarantee`, and `guarantees` has those of single outputs.
     """
 
     command: tuple[str, ...] = ()
     env: Mapping[str, str] = field(default_factory=dict)
     folder: Path = Path()
     guarantee: Guarantee = "exactly-once"
+    is_promised: bool = False
+    guarantees: Mapping[str, Guarantee] = field(default_factory=dict)
+    waivers: tuple[str, ...] = ()
     port: int | None = None
     instances: int | None = None
     compose: ComposeSpec | None = None

@@ -1,4 +1,4 @@
-"""A description as it is drafted: tables whose keys have comments, and the choices that are left to the user."""
+"""A description as it is drafted: tables whose keys have comments."""
 
 import textwrap
 from dataclasses import dataclass, field
@@ -12,11 +12,10 @@ _WIDTH, _COMMENT_COLUMN = 118, 32
 
 @dataclass
 class Table:
-    """A table of the file; the top level has an empty `path`. `choices` are the questions that are open in it."""
+    """A table of the file; the top level has an empty `path`."""
 
     path: tuple[str, ...]
     keys: dict[str, Any] = field(default_factory=dict)
-    choices: list[str] = field(default_factory=list)
     _lines: list[str] = field(default_factory=list)
 
     def set(self, key: str, value: object, why: str = "") -> None:
@@ -31,11 +30,6 @@ class Table:
     def note(self, says: str) -> None:
         """Add a comment."""
         self._lines += _comment(says)
-
-    def choose(self, question: str, *lines: str) -> None:
-        """Add an open choice, with the lines that the user may write."""
-        self.choices.append(" ".join([question, *(each.partition("  #")[0].strip() for each in lines[:1])]))
-        self._lines += [*_comment(f"CHOOSE: {question}"), *(f"# {shown(each)}" for each in lines)]
 
     def text(self) -> str:
         """Return the table as TOML; nothing if it is empty and need not exist."""
@@ -55,11 +49,6 @@ class Tables:
     def of(self, *path: str) -> Table:
         """Return a table, which is added if it is new."""
         return self._tables.setdefault(path, Table(path))
-
-    @property
-    def choices(self) -> list[str]:
-        """The open choices, each behind the name of its table."""
-        return [f"[{'.'.join(path)}] {it}" for path, each in self._tables.items() for it in each.choices]
 
     def text(self) -> str:
         """Return the file."""

@@ -25,8 +25,7 @@ class Traffic:
 
     `produced` counts the records of each partition, and `in_transactions` has the topics that got some in a
     transaction. `commits` has the ways in which offsets were committed: `transaction`, `member` or `outsider`.
-    `news_at` is the time of the last request that named a new topic or joined a group, and `produced_at` that of the
-    last Produce.
+    `news_at` is the time of the last request that named a new topic or joined a group.
     """
 
     asked: dict[str, None] = field(default_factory=dict)
@@ -38,12 +37,15 @@ class Traffic:
     commits: set[str] = field(default_factory=set)
     static_members: set[str] = field(default_factory=set)
     news_at: float = 0.0
-    produced_at: float = 0.0
 
     @property
     def written(self) -> list[str]:
         """The topics that have got a record."""
         return list(dict.fromkeys(topic for topic, _ in self.produced))
+
+    def is_internal(self, topic: str) -> bool:
+        """Return whether the program has created a topic itself, under a name that stream processors give theirs."""
+        return is_of_framework(topic) and topic in self.created
 
     def on_asked(self, topics: list[str], at: float) -> list[str]:
         """Take the topics of a request for metadata, and return the new ones."""
@@ -57,7 +59,7 @@ class Traffic:
         if name := transactional_id_of(body):
             self.transactional_ids.add(name)
         if api == apis.PRODUCE:
-            self._on_produce(body, at)
+            self._on_produce(body)
         elif api in (apis.FETCH, apis.SHARE_FETCH):
             for (topic, partition), _ in partition_entries(body):
                 self.news_at = self.news_at if partition in self.fetched.get(topic, ()) else at
@@ -72,8 +74,7 @@ class Traffic:
             self.news_at = at
             self.static_members.update(filter(None, [body.get("groupInstanceId"), body.get("instanceId")]))
 
-    def _on_produce(self, body: Mapping[str, list[Body]], at: float) -> None:
-        self.produced_at = at
+    def _on_produce(self, body: Mapping[str, list[Body]]) -> None:
         for batch in body.get("batches", ()):
             self.produced[batch["topic"], batch["partition"]] += batch["records"]
             if batch["transactional"]:

@@ -1,4 +1,4 @@
-"""Start a program once without faults, give it the topics that it asks for and some inputs, and watch what it does.
+"""Start a program without faults, give it the topics that it asks for and some inputs, and watch what it does.
 
 The request proxy holds each question about a topic until that exists, so a program needs no restart to find its input.
 """
@@ -9,14 +9,13 @@ import re
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.deadlines import until_none
-from onceproof.harness.base.errors import BadInput, DeadlineError, HarnessError, WorkloadError
-from onceproof.harness.base.text import counted
+from onceproof.harness.base.errors import BadInput, DeadlineError, WorkloadError
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.network import topology
@@ -25,28 +24,33 @@ from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error, tail
 from onceproof.harness.judge import contradictions
+from onceproof.harness.model.applications.effects import EpisodesSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.harness.model.stores.databases import POSTGRESQL, SQLITE_URL, is_sqlite, is_sqlite_file
-from onceproof.harness.record.client_profile import FIRST_COMMIT_S
+from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_sqlite_file
 from onceproof.run import ready
+from onceproof.run.episodes.rig import Rig, commits_quickly, common_timestamp_ms
 from onceproof.run.run import Run
-from onceproof.suite.drafting import feeding, table_reads, topic_reads, written
+from onceproof.suite.drafting import feeding
+from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
+from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.offers import Offers, Server
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import USUAL_PORTS, Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
-from onceproof.suite.drafting.written import Output, Sent
+from onceproof.suite.drafting.trial_program import TrialProgram
 from onceproof.suite.execution import provision
 from onceproof.suite.execution.runner import Runner
 
-_START_S, _WORK_S, _UNCONNECTED_S = 90.0, 150.0, 10.0
+_START_S = 90.0
+_UNCONNECTED_S = 10.0
+_SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0)  # each in turn, for a program that writes some effects late
+_REFUSALS_MAX = 3
 _SETTLED_S = 1.5  # without a new topic or partition, after which the program is taken to be ready
-_QUIET_S, _QUIET_WITHOUT_OFFSETS_S, _NO_OUTPUT_S, _DEAD_LETTER_S = 2.0, 6.0, 15.0, 2.0
+_DEAD_LETTER_S = 2.0
 _LOOK_S = 0.5
-_RECORDS_MAX = 20_000
 _STOP_S = 5
 _IN_STATE = re.compile(r"\{state\}/([^?]+)")
 
@@ -56,15 +60,24 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
 
     Raises BadInput when the program does not start, reads no topic, or ends for good; and HarnessError.
     """
-    with _trial(runner, start) as trial:
-        try:
-            return trial.observe(samples)
-        except (WorkloadError, DeadlineError) as error:
-            if not trial.has_started:  # a service around it has failed, whose last words the error has
-                raise BadInput(str(error)) from None
-            log.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(trial.log, log)
-            raise BadInput(f"{error}; its output is in {log}") from None
+    search = Search()
+    waits_s = list(_SETTLE_S)
+    while True:  # each turn uses up a wait, a refusal, or the one change of the database
+        with _trial(runner, start) as trial:
+            try:
+                return trial.observe(samples, search, waits_s[0], is_patient=len(waits_s) == 1)
+            except StartAfresh as error:
+                runner.progress.say(f"{error}; so the program is started afresh")
+                start = trial.start
+                if isinstance(error, EffectsCameLate):
+                    del waits_s[0]
+                    search.tried.clear()
+            except (WorkloadError, DeadlineError) as error:
+                if not trial.has_started:  # a service around it has failed, whose last words the error has
+                    raise BadInput(str(error)) from None
+                log.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(trial.log, log)
+                raise BadInput(f"{error}; its output is in {log}") from None
 
 
 @contextmanager
@@ -108,9 +121,11 @@ class _Trial:
         self._traffic, self._footprint = Traffic(), Footprint()
         self._topics: list[str] = []  # those that were created for the program
         self._database, self._starting = "", threading.Lock()
-        self._tables: dict[str, Output] = {}
         self._began = self._looked_at = 0.0
-        self._changes: list[float] = []  # the times at which the outputs were seen to have grown
+
+    @property
+    def start(self) -> Start:
+        return self._start
 
     @property
     def has_started(self) -> bool:
@@ -134,7 +149,7 @@ class _Trial:
                 self._database = topology.database(cluster.address.ports, topology.OBSERVER_LANE)
         return topology.database(cluster.address.ports, lane).split("/")[2]
 
-    def observe(self, samples: Sequence[Samples]) -> Observation:
+    def observe(self, samples: Sequence[Samples], search: Search, settle_s: float, *, is_patient: bool) -> Observation:
         run = self._run
         run.progress.phase("start")
         run.prepare()
@@ -145,24 +160,36 @@ class _Trial:
         self._instances.incarnations.start_workers()
         self._began = time.monotonic()
         self._wait("the program to read a topic", self._not_reading, _START_S)
-        inputs = feeding.inputs(samples, self._read_topics())
+        inputs = feeding.in_order(feeding.inputs(samples, self._read_topics()))
         self._say(f"it reads {', '.join(inputs)}")
         run.progress.phase("work")
-        before, began = self._read_tables(), time.monotonic()
-        self._changes.clear()
-        feeder = feeding.Feeder(run.cluster.connection(topology.OBSERVER_LANE), self._registry, self._pump)
-        sent = feeder.send(inputs)
-        ended = time.monotonic()
-        self._say(f"{len(sent[0].items)} inputs were sent; waiting for their outputs and offsets, for about a minute")
-        self._wait("the program to process its inputs", lambda: self._unprocessed(sent, ended), _WORK_S)
-        rate = feeding.rate(sum(len(each.items) for each in sent), began, ended, self._changes)
-        outputs = [self._output(each) for each in self._traffic.written if not is_of_framework(each)]
-        outputs += [each for name, each in self._read_tables().items() if each.items and each != before.get(name)]
-        outputs = written.named_apart(outputs or self._tables_in_state(), list(inputs))
-        self._say(f"it writes {', '.join(each.name for each in outputs) or 'no topic and no table'}")
         assigned = self._assigned()
-        dead_letters = self._dead_letters(feeder, sent[0])
-        return self._observation(sent, outputs, assigned, dead_letters, rate)
+        preloaded = {topic: inputs[topic] for topic in inputs.keys() - assigned if assigned & inputs.keys()}
+        program = TrialProgram(run.context, self._traffic, inputs, database=lambda: self._database, pump=self._pump)
+        partitions = {topic: len(self._admin.partitions(topic)) for topic in inputs}
+        sources = feeding.sources(inputs, partitions, self._instances.processes)
+        rig = Rig(program, sources, run.folder / "ledger", common_timestamp_ms())
+        experimenter = Experimenter(
+            rig,
+            feeding.steps({topic: given for topic, given in inputs.items() if topic not in preloaded}),
+            search,
+            settle_s=settle_s,
+            may_wait_longer=not is_patient,
+            waivers=self._start.waivers,
+            preloaded=feeding.steps(preloaded),
+            say=self._say,
+        )
+        self._say("sending the samples as they are, one at a time")
+        if not experimenter.send_samples():
+            self._use_database_in_state()
+        elif len(search.refused) < _REFUSALS_MAX:
+            program.expect_no_exit(expects=True)
+            experimenter.search()
+            program.expect_no_exit(expects=False)
+        experiment = experimenter.conclude(spreads=commits_quickly(self._tracker.profile))
+        seen = self._observation(inputs, preloaded.keys(), experiment, program)
+        self._say(f"it writes {', '.join([*seen.topics, *seen.tables]) or 'no topic and no table'}")
+        return seen
 
     @property
     def _registry(self) -> str:
@@ -185,9 +212,7 @@ class _Trial:
         if time.monotonic() - self._looked_at > _LOOK_S:
             self._footprint.look(self._instances.process_group(0))
             self._refuse_other_brokers()
-            if self._tables != (tables := self._read_tables()) or self._traffic.produced_at > self._looked_at:
-                self._changes.append(time.monotonic())
-            self._tables, self._looked_at = tables, time.monotonic()
+            self._looked_at = time.monotonic()
 
     def _refuse_other_brokers(self) -> None:
         """Raise WorkloadError if the program has reached a broker that is not the trial's, or tries only such a one."""
@@ -250,75 +275,34 @@ class _Trial:
             "with --port"
         )
 
-    def _unprocessed(self, sent: Sequence[Sent], sent_at: float) -> str:
-        """Return what is still awaited. A program that never commits or writes is waited for as long as a run would."""
-        now, traffic = time.monotonic(), self._traffic
-        quiet_s = now - max([sent_at, *self._changes])
-        if self._tracker.open_transactions():
-            return "a transaction is open"
-        if traffic.commits and not self._lag(sent):
-            at_once = (
-                traffic.commits == {"transaction"} and not self._database and not self._assigned() & {*traffic.written}
-            )
-            needed_s = _NO_OUTPUT_S if not self._changes else _LOOK_S if at_once else _QUIET_S
-        elif self._changes and (traffic.commits or not self._tracker.profile.has_session):
-            needed_s = _QUIET_WITHOUT_OFFSETS_S + 2 * self._tracker.profile.commit_interval_s
-            needed_s += min(FIRST_COMMIT_S, self._tracker.profile.offset_commit_wait_s) * bool(traffic.commits)
-        else:
-            needed_s = FIRST_COMMIT_S
-        records = counted(traffic.produced.total(), "record")
-        return f"it has written {records}, the last {quiet_s:.0f} s ago" if quiet_s < needed_s else ""
-
-    def _lag(self, sent: Sequence[Sent]) -> bool:
-        """Return whether an input, or a record that the program has written for itself, is not committed."""
-        ends = {(each.topic, it.partition): it.offset + 1 for each in sent if not each.preloaded for it in each.items}
-        ends |= {place: count for place, count in self._traffic.produced.items() if place[0] in self._assigned()}
-        committed = [self._admin.committed(group) for group in self._tracker.profile.groups.get(0, ())]
-        return any(all(each.get(place, 0) < end for each in committed) for place, end in ends.items())
-
-    def _read_tables(self) -> dict[str, Output]:
-        with suppress(HarnessError):  # a migration has locked a table
-            return table_reads.tables(self._database) if self._database else {}
-        return self._tables
-
-    def _tables_in_state(self) -> list[Output]:
-        """Return the tables of a SQLite file that a setting puts into `{state}`, and make that the run's database.
+    def _use_database_in_state(self) -> None:
+        """Make a SQLite file that a setting puts into `{state}` the run's database, and raise StartAfresh then.
 
         This is for a program that writes nothing else. Otherwise the file is taken for its private state.
         """
         for name, value in self._start.settings():
             found = _IN_STATE.search(value)
-            if found and not self._database and is_sqlite_file(path := self._instances.state_folder(0) / found[1]):
+            if found and not self._database and is_sqlite_file(self._instances.state_folder(0) / found[1]):
                 self._start = self._start.with_value(name, value, value.replace(found[0], "{database_file}"))
-                self._database = f"{SQLITE_URL}{path}"
-                return [each for each in self._read_tables().values() if each.items]
-        return []
+                raise StartAfresh("it writes only to a SQLite file in its state, which becomes the run's database")
 
-    def _output(self, topic: str) -> Output:
-        records = topic_reads.last_records(self._admin, self._run.cluster.reading(), topic, _RECORDS_MAX)
-        return written.of_topic(topic, topic_reads.decoded(records, self._registry))
-
-    def _dead_letters(self, feeder: feeding.Feeder, sent: Sent) -> dict[str, bool]:
-        """Send a record that nobody can read. Return the new topics that get one, and whether that is the same."""
-        traffic, before = self._traffic, self._traffic.written
-        feeder.send_poison(sent)
-
-        def new() -> list[str]:
-            return [each for each in traffic.written if each not in before and not is_of_framework(each)]
+    def _find_dead_letter_topics(self, topic: str) -> None:
+        """Send a record that nobody can read, so that the program asks for the topics that it needs for those."""
+        feeding.send_poison(self._run.cluster.connection(topology.OBSERVER_LANE), topic)
+        began = time.monotonic()
 
         def remaining() -> str:
-            quiet = time.monotonic() - max(traffic.news_at, began) > _DEAD_LETTER_S
-            return "" if quiet or (new() and not self._tracker.open_transactions()) else "no dead letter"
+            return "" if time.monotonic() - max(self._traffic.news_at, began) > _DEAD_LETTER_S else "no dead letter"
 
-        began = time.monotonic()
         with suppress(WorkloadError, DeadlineError):  # it crashes, which a battery will report
             self._wait("a dead letter", remaining, _START_S)
-        return {topic: any(each.data == feeding.POISON for each in self._output(topic).items) for topic in new()}
 
     def _observation(
-        self, sent: list[Sent], outputs: list[Output], assigned: set[str], dead_letters: dict[str, bool], rate: int
+        self, inputs: Mapping[str, Samples], preloaded: Set[str], experiment: Experiment, program: TrialProgram
     ) -> Observation:
         instances, traffic, ports = self._instances, self._traffic, self._run.cluster.address.ports
+        assigned = self._assigned()
+        self._find_dead_letter_topics(experiment.steps[0].source)
         state = instances.state_folder(0)
         has_stores = (state / "kafka-streams").exists()
         if not traffic.commits:  # it may commit when it ends
@@ -337,9 +321,11 @@ class _Trial:
             calls=sorted(each for each in calls if each[1] not in ours and not str(each[1]).startswith(str(ports))),
             folder=self._run.folder.resolve(),
             prefix=self._run.names.prefix,
-            sent=sent,
-            outputs=outputs,
-            dead_letters=dead_letters,
+            inputs=inputs,
+            preloaded=preloaded,
+            experiment=experiment,
+            topics={topic: codecs for topic, codecs in program.formats.items() if topic in experiment.outputs},
+            tables={name: table for table, name in program.table_names.items() if name in experiment.outputs},
             given_topics=self._topics,
             partitions={each: len(self._admin.partitions(each)) for each in {*self._topics, *traffic.written}},
             assigned=assigned,
@@ -347,5 +333,5 @@ class _Trial:
             protocols=set(self._tracker.memberships.protocols.values()),
             has_database=bool(self._database) and not is_sqlite(self._database),
             has_temporary_stores=has_stores,
-            records_per_s=rate,
+            records_per_s=feeding.rate(experiment.load.copies if experiment.load else (), program.changes),
         )

@@ -1,0 +1,135 @@
+"""The questions that the effects of the trial raise. A mistake and a design look alike in all of them."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from glob import escape
+from itertools import combinations
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes import words
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import Effect, differing_fields, field_of
+from onceproof.harness.episodes.outcome import Outcome
+from onceproof.harness.episodes.promises import Promises
+from onceproof.suite.drafting import learned
+from onceproof.suite.drafting.experiment.conduct import Experiment, Load
+from onceproof.suite.drafting.learned import Caused
+from onceproof.suite.drafting.questions import Question, Setting, waiver
+
+_INDEPENDENT = (Setting(("episodes",), "independent", True),)
+_FIELDS_MAX = 4  # with more, it is no longer the same row with some fields changed
+_QUERY = 'Describe the outputs with a query instead, as the manual does under "When episodes do not fit".'
+
+
+def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Question]:
+    """Yield the questions, given what the user has promised or waived so far."""
+    if experiment.load is None or experiment.fit is None:
+        yield _without_copies(experiment)
+        return
+    asked = set()
+    lenient = promises
+    while (found := experiment.load.judge(lenient)[1]).differences:
+        asked.add(found.differences[0].output)
+        question, lenient = _of_difference(experiment.load, found, lenient)
+        yield question
+    for output, totals in grouped((total.effect.output, total) for total in sorted(experiment.fit.wrong)).items():
+        if output not in asked and not lenient.waives(output):
+            yield Question(
+                name=output,
+                text=f"No copy with new ids changed {output} as the samples did, as in {words.of_total(totals[0])}. "
+                f"So episodes cannot test it. May it be left out? If not: {_QUERY}",
+                if_yes=[waiver(escape(output), "Copies of the samples do not change it as the samples do.")],
+                if_no=None,
+            )
+    yield from _of_samples(learned.of_samples(experiment, promises), promises)
+
+
+def _without_copies(experiment: Experiment) -> Question:
+    if experiment.refusal:
+        text = f"The program failed on every copy of the samples with new ids: {experiment.refusal:.300}. {_QUERY}"
+        return Question(name="rename", text=text, if_yes=None, if_no=None)
+    text = (
+        "It wrote to no topic and to no table. Check that it can use the samples, in this order. If it writes to "
+        "SQLite, run `onceproof init` again, and pass it {database_file} as the path. If it calls an HTTP service, "
+        'set service = true in [outputs.output] and give it {service:output}; for a folder, file = "jsonl" and '
+        "{file:output}."
+    )
+    return Question(name="outputs", text=text, if_yes=None, if_no=None)
+
+
+def _of_difference(load: Load, found: Outcome, promises: Promises) -> tuple[Question, Promises]:
+    """Return the least that must be given up for the first output that differs, and the promises without that."""
+    output = found.differences[0].output
+    evidence = _evidence(load, found, output)
+    *narrow, whole = _weakenings(load, found, output, promises)
+    curing = (
+        option for option in narrow if all(left.output != output for left in load.judge(option[1])[1].differences)
+    )
+    question, weaker = next(curing, whole)
+    return replace(question, text=f"{evidence} {question.text}", if_no=_INDEPENDENT), weaker
+
+
+def _evidence(load: Load, found: Outcome, output: str) -> str:
+    damaged = {copy.episode: copy.mode for copy, difference in found.damages if difference.output == output}
+    example = words.example(found.differences[0])
+    if not damaged:
+        return f"Without any fault, what all episodes share did not move by one step for each ({example})."
+    batching = ", all of them sent in one burst," if set(damaged.values()) == {"burst"} else ""
+    return f"Without any fault, {len(damaged)} of {len(load.copies)} episodes{batching} differed ({example})."
+
+
+def _weakenings(load: Load, found: Outcome, output: str, promises: Promises) -> Iterator[tuple[Question, Promises]]:
+    """Yield what might be intended, the narrowest first."""
+    table = ("outputs", output)
+    differences = [difference for difference in found.differences if difference.output == output]
+    records = [record for topic in load.last if topic.name == output and not topic.is_table for record in topic.items]
+    if any(isinstance(difference, Difference) and difference.cls == "reordered" for difference in differences):
+        text = "May the records of one key come in any order?"
+        question = Question(name=f"{output}.order", text=text, if_yes=[Setting(table, "order", "none")])
+        yield question, replace(promises, unordered=[*promises.unordered, output])
+    if records and all(record["key"] is not None for record in records):
+        text = "Is it a topic of updates, of which only the last record of each key counts?"
+        question = Question(name=f"{output}.latest", text=text, if_yes=[Setting(table, "latest", True)])
+        yield question, replace(promises, latest=[*promises.latest, output])
+    fields = sorted({name for difference in differences for name in words.waivers_for(difference)} - {output})
+    options = [[name] for name in fields[:_FIELDS_MAX]]
+    options += [fields] if 1 < len(fields) <= _FIELDS_MAX else []
+    for names in [*options, [output]]:
+        patterns = [name if "*" in output else escape(name) for name in names]
+        question = Question(
+            name=names[0],
+            text=f"Is that intended, so that {' and '.join(names)} cannot be compared? A window or a total across "
+            "keys needs a query instead.",
+            if_yes=[waiver(pattern, "It differs between episodes without faults.") for pattern in patterns],
+        )
+        yield question, replace(promises, waivers=[*promises.waivers, *patterns])
+
+
+def _of_samples(caused: Sequence[Caused], promises: Promises) -> Iterator[Question]:
+    if idle := [step for step, effects in enumerate(caused) if not (effects.added or effects.removed)]:
+        yield Question(
+            name="without-effect",
+            text=f"{words.of_samples(idle).capitalize()} caused nothing. A filter does that, but so does a swallowed "
+            "error or a deduplication by the wrong key. Is it intended?",
+            if_yes=[Setting(("episodes",), "without_effect", [step + 1 for step in idle])],
+            if_no=None,
+        )
+    twins = ((one.output, (step, one, other)) for step, effects in enumerate(caused) for one, other in _twins(effects))
+    for output, [(step, one, other), *_] in grouped(twins).items():
+        if promises.guarantee(output) != "at-least-once":
+            yield Question(
+                name=f"{output}.twice",
+                text=f"Sample {step + 1} wrote nearly the same to {output} twice: {words.of_effect(one)}; and "
+                f"{words.of_effect(other)}. No run can find a duplicate that every episode has. Is it intended?",
+                if_yes=[],
+                if_no=None,
+            )
+
+
+def _twins(caused: Caused) -> Iterator[tuple[Effect, Effect]]:
+    """Yield the effects of a sample that are equal, or differ only in a number that counts them."""
+    for one, other in combinations(caused.added, 2):
+        if (one.output, one.key) == (other.output, other.key) and len(fields := differing_fields(one, other)) <= 1:
+            texts = {text for effect in (one, other) for path, text in effect.cells.items() if field_of(path) in fields}
+            if texts <= {"0", "1", "2", "true", "false"}:
+                yield one, other

@@ -1,0 +1,89 @@
+"""The tables `[inputs]` and `[outputs]` of a draft, and the promises that the user has made for them."""
+
+import re
+from pathlib import Path
+
+from onceproof.harness.base.errors import BadInput, suggestion
+from onceproof.harness.codecs import decoding
+from onceproof.harness.model.scenarios.scenario import OUTPUTS_MAX
+from onceproof.suite.drafting import sample_formats
+from onceproof.suite.drafting.observation import PARTITIONS, Observation
+from onceproof.suite.drafting.questions import Answers, Question, Setting
+from onceproof.suite.drafting.text import Table, Tables
+
+SAMPLES = "samples"
+_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
+
+
+def describe_inputs(seen: Observation, tables: Tables, folder: Path) -> dict[str, bytes]:
+    """Fill `[inputs]`, and return the files that it names."""
+    files = {}
+    for topic, samples in seen.inputs.items():
+        table = tables.of("inputs", topic)
+        path = f"{SAMPLES}/{topic}.jsonl"
+        files[path] = samples.jsonl().encode()
+        if topic in seen.preloaded:
+            table.set("value", path)
+            table.set("preload", True, "no group assigned it, as with a global table")
+            table.set("offsets", "none")
+        else:
+            table.set("samples", path, "the load consists of copies of these records")
+            renamed = sorted(field for source, field in seen.experiment.fields if source == topic)
+            table.set(
+                "rename", renamed, "new in each copy" if seen.experiment.load else "a guess, which no trial confirmed"
+            )
+            if seen.has_changelog or len(seen.inputs) > 1 or seen.traffic.fetched.keys() & set(seen.traffic.written):
+                table.set("never", ["new-partition"], "the other topics that it reads may need the same partitions")
+        if seen.partitions.get(topic, PARTITIONS) != PARTITIONS:
+            table.set("partitions", seen.partitions[topic], "as the program created it")
+        files |= sample_formats.describe(table, samples, stem=f"{SAMPLES}/{topic}", folder=folder)
+    return files
+
+
+def describe_outputs(seen: Observation, tables: Tables, answers: Answers) -> None:
+    """Fill `[outputs]`. A run also compares what is not listed there, but aims faults only at what is."""
+    unwritten = [topic for topic in seen.given_topics if topic not in (*seen.inputs, *seen.topics)]
+    names = [name for name in (*seen.topics, *unwritten, *seen.tables) if _NAME.fullmatch(name)][:OUTPUTS_MAX]
+    for name in names:
+        table = tables.of("outputs", name)
+        if name in seen.tables:
+            table.set(
+                "jdbc", "{database}", f"a table of the run's {'PostgreSQL' if seen.has_database else 'SQLite file'}"
+            )
+            if seen.tables[name] != name:
+                table.set("table", seen.tables[name], "a topic has this name too")
+        else:
+            _describe_topic(table, name, seen)
+        if name in unwritten:
+            table.set("each", "0..1", "the program needs this topic, but the samples cause nothing here")
+        if name in seen.start.guarantees:
+            table.set("guarantee", seen.start.guarantees[name], "what you promise for this output")
+        elif name in seen.topics and name not in seen.traffic.in_transactions and not seen.start.is_promised:
+            answers.decide(_may_repeat(name), tables)
+    if not names:
+        tables.of("outputs", "output")
+    for name in seen.start.guarantees.keys() - set(names):
+        raise BadInput(f"--guarantee {name}: no such output{suggestion(name, names)}; allowed: {', '.join(names)}")
+
+
+def own_topics(seen: Observation) -> list[str]:
+    """Return the topics that a stream processor has created for itself, as waivers name them."""
+    return [topic.replace(seen.prefix, "*") for topic in seen.traffic.written if seen.traffic.is_internal(topic)]
+
+
+def _describe_topic(table: Table, topic: str, seen: Observation) -> None:
+    if seen.partitions[topic] != PARTITIONS:
+        table.set("partitions", seen.partitions[topic], "as the program created it")
+    elif topic not in seen.traffic.fetched:
+        table.set("partitions", 2 * PARTITIONS, "room for the partitions that a plan adds to the input")
+    for part, codec in seen.topics.get(topic, {}).items():
+        if codec.format not in ("raw", "bytes"):
+            table.set(f"{part}_format", decoding.format_key(codec))
+
+
+def _may_repeat(topic: str) -> Question:
+    return Question(
+        name=f"{topic}.repeats",
+        text=f"It wrote to {topic} without a Kafka transaction, so a crash can repeat records there. Is that allowed?",
+        if_yes=[Setting(("outputs", topic), "guarantee", "at-least-once")],
+    )

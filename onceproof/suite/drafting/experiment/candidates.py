@@ -1,0 +1,79 @@
+"""The sets of fields that can be renamed together, and the first guess among them.
+
+Fields that share a value form a *class*, as `from_account` and `to_account` do. Small numbers are equal by chance (user
+1, quantity 1), so a class has *parts*: the fields that are equal in every sample.
+"""
+
+import re
+from collections.abc import Callable, Collection, Sequence
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes.fields import Step, list_fields
+from onceproof.harness.episodes.masking import is_time
+from onceproof.harness.episodes.renaming import Field, can_rename
+from onceproof.harness.judge.id_fields import is_named_id
+
+Fields = frozenset[Field]
+_FRACTION = re.compile(r"-?\d+(\.\d+)+")
+_CODE = re.compile(r"\S*[\d@]\S*")
+_SMALL = re.compile(r"-?\d{1,3}")
+
+
+class Candidates:
+    """`can_send` says whether the formats of the inputs take a renaming. `known` are values that the program has."""
+
+    def __init__(self, steps: Sequence[Step], can_send: Callable[[Fields], bool], known: Collection[str]) -> None:
+        fields = ((step.source, path, value) for step in steps for path, value in list_fields(step.record))
+        columns = grouped(((source, path), str(value)) for source, path, value in fields if can_rename(value))
+        self._columns = {
+            field: values
+            for field, values in columns.items()
+            if not any(is_time(value) or (_FRACTION.fullmatch(value) and not is_key(field)) for value in values)
+            and can_send(frozenset([field]))
+        }
+        self._known = known
+        self.parts = [
+            frozenset(part) for part in grouped((tuple(v), field) for field, v in self._columns.items()).values()
+        ]
+        self.classes = self._joined(self.values)
+
+    def values(self, fields: Fields) -> set[str]:
+        """Return what the samples have in some fields."""
+        return {value for field in fields for value in self._columns[field]}
+
+    def is_unique(self, fields: Fields) -> bool:
+        """Return whether one of the fields differs in all samples."""
+        return any(len(set(self._columns[field])) == len(self._columns[field]) for field in fields)
+
+    def likely(self) -> list[Fields]:
+        """Return the classes that look like ids, without those whose values the program knows already."""
+        classes = self._joined(lambda part: {value for value in self.values(part) if not _SMALL.fullmatch(value)})
+        unknown = (fields for fields in classes if not self._is_known(fields))
+        return [fields for fields in unknown if any(map(self._looks_like_id, fields))]
+
+    def _is_known(self, fields: Fields) -> bool:
+        values = self.values(fields)
+        return 2 * sum(value in self._known for value in values) > len(values)
+
+    def _looks_like_id(self, field: Field) -> bool:
+        values = self._columns[field]
+        if is_key(field):
+            return True
+        has_digits = all(_CODE.fullmatch(value) for value in values)
+        if len(set(values)) == 1 < len(values):  # a tenant, a version or the name of a type
+            return has_digits and is_named_id(field[1])
+        return is_named_id(field[1]) or (has_digits and not all(value.lstrip("-").isdecimal() for value in values))
+
+    def _joined(self, values: Callable[[Fields], set[str]]) -> list[Fields]:
+        classes: list[tuple[Fields, set[str]]] = []
+        for part in self.parts:
+            own = values(part)
+            related = [known for known in classes if known[1] & own]
+            joined = part.union(*(fields for fields, _ in related)), own.union(*(texts for _, texts in related))
+            classes = [*(known for known in classes if known not in related), joined]
+        return [fields for fields, _ in classes]
+
+
+def is_key(field: Field) -> bool:
+    """Return whether a field is the key of the records, or a part of it."""
+    return field[1].partition(".")[0] == "key"

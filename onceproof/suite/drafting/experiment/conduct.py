@@ -1,0 +1,248 @@
+"""Send the samples as they are, then renamed copies until these act alike, and then a standard and a small load."""
+
+import time
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import islice
+
+from onceproof.harness.base.errors import DeadlineError, WorkloadError
+from onceproof.harness.episodes import copies, outcome, standard, words
+from onceproof.harness.episodes.copies import STANDARD, Copy, Mode
+from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.outcome import Outcome
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.reading import EffectReader
+from onceproof.harness.episodes.renaming import Renaming, new_first_id
+from onceproof.harness.episodes.standard import Moments, Standard
+from onceproof.run.episodes.rig import Look, Rig
+from onceproof.suite.drafting.experiment import fit
+from onceproof.suite.drafting.experiment.candidates import Candidates, Fields
+from onceproof.suite.drafting.experiment.fit import COPIES, Fit, Original
+from onceproof.suite.drafting.experiment.search import Search
+
+_LOAD_EPISODES = 30
+_TRIALS_MAX = 20
+_SEARCH_S = 75.0
+_FIRST_STEP_S = 40.0  # a cold program is slow, and Kafka Streams flushes its cache twice a minute
+_STEP_S = 1.5
+_GLANCE_S = 0.05
+_NO_OUTPUT_S = 15.0
+_LOAD_PATIENCE_S = 3.0
+
+
+class StartAfresh(Exception):
+    """The experiment must begin again on a new program, since what the trials have left would mislead it."""
+
+
+class EffectsCameLate(StartAfresh):
+    """A copy got further effects after they had been taken for complete."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Load:
+    """The standard's moments, the episodes that were sent, and the outputs at the end."""
+
+    renaming: Renaming
+    began_s: float
+    moments: Moments
+    copies: Sequence[Copy]
+    last: Look
+
+    def judge(self, promises: Promises) -> tuple[Standard, Outcome]:
+        """Return what a run would make of it under these promises."""
+        reader = EffectReader(self.renaming, self.moments.before, promises, began_s=self.began_s)
+        episodes = max(copy.episode for copy in self.copies) + 1
+        measured = standard.of_moments(reader, self.moments, steps=len(self.renaming.steps), episodes=episodes)
+        return measured, outcome.of_run(measured, promises, self.copies, reader.read(self.last, episodes))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Experiment:
+    """All that the experiment has shown. `after_steps` has the outputs after each of the samples as they are.
+
+    It has no `fit` and no `load` if the samples had no effect, or if the program failed on each renaming, as `refusal`
+    says. `fields` are then only a guess.
+    """
+
+    steps: Sequence[Step]
+    original: Original
+    after_steps: Sequence[Look]
+    fields: Fields
+    settle_s: float
+    fit: Fit | None = None
+    load: Load | None = None
+    refusal: str = ""
+
+    @property
+    def outputs(self) -> set[str]:
+        """The topics and tables that the samples have changed."""
+        before = {output.name: output.items for output in self.original.before}
+        after = self.load.moments.beginnings if self.load else self.original.after
+        return {output.name for output in after if output.items != before.get(output.name, [])}
+
+
+class Experimenter:
+    """Conducts the experiment on one start of the program. `preloaded` are sent first, and never renamed."""
+
+    def __init__(
+        self,
+        rig: Rig,
+        steps: Sequence[Step],
+        search: Search,
+        *,
+        settle_s: float,
+        waivers: Collection[str],
+        may_wait_longer: bool,
+        preloaded: Sequence[Step],
+        say: Callable[[str], None],
+    ) -> None:
+        self._rig = rig
+        self._steps = steps
+        self._search = search
+        self._settle_s = settle_s
+        self._waivers = waivers
+        self._may_wait_longer = may_wait_longer
+        self._say = say
+        self._first_id = new_first_id()
+        self._mode: Mode = "burst"
+        for step in preloaded:
+            self._send_alone(step, 0)
+        self._last = rig.settle(_STEP_S, at_most_s=_STEP_S if preloaded else 0)
+        self._after_steps: list[Look] = []
+        self._original = Original(before=self._last, after=self._last, began_s=rig.timestamp_ms / 1000)
+        self._earlier_trial: tuple[Renaming, int, Look] | None = None
+        in_keys = {str(row[column]) for table in self._last for row in table.items for column in table.key}
+        in_texts = {
+            value for table in self._last for row in table.items for value in row.values() if isinstance(value, str)
+        }
+        self._candidates = Candidates(
+            steps, self._can_send, {*(str(step.record["key"]) for step in preloaded), *in_keys, *in_texts}
+        )
+
+    def send_samples(self) -> bool:
+        """Send the samples as they are, one at a time, and return whether they had any effect."""
+        for index, step in enumerate(self._steps):
+            if index and step.source != self._steps[index - 1].source:
+                self._after_steps[-1] = self._last = self._rig.settle(_GLANCE_S)
+            self._send_alone(step, index)
+            at_most_s = _STEP_S if index else _FIRST_STEP_S
+            self._last = self._rig.settle(_GLANCE_S, is_complete=partial(_differ, self._last), at_most_s=at_most_s)
+            self._after_steps.append(self._last)
+        has_effects = partial(_differ, self._original.before)
+        self._last = self._rig.settle(
+            self._settle_s, is_complete=has_effects, patience_s=_NO_OUTPUT_S, needs_commits=True
+        )
+        self._after_steps[-1] = self._last
+        self._original = replace(self._original, after=self._last)
+        return has_effects(self._last)
+
+    def search(self) -> None:
+        """Try renamings. Raises StartAfresh when the program fails on one, or writes late."""
+        deadline = time.monotonic() + _SEARCH_S + 10 * self._settle_s
+        while len(self._search.tried) < _TRIALS_MAX and time.monotonic() < deadline:
+            if (fields := self._search.next(self._candidates)) is None:
+                return
+            self._say(
+                f"trying copies with new values in {words.listed(sorted({path for _, path in fields})) or 'no field'}"
+            )
+            try:
+                self._search.tried[fields] = self._try_both_modes(fields)
+            except (WorkloadError, DeadlineError) as error:
+                self._search.refused[fields] = str(error)
+                raise StartAfresh(f"it fails on these copies: {error}") from None
+
+    def conclude(self, *, spreads: bool) -> Experiment:
+        """Send a load with the best renaming, if there is one. Raises EffectsCameLate."""
+        best = self._search.best
+        found = Experiment(
+            steps=self._steps,
+            original=self._original,
+            after_steps=self._after_steps,
+            fields=Fields().union(*self._candidates.likely()),
+            settle_s=self._settle_s,
+        )
+        if best is None:
+            return replace(found, refusal=next(iter(self._search.refused.values()), ""))
+        return replace(found, fields=best, fit=self._search.tried[best], load=self._send_load(best, spreads=spreads))
+
+    def _send_alone(self, step: Step, index: int) -> None:
+        self._rig.send(
+            Renaming([step], (), self._first_id), [Copy(episode=0, length=1, mode="burst")], first_step=index
+        )
+
+    def _can_send(self, fields: Fields) -> bool:
+        return self._rig.can_send(Renaming(self._steps, fields, self._first_id))
+
+    def _new_renaming(self, fields: Fields) -> Renaming:
+        renaming = Renaming(self._steps, fields, self._first_id)
+        self._first_id += len(renaming.tokens(COPIES))
+        return renaming
+
+    def _try_both_modes(self, fields: Fields) -> Fit:
+        """A burst is quick, but a program that batches wrongly needs its steps one at a time."""
+        found = self._try(fields, self._mode)
+        if found.is_right or self._search.tried:
+            return found
+        paced = self._try(fields, "paced")
+        if paced.distance < found.distance:
+            self._mode = "paced"
+            return paced
+        return found
+
+    def _try(self, fields: Fields, mode: Mode) -> Fit:
+        renaming = self._new_renaming(fields)
+        measure = partial(fit.of_copies, self._original, renaming, self._last, waivers=self._waivers)
+        self._rig.send(renaming, [Copy(episode=number, length=len(self._steps), mode=mode) for number in range(COPIES)])
+        self._last = self._rig.settle(
+            _GLANCE_S, is_complete=lambda look: measure(look).is_right, patience_s=self._settle_s
+        )
+        self._refuse_late_effects()
+        self._earlier_trial = renaming, COPIES, self._last
+        return measure(self._last)
+
+    def _refuse_late_effects(self) -> None:
+        if self._earlier_trial is None or not self._may_wait_longer:
+            return
+        renaming, episodes, then = self._earlier_trial
+        reader = EffectReader(
+            renaming, self._original.before, Promises(waivers=self._waivers), began_s=self._original.began_s
+        )
+        now, earlier = (reader.read(look, episodes).of_episodes for look in (self._last, then))
+        if any(
+            effect.output and effect not in earlier.get(episode, ())
+            for episode, effects in now.items()
+            for effect in effects
+        ):
+            raise EffectsCameLate("it writes some effects late")
+
+    def _send_load(self, fields: Fields, *, spreads: bool) -> Load:
+        renaming = self._new_renaming(fields)
+        steps = len(self._steps)
+        before = self._last
+        self._say(f"sending {_LOAD_EPISODES} copies side by side, to see whether they all have the same effects")
+        self._rig.copies.clear()
+        self._rig.send(renaming, copies.beginnings(steps, self._mode))
+        beginnings = self._rig.settle(self._settle_s)
+        self._rig.send(renaming, [Copy(episode=STANDARD, length=steps, mode=self._mode)])
+        self._last = self._rig.settle(self._settle_s)
+        self._refuse_late_effects()
+        self._earlier_trial = renaming, copies.first_of_load(steps), self._last
+        moments = Moments(before=before, beginnings=beginnings, whole=self._last)
+        self._rig.send(
+            renaming, list(islice(copies.of_load(steps, 1, shortens=False, spreads=spreads), _LOAD_EPISODES))
+        )
+        sent = Load(
+            renaming=renaming, began_s=self._original.began_s, moments=moments, copies=list(self._rig.copies), last=[]
+        )
+
+        def is_complete(look: Look) -> bool:
+            return not replace(sent, last=look).judge(Promises(waivers=self._waivers))[1].differences
+
+        self._last = self._rig.settle(_GLANCE_S, is_complete=is_complete, patience_s=self._settle_s + _LOAD_PATIENCE_S)
+        self._refuse_late_effects()
+        return replace(sent, last=self._last)
+
+
+def _differ(one: Look, other: Look) -> bool:
+    return [output for output in one if output.items] != [output for output in other if output.items]

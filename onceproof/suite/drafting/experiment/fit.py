@@ -1,0 +1,135 @@
+"""Measure how far two renamed copies have acted as the samples did when they were sent as they are."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, replace
+from decimal import Decimal
+from glob import escape
+
+from onceproof.harness.episodes import shared
+from onceproof.harness.episodes.effect import LINKS, Effect, field_of, serialize, unmarked
+from onceproof.harness.episodes.promises import Promises
+from onceproof.harness.episodes.reading import EffectReader, Effects
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.shared import COUNT, Total
+from onceproof.run.episodes.rig import Look
+
+COPIES = 2
+_ROUNDING = Decimal("1e-6")
+
+
+@dataclass(frozen=True, kw_only=True)
+class Original:
+    """The outputs before the samples were sent as they are, and afterwards. That began at `began_s` since 1970."""
+
+    before: Look
+    after: Look
+    began_s: float
+
+
+@dataclass(frozen=True, kw_only=True)
+class Fit:
+    """`wrong` has the totals that a copy moved otherwise than the samples, and `varying` the fields in which the two
+    copies differ. `shared` has the totals that all three have in common, and `own` counts the effects of one copy.
+    `hints` are the texts in whatever is not yet right, among which may be an id that is still to be renamed.
+    """
+
+    wrong: frozenset[Total]
+    varying: frozenset[str]
+    shared: frozenset[Total]
+    own: int
+    hints: frozenset[str]
+
+    @property
+    def is_right(self) -> bool:
+        """Whether the copies have acted as the samples did."""
+        return not (self.wrong or self.varying)
+
+    @property
+    def distance(self) -> tuple[int, int, int]:
+        """What the search makes as small as it can."""
+        return len(self.wrong), len(self.varying), len(self.shared)
+
+
+def of_copies(original: Original, renaming: Renaming, before: Look, after: Look, waivers: Collection[str]) -> Fit:
+    """Return the fit of the copies that were sent between two looks. A cache may leave out updates of a key."""
+    promises = Promises(waivers=waivers)
+    found = _measure(original, renaming, before, after, promises)
+    if found.is_right:
+        return found
+    keyed = [output.name for output in after if not output.is_table and _repeats_keys(output.items)]
+    of_latest = _measure(original, renaming, before, after, replace(promises, latest=keyed)) if keyed else found
+    return of_latest if of_latest.distance[:2] < found.distance[:2] else found
+
+
+def _repeats_keys(records: Collection[Mapping[str, object]]) -> bool:
+    keys = {repr(record["key"]) for record in records}
+    return "None" not in keys and len(keys) < len(records)
+
+
+def _measure(original: Original, renaming: Renaming, before: Look, after: Look, promises: Promises) -> Fit:
+    def read(waivers: Iterable[str]) -> list[Effects]:
+        lenient = replace(promises, waivers=[*promises.waivers, *map(escape, waivers)])
+        reader = EffectReader(renaming, original.before, lenient, began_s=original.began_s)
+        reader.learn(original.before, after, COPIES)
+        return [reader.read(look, COPIES) for look in (after, before, original.after, original.before)]
+
+    def totals(effects: Iterable[tuple[Effect, int]]) -> dict[Total, Decimal]:
+        return shared.totals(effects, promises, last.tables)
+
+    def own_effects(episode: int) -> list[Effect]:
+        effects = last.of_episodes.get(episode, ())
+        return [effect for effect in effects if effect.output != LINKS and not promises.waives(effect.output)]
+
+    last, *earlier = read(())
+    unequal = set(own_effects(0)) ^ set(own_effects(1))
+    if varying := _varying_fields(own_effects(0), own_effects(1)):
+        last, *earlier = read(varying)
+    before_copies, after_samples, before_samples = (totals(effects.shared.items()) for effects in earlier)
+    own = [(_unmarked(effect), 1) for episode in range(COPIES) for effect in own_effects(episode)]
+    by_samples = shared.moves(before_samples, after_samples)
+    by_copies = shared.moves(before_copies, totals([*last.shared.items(), *own]))
+    common = set(shared.moves(before_copies, totals(last.shared.items())))
+    # The samples have created a row that the copies only move, perhaps from an opening balance.
+    moved_rows = {total.effect for total in by_copies if Total(total.effect, COUNT) not in by_copies}
+    created = {total for total in by_samples if total.effect in moved_rows and Total(total.effect, COUNT) in by_samples}
+    differing = shared.moves({total: COPIES * step for total, step in by_samples.items()}, by_copies)
+    wrong = {total for total, amount in differing.items() if abs(amount) > _ROUNDING} - created
+    unsettled = {*unequal, *(total.effect for total in (*wrong, *common, *created))}
+    return Fit(
+        wrong=frozenset(wrong),
+        varying=varying,
+        shared=frozenset(common | created),
+        own=len(own_effects(0)),
+        hints=frozenset(_texts(unsettled, original.after)),
+    )
+
+
+def _varying_fields(one: Collection[Effect], other: Collection[Effect]) -> frozenset[str]:
+    """Return the fields that differ, of the outputs on which two copies have equally many effects."""
+
+    def cells(effects: Collection[Effect]) -> Counter[tuple[str, str, str]]:
+        return Counter((effect.output, *cell) for effect in effects for cell in effect.cells.items())
+
+    sizes = Counter(effect.output for effect in one)
+    sizes.subtract(effect.output for effect in other)
+    differing = (cell for cell, _ in cells(one).items() ^ cells(other).items())
+    return frozenset(f"{output}.{field_of(path)}" for output, path, _ in differing if not sizes[output])
+
+
+def _unmarked(effect: Effect) -> Effect:
+    def plain(content: str) -> str:
+        cells = effect._replace(content=content).cells
+        return serialize({unmarked(path): unmarked(text) for path, text in cells.items()})
+
+    return Effect(effect.output, effect.key and plain(effect.key), plain(effect.content))
+
+
+def _texts(effects: Collection[Effect], written: Look) -> set[str]:
+    """Return the texts and words of effects, and the keys of their tables, which may be hidden as generated ids."""
+    outputs = {effect.output for effect in effects}
+    texts = {unmarked(text) for effect in effects for text in effect.cells.values()}
+    for table in (output for output in written if output.name in outputs):
+        texts.update(str(row[column]) for row in table.items for column in table.key if column not in table.numbered)
+    return texts | {word for text in texts for word in re.findall(r"\w+", text)}

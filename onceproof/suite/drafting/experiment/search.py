@@ -1,0 +1,60 @@
+"""Choose the next renaming to try: the best one so far, with one class or one part of it switched."""
+
+from collections.abc import Iterator
+
+from onceproof.suite.drafting.experiment.candidates import Candidates, Fields, is_key
+from onceproof.suite.drafting.experiment.fit import Fit
+
+
+class Search:
+    """`tried` has the fit of each renaming, and `refused` has why the program failed on others.
+
+    It outlasts a program that must be started afresh.
+    """
+
+    def __init__(self) -> None:
+        self.tried: dict[Fields, Fit] = {}
+        self.refused: dict[Fields, str] = {}
+
+    @property
+    def best(self) -> Fields | None:
+        """The renaming whose copies came nearest to the samples; of equal ones, the first."""
+        best = None
+        for fields in self.tried:
+            if best is None or self._is_better(fields, best):
+                best = fields
+        return best
+
+    def next(self, candidates: Candidates) -> Fields | None:
+        """Return a renaming that may be better, or None."""
+        untried = (fields for fields in self._options(candidates) if fields not in {*self.tried, *self.refused})
+        return next(untried, None)
+
+    def _is_better(self, fields: Fields, best: Fields) -> bool:
+        """Copies that share their keys may look more like the samples, but only because less is compared."""
+        if any(map(is_key, best - fields)) and self.tried[fields].own < self.tried[best].own:
+            return False
+        return self.tried[fields].distance < self.tried[best].distance
+
+    def _options(self, candidates: Candidates) -> Iterator[Fields]:
+        best = self.best
+        if best is None:
+            likely = sorted(
+                candidates.likely(), key=lambda fields: (any(map(is_key, fields)), candidates.is_unique(fields))
+            )
+            guess = Fields().union(*likely)
+            yield guess
+            yield guess.difference(*(fields for fields in likely if not candidates.is_unique(fields)))
+            yield from (guess - fields for fields in likely)
+            return
+        fit = self.tried[best]
+        switches = list(dict.fromkeys([*candidates.parts, *candidates.classes]))
+        hinted = {
+            fields: len(candidates.values(fields) & fit.hints) / len(candidates.values(fields)) for fields in switches
+        }
+        switches.sort(key=lambda fields: (-hinted[fields], fields <= best, fields not in candidates.classes))
+        for fields in switches:
+            if fit.wrong:
+                yield best - fields if fields <= best else best | fields
+            elif hinted[fields] >= 0.5:
+                yield best | fields

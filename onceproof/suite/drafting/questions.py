@@ -1,0 +1,87 @@
+"""What only the user can decide, and the one policy by which an answer changes a draft.
+
+A rule never writes a weaker key itself. It asks whether what the trial showed is intended:
+
+    yes         the draft gets the weaker keys
+    no          it stays strict, so that a run reports what was seen
+    no answer   it stays strict and lists the question, so that no run is valid
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
+from typing import NamedTuple
+
+from onceproof.suite.campaigns.description import toml_key, toml_value
+from onceproof.suite.drafting.text import Tables
+
+
+class Setting(NamedTuple):
+    """A key of a description, with the path of its table."""
+
+    table: tuple[str, ...]
+    key: str
+    value: object
+
+    def __str__(self) -> str:
+        return f"{toml_key(self.key)} = {toml_value(self.value)} in [{'.'.join(map(toml_key, self.table))}]"
+
+
+def waiver(name: str, reason: str) -> Setting:
+    """Return the setting that leaves something out of the comparison."""
+    return Setting(("effects", "waive"), name, reason)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Question:
+    """`name` is for options, and begins with the output that it is about. `text` has the evidence and the question.
+
+    An answer makes the settings `if_yes` or `if_no`. Where these are None, that answer does not close the question.
+    """
+
+    name: str
+    text: str
+    if_yes: Sequence[Setting] | None
+    if_no: Sequence[Setting] | None = ()
+
+    @property
+    def line(self) -> str:
+        """The question with what each answer means for the description."""
+        sentences = [f"{self.name}: {self.text}"]
+        for word, settings in (("yes", self.if_yes), ("no", self.if_no)):
+            if settings:
+                sentences.append(f"If {word}, set {', and '.join(map(str, settings))}.")
+        return " ".join(sentences)
+
+
+@dataclass(kw_only=True)
+class Answers:
+    """The patterns of `--yes` and `--no`. `ask` puts any other question to a person, and may get no answer."""
+
+    yes: Sequence[str] = ()
+    no: Sequence[str] = ()
+    ask: Callable[[Question], bool | None] = lambda _: None
+    open: list[Question] = field(default_factory=list)
+    _used: set[str] = field(default_factory=set)
+
+    @property
+    def unused(self) -> list[str]:
+        """The patterns that no question has matched."""
+        return [pattern for pattern in (*self.yes, *self.no) if pattern not in self._used]
+
+    def decide(self, question: Question, tables: Tables) -> None:
+        """Write the answer to a question into the tables, or note that it is open."""
+        answer = self._answer(question)
+        settings = None if answer is None else question.if_yes if answer else question.if_no
+        if settings is None:
+            self.open.append(question)
+        for table, key, value in settings or ():
+            if key not in tables.of(*table).keys:
+                tables.of(*table).set(key, value, "your answer")
+
+    def _answer(self, question: Question) -> bool | None:
+        for answer, patterns in ((False, self.no), (True, self.yes)):
+            if matching := [text for text in patterns if text == question.name or fnmatchcase(question.name, text)]:
+                self._used.update(matching)
+                return answer
+        return None if question.if_yes is None else self.ask(question)

@@ -1,0 +1,140 @@
+"""The program of a trial, as a rig sees it. Nothing says yet what it writes, or whether it commits offsets."""
+
+import time
+from collections.abc import Callable, Collection
+
+from onceproof.harness.base.errors import WorkloadError
+from onceproof.harness.cluster.admin_api.described import Partition
+from onceproof.harness.cluster.input_progress.group_offsets import GroupOffsets
+from onceproof.harness.cluster.input_progress.protocol import Reader
+from onceproof.harness.cluster.network import topology
+from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.logged_errors import last_error
+from onceproof.harness.context.process import Child
+from onceproof.harness.record import memberships
+from onceproof.harness.record.client_profile import FIRST_COMMIT_S
+from onceproof.harness.record.written import Written
+from onceproof.run.episodes import outputs
+from onceproof.run.episodes.rig import UNTRACKED_S, Look
+from onceproof.suite.drafting import topic_reads
+from onceproof.suite.drafting.traffic import Traffic
+
+_RECORDS_MAX = 100
+
+
+class TrialProgram:
+    """`database` returns the URL of its database, if it has one, and `pump` takes its requests.
+
+    `formats` has the codecs of the key and the value of each topic that it has written, and `table_names` the name of
+    each table as an output. `changes` has the times at which its outputs were seen to change.
+    """
+
+    def __init__(
+        self,
+        context: FaultContext,
+        traffic: Traffic,
+        inputs: Collection[str],
+        *,
+        database: Callable[[], str],
+        pump: Callable[[], None],
+    ) -> None:
+        assert context.workers.tracker is not None
+        self._context = context
+        self._tracker = context.workers.tracker
+        self._traffic = traffic
+        self._inputs = inputs
+        self._database = database
+        self._pump = pump
+        self._topics = outputs.TopicReader(context)
+        self._began = self._sent_at = time.monotonic()
+        self._ends: dict[Partition, int] = {}
+        self._last: Look | None = None
+        self._watched: Child | None = None
+        self.formats: dict[str, dict[str, Codec]] = {}
+        self.table_names: dict[str, str] = {}
+        self.changes: list[float] = []
+
+    def look(self) -> Look:
+        """Return all of its topics and tables."""
+        traffic = self._traffic
+        written = [topic for topic in traffic.written if topic not in self._inputs and not traffic.is_internal(topic)]
+        found = [self._read_topic(topic) for topic in written]
+        tables = outputs.scan(self._database())
+        taken = {*self._inputs, *traffic.asked, *written}
+        self.table_names = {table.name: outputs.name_of_table(table.name, taken) for table in tables}
+        found += outputs.renamed(tables, self.table_names)
+        if self._last is not None and found != self._last:
+            self.changes.append(time.monotonic())
+        self._last = found
+        return found
+
+    def is_behind(self) -> bool:
+        """Return whether it has a lag. One that commits nothing is given some seconds after each input."""
+        now = time.monotonic()
+        ends = self._context.cluster.admin.offsets(self._partitions(self._inputs), "latest", "read_uncommitted")
+        if ends != self._ends:
+            self._ends = ends
+            self._sent_at = now
+        if self._commits:
+            return not self._traffic.commits or self._has_lag()
+        is_starting = not self.changes and now - self._began < FIRST_COMMIT_S
+        return is_starting or now - self._sent_at < UNTRACKED_S + self._tracker.profile.usual_interval_s
+
+    def groups(self, source: str) -> Collection[str]:
+        """Return the groups that have committed offsets of a topic."""
+        return [group for group, topic in self._tracker.usage.committed if topic == source]
+
+    def check(self) -> None:
+        """Raise WorkloadError if it has ended for good, or at all since `expect_no_exit`."""
+        self._pump()
+        if self._watched is not None and not self._watched.running:
+            raise WorkloadError(f"the program has exited: {last_error(self._watched.log)}")
+
+    def expect_no_exit(self, *, expects: bool) -> None:
+        """Take the next exit for a failure, or no longer."""
+        self._watched = self._context.workers.incarnations.process(0) if expects else None
+
+    @property
+    def _commits(self) -> bool:
+        is_member = (
+            self._tracker.profile.has_session and memberships.SHARE not in self._tracker.memberships.protocols.values()
+        )
+        return bool(self._traffic.commits) or (is_member and time.monotonic() - self._began < FIRST_COMMIT_S)
+
+    def _has_lag(self) -> bool:
+        cluster = self._context.cluster
+        committed = self._tracker.usage.committed
+        assigned = {topic for shares in self._tracker.memberships.by_worker().values() for topic, _ in shares}
+        uncommitted = assigned - {topic for _, topic in committed}
+        for group in {group for group, _ in committed}:
+            topics = uncommitted | {topic for other, topic in committed if other == group}
+            connection = cluster.connection(topology.OBSERVER_LANE)
+            reader = Reader(
+                admin=cluster.admin, connection=connection, group=group, partitions=self._partitions(topics)
+            )
+            # Only a topic that the program writes can end with a marker. A program may also commit one too low.
+            lag = GroupOffsets(reader).lag(exact=not topics.isdisjoint(self._traffic.in_transactions))
+            if lag and not (max(lag.values()) == 1 and self._has_rested()):
+                return True
+        return False
+
+    def _has_rested(self) -> bool:
+        waited_s = UNTRACKED_S + 2 * self._tracker.profile.usual_interval_s
+        return (
+            max([self._sent_at, *self.changes]) < time.monotonic() - waited_s
+            and self._tracker.profile.usual_interval_s > 0
+        )
+
+    def _partitions(self, topics: Collection[str]) -> list[Partition]:
+        return [(topic, number) for topic in topics for number in self._context.cluster.admin.partitions(topic)]
+
+    def _read_topic(self, topic: str) -> Written:
+        cluster = self._context.cluster
+        name = outputs.general_name(self._context, topic)
+        if topic not in self.formats:
+            if not (records := topic_reads.last_records(cluster.patient_admin, cluster.reading(), topic, _RECORDS_MAX)):
+                return Written(name=name, items=[])
+            read = topic_reads.decoded(records, self._context.workers.processes.schema_registry)
+            self.formats[topic] = {"key": read.key, "value": read.value}
+        return Written(name=name, items=self._topics.read(topic, **self.formats[topic]))
