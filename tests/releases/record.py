@@ -12,12 +12,17 @@ and leaves out reports and the logs and settings of processes.
     matrix        matrix, with two shards of one cell each; last.json, their baseline; run, a copy of the invalid cell's
     exploration   exploration, with one decided cell of app.toml
     hunt          hunt
+    loads         loads, with sample files and the records that `SampleLoad` makes of them
+    draft         shop, with a program, the folder chaos that `init` wrote for it, and the records of its load
+    campaign      shop/chaos/battery, a battery on that draft which was killed after its first outcome
 
 The archive of f8fcbb4 has a run, an audit, a reconciliation, an exploration and `application`. That of dd1d7438 has no
-acknowledgements, matrix or exploration, and that of 259e0d7f no hunt.
+acknowledgements, matrix or exploration, and those of 259e0d7f and 3dba50fe no hunt. The last three parts begin with
+3dba50fe, whose checkout needs a copy of `sample_loads.py`.
 """
 
 import json
+import runpy
 import shutil
 import subprocess
 import sys
@@ -30,7 +35,9 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from onceproof.harness.base import paths
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.record import campaign, manifest
 from tests.chaos import their_cluster
+from tests.releases import sample_loads
 
 RUN = """
 name = "skips"
@@ -51,6 +58,12 @@ REFUNDS = (
     *("--input", "refunds", "--output", "payments", "--id", "json: $.id", "--group", "refunding", "--wait", "1"),
     *("--state", "acknowledged.state"),
 )
+ORDERS = """\
+{"key": "c-17", "value": {"id": "A-1001", "customer": "c-17", "cents": 1250}}
+{"key": "c-4", "value": {"id": "A-1002", "customer": "c-4", "cents": 399}}
+{"key": "c-17", "value": {"id": "A-1003", "customer": "c-17", "cents": 8000}}
+"""
+BATTERY = ("battery", "app.toml", "--only", "no-faults", "--only", "kill-worker", "--runs", "battery")
 BROKER = {
     "offsets.topic.num.partitions": 1,
     "transaction.state.log.num.partitions": 1,
@@ -107,6 +120,35 @@ def record_hunt(work):
     store(work, "hunt", "soak", "--hunt", *HUNT)
 
 
+def record_draft(work: Path) -> None:
+    shop = work / "shop"
+    shop.mkdir(exist_ok=True)
+    shutil.copy("docs/examples/totals.py", shop)
+    (shop / "orders.jsonl").write_text(ORDERS)
+    onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", "REMEMBER=yes", "{python}", "totals.py")
+    load = runpy.run_path(str(shop / "chaos" / "load.py"))["orders"]
+    (shop / "records.json").write_text(json.dumps(sample_loads.generate(load)))
+
+
+def record_campaign(work: Path) -> None:
+    draft = work / "shop" / "chaos"
+    folder = draft / "battery"
+
+    def has_an_outcome() -> bool:
+        if not (folder / campaign.FILE).exists():
+            return False
+        return any(outcome.is_decided for outcome in campaign.read(folder).outcomes.values())
+
+    def require_running() -> None:
+        assert process.poll() is None
+
+    with subprocess.Popen([Path(sys.executable).with_name("onceproof"), *BATTERY], cwd=draft) as process:
+        try:
+            until("the first outcome", has_an_outcome, deadline_s=400, abort=require_running)
+        finally:
+            process.kill()
+
+
 def record_acknowledgements(work, bootstrap):
     """The refunds 1 to 3 are lost. 1 is acknowledged before the last increment, and 2 after it."""
     bill(bootstrap, orders=range(5), invoices=[0, 4], committed=6, names=("refunds", "payments", "refunding"))
@@ -132,21 +174,49 @@ def record_billing(work):
         shutil.copytree(cluster.folder / "data", work / "broker" / "data")
 
 
+def remove_machine_paths(work: Path) -> None:
+    """Put neutral folders in the place of this machine's, and seal the runs again in which that changes a file."""
+    neutral = {str(work): "/recorded", sys.prefix: "/venv", str(Path.cwd()): "/checkout", str(paths.home()): "/cache"}
+    changed = set()
+    for path in work.rglob("*"):
+        if path.suffix not in (".json", ".jsonl", ".xml", ".md", ".toml"):
+            continue
+        text = path.read_text()
+        for folder, replacement in neutral.items():
+            text = text.replace(folder, replacement)
+        if text != path.read_text():
+            path.write_text(text)
+            changed.add(path.parent)
+    for run in changed:
+        if (run / "manifest.json").exists():
+            manifest.seal(run)
+            manifest.seal_results(run)
+
+
 def pack(work, commit):
     def kept(entry):
         of_processes = entry.name.endswith((".log", "/logs", "/processes")) and not entry.name.startswith("broker/")
-        return None if of_processes or entry.name.endswith((".html", ".crc")) or entry.issym() else entry
+        return None if of_processes or entry.name.endswith((".html", ".crc", "__pycache__")) or entry.issym() else entry
 
     with tarfile.open(Path(__file__).with_name(f"{commit}-stored.tar.xz"), "w:xz") as archive:
         for path in sorted(work.iterdir()):
             archive.add(path, path.name, filter=kept)
 
 
-PARTS = {"billing": record_billing, "matrix": record_matrix, "exploration": record_exploration, "hunt": record_hunt}
+PARTS = {
+    "billing": record_billing,
+    "matrix": record_matrix,
+    "exploration": record_exploration,
+    "hunt": record_hunt,
+    "loads": sample_loads.record_loads,
+    "draft": record_draft,
+    "campaign": record_campaign,
+}
 
 if __name__ == "__main__":
     release, recorded = sys.argv[1], Path(sys.argv[2]).absolute()
     recorded.mkdir(exist_ok=True)
     for part in sys.argv[3:] or PARTS:
         PARTS[part](recorded)
+    remove_machine_paths(recorded)
     pack(recorded, release)
