@@ -16,7 +16,7 @@ from onceproof.harness.model.applications.compose import project
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.stores.databases import libpq
-from onceproof.suite.drafting.written import Output, named_apart
+from onceproof.run.episodes.outputs import name_of_table
 
 needs_compose = pytest.mark.skipif(not shutil.which("docker"), reason="it needs the command docker compose")
 KAFKA = {"image": "apache/kafka:4.1.0"}
@@ -325,9 +325,7 @@ def test_init_refuses_a_project_before_it_starts_anything(tmp_path, monkeypatch,
 
 
 def test_a_drafted_table_does_not_take_the_name_of_a_topic():
-    seen = [Output(name="orders", items=[], is_table=True), Output(name="invoices", items=[], is_table=True)]
-    named = [(each.name, each.table) for each in named_apart(seen, ["orders"])]
-    assert named == [("orders-table", "orders"), ("invoices", "")]
+    assert [name_of_table(table, ["orders"]) for table in ("orders", "invoices")] == ["orders-table", "invoices"]
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from onceproof.cli.applications import init_options
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.admin_api.short_reads import Record
 from onceproof.harness.codecs import encoders
-from onceproof.suite.drafting import draft, topic_reads, values
+from onceproof.suite.drafting import draft, topic_reads
 from onceproof.workloads import sample_load
 from onceproof.workloads.load_files import reader
 from onceproof.workloads.sample_load import Content
@@ -237,10 +237,6 @@ def test_a_topics_partitions_are_merged_by_time_with_tombstones_and_headers(monk
 def test_init_prints_what_the_manual_shows_before_it_starts_anything(monkeypatch, capsys, tmp_path):
     page = tutorial.DOCS / "how-to" / "samples.md"
     tutorial.write_files(page, tmp_path)
-    monkeypatch.setattr(draft, "draft", Mock(side_effect=BadInput("no trial")))
+    monkeypatch.setattr(draft, "observe", Mock(side_effect=BadInput("no trial")))
     assert main.main(["init", "chaos", "--sample", "orders.jsonl", "--", "true"]) == 2
     assert f"--sample orders.jsonl -- ./billing\n{capsys.readouterr().out}```" in page.read_text()
-
-
-def test_sql_spells_an_emoji_with_eight_digits():
-    assert values.literal("📦'") == r"'\U0001f4e6\u0027'"

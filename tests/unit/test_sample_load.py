@@ -97,46 +97,6 @@ def test_a_field_that_no_sample_has_is_refused(tmp_path, keys, says):
     assert says in str(refused.value)
 
 
-def rows(key, value):
-    return [{"key": key(number), "value": value(number)} for number in range(10)]
-
-
-@pytest.mark.parametrize(
-    ("given", "unique", "keys"),
-    [
-        (ORDERS, ["json: $.id"], ["key", "json: $.customer"]),
-        # Ten samples of a thousand customers have no two of one.
-        (
-            rows(lambda n: f"c{n}", lambda n: {"id": n, "customer_id": f"c{n}"}),
-            ["json: $.id"],
-            ["key", "json: $.customer_id"],
-        ),
-        (rows(lambda n: f"A{n}", lambda n: {"orderId": f"A{n}", "cents": n}), ["key", "json: $.orderId"], []),
-        (rows(lambda n: f"A{n}", lambda n: {"cents": n}), ["key"], []),
-        (rows(lambda n: None, lambda n: {"order_id": n, "shop_id": n % 3}), ["json: $.order_id"], ["json: $.shop_id"]),
-        (rows(lambda n: f"s{n % 2}", lambda n: {"degrees": n}), [], ["key"]),
-        (rows(lambda n: None, lambda n: f"{n},socks,12"), ["value"], []),
-        # Either may be the primary key of a table.
-        (
-            rows(lambda n: None, lambda n: {"event_id": f"e{n}", "parcel_id": n}),
-            ["json: $.event_id", "json: $.parcel_id"],
-            [],
-        ),
-    ],
-)
-def test_the_load_keeps_the_shape_of_the_samples(tmp_path, given, unique, keys):
-    varied = samples.varied(samples.of_file(written(tmp_path, given)))
-    assert (list(varied.unique), list(varied.keys)) == (unique, keys)
-
-
-def test_an_input_whose_keys_the_first_one_names_is_a_table(tmp_path):
-    orders = samples.of_file(written(tmp_path, ORDERS))
-    customers = samples.of_file(written(tmp_path, rows(lambda n: f"c-{n}", lambda n: {"country": "NZ"}), "customers"))
-    payments = samples.of_file(written(tmp_path, rows(lambda n: f"A-{n}", lambda n: {"paid": True}), "payments"))
-    assert samples.references(orders, customers) == ["key", "json: $.customer"]
-    assert samples.references(orders, payments) == []
-
-
 def test_lines_of_text_are_values(tmp_path):
     (file := tmp_path / "lines.txt").write_text('to be or not\n\n{"a": 1}\n')
     assert [each.value for each in samples.of_file(file).records] == ["to be or not", {"a": 1}]

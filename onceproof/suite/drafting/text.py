@@ -60,8 +60,6 @@ def _comment(says: str) -> list[str]:
 
 
 def _value(value: object) -> str:
-    if isinstance(value, str) and "\n" in value and "'''" not in value and value.replace("\n", "").isprintable():
-        return f"'''\n{value}\n'''"
     one_line = toml_value(value)
     if isinstance(value, list) and len(one_line) > _WIDTH:
         return "\n".join(["[", *(f"  {toml_value(each)}," for each in value), "]"])

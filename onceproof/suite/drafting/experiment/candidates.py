@@ -61,7 +61,7 @@ class Candidates:
             return True
         has_digits = all(_CODE.fullmatch(value) for value in values)
         if len(set(values)) == 1 < len(values):  # a tenant, a version or the name of a type
-            return has_digits and is_named_id(field[1])
+            return has_digits and is_named_id(field[1]) and not _SMALL.fullmatch(values[0])
         return is_named_id(field[1]) or (has_digits and not all(value.lstrip("-").isdecimal() for value in values))
 
     def _joined(self, values: Callable[[Fields], set[str]]) -> list[Fields]:

@@ -1,0 +1,201 @@
+"""A trial and a run of episodes without a cluster. A program is a function of a batch, with SQLite and topics.
+
+service = Service(tmp_path, "CREATE TABLE sums (k text PRIMARY KEY, n int)", program)
+service.draft(samples)                  # as `init` does
+service.run(redelivers).differences     # as a run does, in which a fault changes each batch
+"""
+
+import sqlite3
+import time
+import tomllib
+from collections import Counter
+from contextlib import chdir, closing
+from itertools import islice, zip_longest
+from pathlib import Path
+
+from onceproof.harness.base.errors import WorkloadError
+from onceproof.harness.episodes import copies, promises
+from onceproof.harness.episodes.copies import STANDARD, Copy
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.standard import Moments
+from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record.written import Written
+from onceproof.run.episodes import outputs
+from onceproof.run.episodes.rig import common_timestamp_ms
+from onceproof.suite.drafting import draft, feeding
+from onceproof.suite.drafting.experiment.conduct import Experimenter, Load, StartAfresh
+from onceproof.suite.drafting.experiment.search import Search
+from onceproof.suite.drafting.footprint import Footprint
+from onceproof.suite.drafting.observation import Observation
+from onceproof.suite.drafting.offers import Taken
+from onceproof.suite.drafting.questions import Answers
+from onceproof.suite.drafting.samples import Samples
+from onceproof.suite.drafting.start import Start
+from onceproof.suite.drafting.traffic import Traffic
+from onceproof.workloads.sample_load import Content
+
+ORDERS = [
+    {
+        "key": f"c-{n % 4}",
+        "value": {"id": f"A-{n}", "customer": f"c-{n % 4}", "cents": 100 + 7 * n, "kind": "ab"[n % 2]},
+    }
+    for n in range(10)
+]
+
+
+def redelivers(world, batch):
+    world.deliver(batch)
+    world.deliver(batch)
+
+
+def drops(world, batch):
+    world.deliver(batch[: len(batch) // 2])
+
+
+def per_record(handle):
+    """Make a program of a function of the world and of one record's value."""
+
+    def program(world, batch):
+        for record in batch:
+            handle(world, record["value"])
+
+    return program
+
+
+class World:
+    """One start of a program, which takes the place of the rig. `memory` is for the program and its faults."""
+
+    def __init__(self, file, schema, program):
+        file.unlink(missing_ok=True)
+        self._url = f"jdbc:sqlite:{file}"
+        self._database = sqlite3.connect(file)
+        self._database.executescript(f"PRAGMA synchronous = OFF; {schema}")
+        self._program = program
+        self.topics = {}
+        self.memory = {}
+        self.copies = []
+        self.timestamp_ms = common_timestamp_ms()
+        self.fault = World.deliver
+
+    def close(self):
+        self._database.close()
+
+    def sql(self, text, *values):
+        return self._database.execute(text, values)
+
+    def produce(self, topic, key, value):
+        self.topics.setdefault(topic, []).append({"key": key, "value": value})
+
+    def deliver(self, batch):
+        try:
+            with self._database:
+                self._program(self, batch)
+        except (sqlite3.IntegrityError, ValueError) as error:
+            raise WorkloadError(str(error)) from None
+
+    def can_send(self, _renaming):
+        return True
+
+    def send(self, renaming, sent, **_):
+        turns = []
+        for copy in sent:
+            steps = renaming.steps[: copy.length]
+            records = [{"topic": step.source, **renaming.copy(step, copy.episode, {})} for step in steps]
+            turns.append([records] if copy.mode == "burst" else [[record] for record in records])
+            copy.began = copy.ended = float(len(self.copies))
+            self.copies.append(copy)
+        for batches in zip_longest(*turns, fillvalue=()):
+            self.fault(self, [record for batch in batches for record in batch])
+
+    def settle(self, *_, **__):
+        topics = [Written(name=name, items=list(records)) for name, records in self.topics.items()]
+        return topics + outputs.scan(self._url)
+
+
+class Service:
+    def __init__(self, folder, schema, program):
+        self.folder = folder
+        self._start = lambda: closing(World(folder / "service.db", schema, program))
+
+    def draft(self, samples=ORDERS, *, yes=(), no=(), traffic=(), **seen):
+        """Return the tables of the draft. `samples` are records, or those of each topic."""
+        given = {
+            topic: Samples(stem=topic, records=[Content(**{"headers": {}, **record}) for record in records])
+            for topic, records in (samples if isinstance(samples, dict) else {"orders": samples}).items()
+        }
+        inputs = feeding.in_order(given)
+        self.experiment = self._experiment(feeding.steps(inputs))
+        written = [output for output in self.experiment.original.after if output.name in self.experiment.outputs]
+        topics = [output.name for output in written if not output.is_table]
+        requests = {
+            "produced": Counter((topic, 0) for topic in topics),
+            "in_transactions": set(topics),
+            "commits": {"transaction" if topics else "member"},
+        }
+        ordinary = {
+            "start": Start(command=("sh", "{bootstrap}", "{database_file}"), folder=self.folder),
+            "taken": Taken(env={}, ports=(), servers=frozenset()),
+            "traffic": Traffic(**requests | dict(traffic)),
+            "footprint": Footprint(_began=time.time() + 60),
+            "calls": [],
+            "folder": Path("/nowhere/run"),
+            "prefix": "op-1",
+            "inputs": inputs,
+            "preloaded": set(),
+            "experiment": self.experiment,
+            "topics": {topic: {} for topic in topics},
+            "tables": {output.name: output.name for output in written if output.is_table},
+            "given_topics": [*inputs, *topics],
+            "partitions": Counter(dict.fromkeys([*inputs, *topics, *seen.get("given_topics", ())], 4)),
+            "assigned": set(inputs),
+            "groups": ["billing"],
+            "protocols": {"consumer"},
+            "has_database": False,
+            "has_temporary_stores": False,
+            "records_per_s": 250,
+        }
+        self.said = []
+        answers = Answers(yes=yes, no=no)
+        self.drafted = draft.write(Observation(**ordinary | seen), self.folder / "chaos", answers, self.said.append)
+        self.questions = {question.name: question.line for question in self.drafted.questions}
+        assert not self.drafted.refusal
+        return tomllib.loads(self.drafted.text)
+
+    def _experiment(self, steps):
+        search = Search()
+        while True:
+            with self._start() as world:
+                options = {"settle_s": 1.0, "waivers": (), "may_wait_longer": False, "preloaded": []}
+                experimenter = Experimenter(world, steps, search, say=lambda _: None, **options)
+                try:
+                    if experimenter.send_samples():
+                        experimenter.search()
+                except StartAfresh:
+                    continue
+                return experimenter.conclude(spreads=False)
+
+    def run(self, fault=World.deliver):
+        """Return the outcome of 60 episodes by the draft. `fault` delivers the batches of the middle 20."""
+        with chdir(self.folder / "chaos"):
+            promised = promises.of_scenario(scenario.load(Path("app.toml")))
+        renaming = Renaming(self.experiment.steps, self.experiment.fields, 400_000_000)
+        steps = len(renaming.steps)
+        with self._start() as world:
+            before = world.settle()
+            world.send(renaming, copies.beginnings(steps, "burst"))
+            beginnings = world.settle()
+            world.send(renaming, [Copy(episode=STANDARD, length=steps, mode="paced")])
+            moments = Moments(before=before, beginnings=beginnings, whole=world.settle())
+
+            def judge():
+                sent = {"renaming": renaming, "moments": moments, "copies": world.copies}
+                return Load(began_s=time.time(), last=world.settle(), **sent).judge(promised)
+
+            planned = copies.of_load(steps, 1, shortens=not judge()[0].shares_rows, spreads=False)
+            for world.fault in (World.deliver, fault, World.deliver):
+                world.send(renaming, list(islice(planned, 20)))
+            return judge()[1]
+
+    def verdict(self, fault=World.deliver):
+        """Return the class, or else the doubt, of each output that differs."""
+        return {(found.output, found.doubt or found.cls) for found in self.run(fault).differences}

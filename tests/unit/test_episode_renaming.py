@@ -1,0 +1,140 @@
+"""Copies of samples keep their relations and their formats, and what a program generates is told from what it got."""
+
+import json
+import time
+import uuid
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from itertools import combinations
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.effect import unmarked
+from onceproof.harness.episodes.fields import Step, list_fields
+from onceproof.harness.episodes.masking import Masking, Traces
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.suite.drafting.experiment.candidates import Candidates
+from onceproof.workloads.episodes.script import Script
+from onceproof.workloads.episodes.sender import Sender
+from onceproof.workloads.processes.destinations import murmur2
+
+FIRST = 312_000_000
+UUID = "fcc9e97f-6a4b-4989-89d4-59c502eee0ab"
+
+
+def renaming_of(*values):
+    steps = [Step(source="in", record={"key": None, "value": {"id": value}}) for value in values]
+    return Renaming(steps, [("in", "value.id")], FIRST)
+
+
+def ids_of(renaming, episode):
+    return [renaming.copy(step, episode, {})["value"]["id"] for step in renaming.steps]
+
+
+def masked(renaming, text):
+    masking = Masking(renaming, time.time(), [])
+    masking.tokens = renaming.tokens(10)
+    return unmarked(masking.mask(str(text), traces := Traces())), traces.episodes
+
+
+@pytest.mark.parametrize(
+    ("value", "renamed"),
+    [
+        (17, 312_000_016),
+        (-17, -312_000_016),
+        ("order-017", "order-312000016"),
+        ("ann@example.com", "ann312000016@example.com"),
+        (UUID, "fcc9e97f-6a4b-4989-89d4-59c312000016"),
+        ("507f1f77bcf86cd799439011", "507f1f77bcf86cd312000016"),
+        ("01ARZ3NDEKTSV4RRFFQ69G5FAV", "01ARZ3NDEKTSV4RRF312000016"),
+        ("DE89370400440532013000", "DE89370400440312000016"),
+        (1_790_000_000_000_000_007, 1_790_000_000_312_000_016),
+    ],
+)
+def test_a_new_id_has_the_form_of_the_old_one_and_leads_back_to_it(value, renamed):
+    renaming = renaming_of(value)
+    assert ids_of(renaming, 1) == [renamed]
+    assert masked(renaming, renamed) == (str(value), {1})
+    assert masked(renaming, f"about {renamed}.") == (f"about {value}.", {1})
+
+
+@given(st.lists(st.integers(0, 10**12) | st.uuids().map(str) | st.text("abf12-/", min_size=1), min_size=2, max_size=6))
+def test_equal_values_stay_equal_and_different_ones_different_and_copies_share_none(values):
+    renaming = renaming_of(*values)
+    first, second = ([str(value) for value in ids_of(renaming, episode)] for episode in (1, 2))
+    for one, other in combinations(range(len(values)), 2):
+        assert (first[one] == first[other]) == (str(values[one]) == str(values[other]))
+    assert not set(first) & set(second)
+    assert [masked(renaming, value) for value in second] == [(str(value), {2}) for value in values]
+
+
+def test_a_key_that_is_made_of_other_ids_follows_them_and_numbers_keep_their_order():
+    user, order, both, small, large = ids_of(renaming_of("u-1", "o-7", "u-1/o-7", 9, 10), 3)
+    assert (both, small < large) == (f"{user}/{order}", True)
+
+
+def test_only_times_of_the_run_and_drawn_ids_are_hidden():
+    now = datetime.now(UTC)
+    sampled = (now - timedelta(hours=1)).isoformat()
+    renaming = Renaming([Step(source="in", record={"key": 1, "value": [sampled, UUID]})], [("in", "key")], FIRST)
+    hidden = {
+        now.isoformat(): "<time>",
+        time.time(): "<time>",
+        time.time_ns(): "<time>",
+        (now + timedelta(days=30)).isoformat(): "<time in 30 days>",
+        f"INV-{uuid.uuid4()}": "INV-<id>",
+    }
+    assert {text: masked(renaming, text)[0] for text in hidden} == hidden
+    for text in (sampled, sampled[:19], "2020-01-01T00:00:00Z", UUID.upper(), "999999999", f"0.{FIRST}", f"7{FIRST}"):
+        assert masked(renaming, text) == (text, set())
+
+
+@pytest.mark.parametrize(
+    ("record", "guess"),
+    [
+        (lambda n: {"key": str(n % 2), "value": {"who": n % 2, "count": n}}, ["key", "value.who"]),
+        (lambda n: {"value": {"ref": f"p-{n}", "tenant_id": "acme", "currency_id": 978}}, ["value.ref"]),
+        (lambda n: {"value": {"at": f"2026-01-0{n + 1}", "price": f"{n}.50", "tax": Decimal(n)}}, []),
+        (lambda n: {"headers": {"ce_id": f"e{n}", "__TypeId__": "shop.v1.Order"}}, ["headers.ce_id"]),
+        (lambda n: {"value": {"payload": json.dumps({"lines": [{"lineId": n}]})}}, ["value.payload.lines.lineId"]),
+        (lambda n: {"value": f"2026-01-01T00:00:0{n}Z,A-{n},1250"}, ["value.2"]),
+    ],
+)
+def test_the_first_guess_renames_what_looks_like_an_id_and_all_else_stays(record, guess):
+    steps = [Step(source="in", record=record(number)) for number in range(4)]
+    fields = set().union(*Candidates(steps, lambda _: True, ()).likely())
+    copied = Renaming(steps, fields, FIRST).copy(steps[0], 1, {})
+    assert sorted(path for path, _ in set(list_fields(copied)) - set(list_fields(steps[0].record))) == guess
+
+
+class Topic:
+    def __init__(self, name):
+        self.source = {"name": name, "partitions": 4, "first_number": 0, "first_index": 0, "key": {"format": "long"}}
+        self.sent = 0
+        self.partitions = []
+
+    def send(self, record, partition, _timestamp_ms, placed):
+        assert (len(record.key), murmur2(record.key) % 4) == (8, partition)
+        self.partitions.append(partition)
+        placed(self.sent)
+        self.sent += 1
+
+
+def test_the_keys_of_a_burst_hash_to_one_partition_and_a_step_on_another_waits_for_the_commit():
+    topics = {name: Topic(name) for name in "ab"}
+    steps = [Step(source=name, record={"key": str(key), "value": "v"}) for key, name in enumerate("aaab")]
+    script = Script(Renaming(steps, [("a", "key"), ("b", "key")], FIRST), [topic.source for topic in topics.values()])
+    committed = {"a": 2}
+    finished = []
+    sender = Sender(script, topics, committed=lambda at: committed[at[0]], finished=finished.append, timestamp_ms=1)
+    sender.begin(Copy(episode=1, length=4, mode="burst"))
+    sender.advance()
+    assert (len(set(topics["a"].partitions)), topics["a"].sent, topics["b"].sent) == (1, 3, 0)
+    committed["a"] = 3
+    sender.advance()
+    sender.begin(Copy(episode=2, length=4, mode="burst"))
+    sender.advance(patience_s=0)
+    assert [(copy.length, copy.in_order) for copy in finished] == [(4, True), (4, False)]
