@@ -1,4 +1,4 @@
-"""A cause agrees with the recorded Fetches. The runs are constructed."""
+"""A cause agrees with the recorded Fetches."""
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 from onceproof.harness.record.events import OutputsDisturbed
+from tests.unit.analysed import unpacked
+from tests.unit.mistaken_runs import with_causes
 from tests.unit.recorded_requests import RecordedRequests
 from tests.unit.test_causes import CHECKPOINTS, name, no_error_is_logged  # noqa: F401
 
@@ -98,3 +100,13 @@ def test_a_retry_begins_at_the_committed_offset(tmp_path: Path, seek: int | None
         run.fetch(seek, rewoundFrom=30)
     run.commit_offset(100, transactional=False)
     assert name(run.cause(tmp_path, "duplicate", repeated)) == cause
+
+
+@pytest.mark.parametrize("position", ["none", "group"])
+def test_offsets_that_are_stored_without_their_topic(tmp_path: Path, position: str) -> None:
+    """Recorded runs of a consumer of two topics that keeps one offset for each partition number in its database.
+
+    After `answer-lost` it seeks both topics there, so it repeats inputs of one and skips some of the other.
+    """
+    results = with_causes(unpacked("unit/wrong_seek_runs", tmp_path) / position)
+    assert {finding.cls: finding.cause for finding in results.findings} == {"lost": None, "duplicate": None}

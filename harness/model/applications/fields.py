@@ -22,7 +22,7 @@ def of(document: str | bytes | None) -> dict[str, str]:
         }
     except (ValueError, RecursionError):
         return {}
-    nested = {}
+    nested: dict[str, str] = {}
     for path, text in plain.items():
         if text.lstrip().startswith("{"):
             nested |= {f"{path} | {inner}": value for inner, value in of(text).items()}

@@ -21,9 +21,9 @@ def _knows_ids(run: Run, gap: Gap) -> bool:
     return isinstance(run.facts, Tables) and repeated_ids.later_inputs(run.facts) is not None
 
 
-def _was_passed_over(run: Run, gap: Gap, successor: Process, fetched: int) -> bool:
+def _was_passed_over(run: Run, gap: Gap, ended: Process, successor: Process, fetched: int) -> bool:
     """Return whether a successor went past a gap before it wrote anything, so that it has not lost these itself."""
-    is_first = gap.below < fetched or (gap.before is not None and gap.before.process != successor)
+    is_first = gap.below < fetched or (gap.before is not None and gap.before.process == ended)
     return is_first and (gap.after is None or run.went_on(gap, successor))
 
 
@@ -33,7 +33,7 @@ def _gap(run: Run, gap: Gap) -> Episode | None:
     knows_ids = _knows_ids(run, gap)
     store = resumption.store_that_knows(run, gap)
     for ended, successor, at, offset in run.handovers(gap.partition):
-        if not knows_ids and not (store and _was_passed_over(run, gap, successor, offset)):
+        if not knows_ids and not (store and _was_passed_over(run, gap, ended, successor, offset)):
             continue
         end = run.exits[ended]
         had_read = gap.below < offset or gap.last < resumption.reach(run.clients.fetch_offsets[ended, gap.partition])
