@@ -117,6 +117,7 @@ nav:
       - Applications: reference/applications.md
       - Inputs: reference/inputs.md
       - Outputs: reference/outputs.md
+      - Episodes: reference/episodes.md
       - Models: reference/models.md
       - Stores: reference/stores.md
       - Formats: reference/formats.md

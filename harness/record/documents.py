@@ -6,6 +6,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 6  stores, `traits`; faults' `recover`, `optional`, `from_start`, and `after` beside `at_s` or `when`
                 7  `***` for the secrets of commands, variables and URLs; `model.deleted`, the trait `backlog`,
                    `stated`, `cluster.proof`, `cluster.commands`
+                8  `episodes`, `effects`; inputs' `samples`, `rename`; outputs' `guarantee`, `latest`
     history     4  `fault-outcome`
                 5  `aged`, `ageing-awaited`, `power-lost`, `load-held`, `partitions-added`, `topic-recreated`
                 6  `kill-aimed`, `output-maintained`, stores' commits; failures' `code`, `partitions`, `since`
@@ -14,15 +15,18 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 4  `cause`; findings' `inputs`, `surplus`; lints' `waived`
                 5  reasons' `code`, `partitions`, `first_at`, `last_at`; checks' `not_recorded`
                 6  findings' `ranges`, `reproduced`; `proof`; causes' `advice` (older results get today's advice)
+                7  limits' `kind`; samples' `episode`
     tables      9  timestamps of batches and states, without which markers are matched by order alone;
                    states.parquet as a folder
                 10 `transaction_index`, `store_history`, `uncommitted`; `ranges`, `indexed`, `expired` in collect.json
                 11 `rested`, `dropped`, `reads`; `unread`, `narrower`, `uncompacted`, `unserved`, `tiered` in
                    collect.json; `indexed` in an audit's logs.json
                 12 `header` of the load; each Fetch that goes back is in `requests`, with `rewoundFrom`
+                   `copies` and `episode_effects`, beside a standard.json of version 1
     pipeline    2  HTTP endpoints and files as sinks
                 3  stores' keys and traits
                 4  a model's `deleted`
+                5  `episodes`
     hunt.json   2  signatures made of codes
                 3  `existing`, `tiered`
     matrix      2  `status`, `shard`

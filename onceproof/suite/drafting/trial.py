@@ -257,6 +257,8 @@ class _Trial:
 
     def _not_reading(self) -> str:
         traffic = self._traffic
+        if self._starting.locked():  # the first time, its image is built; each new text extends the deadline
+            return f"onceproof is still starting PostgreSQL after {time.monotonic() - self._began:.0f} s"
         if not self._read_topics():
             return f"{self._hint()}; its log has: {last_error(self.log)}"
         if self._tracker.last_requests.rebalancing or self._assigned() - traffic.fetched.keys():
