@@ -23,6 +23,7 @@ from tests import deployed
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "how-to" / "your-service.md").read_text()
+ANSWERS = ["--yes=*.latest", "--no=*.repeats", "--no=position"]
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -61,7 +62,7 @@ def test_the_page_drafts_its_description_which_finds_the_mistake_and_passes_the_
     drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", "python", "totals.py")
     assert drafted.returncode == 0, drafted.stderr
     assert tomllib.loads((shop / "chaos" / "app.toml").read_text()) == tomllib.loads(block("toml"))
-    assert (shop / "chaos" / "load.py").read_text().endswith(block("python"))
+    assert "".join(block("console").splitlines(keepends=True)[1:-2]) in drafted.stdout
     killed = onceproof(shop / "chaos", "battery", "app.toml", "--only", "kill-worker", "--quiet")
     assert killed.stdout.splitlines()[-1].startswith("FAILED: wrong-aggregate")
     program = shop / "totals.py"
@@ -72,7 +73,7 @@ def test_the_page_drafts_its_description_which_finds_the_mistake_and_passes_the_
 def test_totals_are_compared_and_not_only_the_ids_that_were_seen(shop):
     drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", "REMEMBER=yes", "python", "totals.py")
     assert drafted.returncode == 0, drafted.stdout
-    assert "sum(" in tomllib.loads((shop / "chaos" / "app.toml").read_text())["model"]["sql"]
+    assert list(tomllib.loads((shop / "chaos" / "app.toml").read_text())["outputs"]) == ["totals", "seen"]
 
 
 @pytest.mark.parametrize(
@@ -83,7 +84,7 @@ def test_totals_in_sqlite(shop, path, fixed, word):
     drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", *program)
     assert drafted.returncode == 0, drafted.stdout + drafted.stderr
     found = tomllib.loads((shop / "chaos" / "app.toml").read_text())
-    assert (found["app"]["command"][2], [*found["outputs"]]) == ("{database_file}", ["totals"])
+    assert (found["app"]["command"][2], "totals" in found["outputs"]) == ("{database_file}", True)
     assert last_line(shop / "chaos", "--only=kill-worker").startswith(word)
 
 
@@ -146,7 +147,7 @@ def test_samples_and_their_schema_come_from_a_topic(tmp_path, name, schema, mess
 )
 def test_a_draft_gets_the_verdict_of_the_written_description(tmp_path, description, word):
     file = ROOT / "applications" / f"{description}.toml"
-    drafted = onceproof(file.parent, "init", tmp_path / "chaos", *deployed.arguments(file, tmp_path))
+    drafted = onceproof(file.parent, "init", tmp_path / "chaos", *ANSWERS, *deployed.arguments(file, tmp_path))
     assert drafted.returncode in (0, 1), drafted.stderr
     is_quick = description.startswith(("confluent-kafka", "franz-go"))  # the others take a minute for each fault
     assert last_line(tmp_path / "chaos", "--quick" if is_quick else "--only=kill-worker").startswith(word)
