@@ -3,8 +3,9 @@
 A campaign is a battery, an exploration, a matrix, a soak, a hunt, or the runs of a user's strategy.
 """
 
+import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal, Self
@@ -14,15 +15,16 @@ from pydantic import Field, TypeAdapter
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.text import counted
 from onceproof.harness.record import documents
-from onceproof.harness.record.results import BY_PROTOCOL, Finding, Lint, Proof, Reason, Results
+from onceproof.harness.record.results import BY_PROTOCOL, Finding, Limit, Lint, Proof, Reason, Results
 
-SCHEMA_VERSION = 1
+SCHEMA_VERSION = 2  # version 1 has no `limits`
 FILE = "campaign.json"
 Status = Literal["passed", "failed", "undecided", "not-reached", "skipped", "open"]
 Result = Literal["passed", "failed", "undecided", "incomplete"]
 SkippedBy = Literal["", "the description", "the cluster", "the run without faults", "--quick", "--only or --skip"]
 STATUS_OF: dict[str, Status] = {"valid": "passed", "invalid": "failed", "unknown": "undecided"}
 _TOLD_MAX = 2  # kinds of finding in a headline
+_COUNT = re.compile(r"(?<!\S)\d[\d,]*(?= )")
 _WORDS = {"not-reached": "not reached", "open": "not decided"}
 
 
@@ -168,6 +170,7 @@ class CampaignRecord(documents.Model):
     - `examining`: the runs with findings that still have to be explained, or repeated with no other run active.
     - `cases_of`: for each shared run, the cases that were started in it.
     - `lints`: the lints of all runs, each listed once.
+    - `limits`: the waivers and the blind spots of all runs, each listed once.
     - `notes`: what the runs could not prove. Each note names the last run that reported it.
     - `habits`: in a battery, what the run without faults showed about the workers.
     - `side_by_side`: whether the run without faults showed that several runs of the application can go at the same
@@ -190,6 +193,7 @@ class CampaignRecord(documents.Model):
     examining: list[Outcome] = Field(default=[])
     cases_of: dict[str, list[str]] = Field(default={})
     lints: list[Lint] = Field(default=[])
+    limits: list[Limit] = Field(default=[])
     notes: dict[str, str] = Field(default={})
     habits: Habits | None = None
     side_by_side: bool = False
@@ -209,6 +213,16 @@ class CampaignRecord(documents.Model):
         """What its cases are called."""
         units = {"battery": "plan", "soak": "run", "hunt": "run"}
         return units.get(self.kind, "case")
+
+    def add_limits(self, limits: Iterable[Limit]) -> None:
+        """Keep the waivers and blind spots of a run. Of blind spots that differ only in counts, the first stays."""
+        distinct: dict[str, Limit] = {}
+        for limit in (*self.limits, *limits):
+            if limit.kind == "waiver":
+                distinct.setdefault(limit.line, limit)
+            elif limit.kind:
+                distinct.setdefault(_COUNT.sub("N", limit.line), limit)
+        self.limits = sorted(distinct.values(), key=lambda limit: limit.kind != "waiver")
 
     def conclude(self, result: Result | None = None, found: str = "") -> None:
         """Set the result and the headline. What is not given follows from the outcomes and the lints."""
@@ -234,5 +248,5 @@ class CampaignRecord(documents.Model):
 
 def read(folder: Path) -> CampaignRecord:
     """Read the campaign.json of a folder. Raises BadInput when it is missing, damaged or too new."""
-    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="a campaign writes it")
-    return documents.parse(folder / FILE, raw, TypeAdapter(CampaignRecord))
+    raw = documents.read(folder / FILE, schema_version=SCHEMA_VERSION, missing="a campaign writes it", older=[1])
+    return documents.parse(folder / FILE, raw | {"schema_version": SCHEMA_VERSION}, TypeAdapter(CampaignRecord))

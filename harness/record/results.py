@@ -220,6 +220,11 @@ class Limit:
     says: str
     kind: Literal["", "waiver", "blind-spot"] = ""
 
+    @property
+    def line(self) -> str:
+        """The sentence after its kind, as the console prints it."""
+        return f"{self.kind.replace('-', ' ') or 'note'}: {self.says}"
+
 
 @dataclass(frozen=True, kw_only=True)
 class CheckResult:

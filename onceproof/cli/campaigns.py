@@ -62,6 +62,7 @@ def _tell(options: argparse.Namespace, journal: Journal, details: Iterable[str])
             : 10 * _ROWS_MAX
         ],
         badge=f"{record.kind} {record.result}",
+        remarks=[limit.line for limit in record.limits],
     )
     machine.write_summary(options, summary)
     if getattr(options, "junit", None):

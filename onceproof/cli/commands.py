@@ -167,9 +167,9 @@ def print_results(results: Results, run: StoredRun | None = None) -> None:
         say(f"  what to do ({cause}): {advice}")
     for code, advice in reason_codes.advice(results.reasons if results.verdict == "unknown" else ()).items():
         say(f"  what to do ({code}): {advice}")
-    for limit in results.limits:
+    for limit in {limit.line: limit for limit in results.limits}.values():
         unproved = f"; not proved: {', '.join(limit.classes)}" if limit.classes else ""
-        say(f"  note: {limit.says}{unproved}")
+        say(f"  {limit.line}{unproved}")
     if older := [check.name for check in results.checks if check.not_recorded]:
         say(f"  not judged: {', '.join(older)}: {NOT_RECORDED}")
     for lint in results.lints or ():

@@ -23,6 +23,7 @@ class Summary:
     heads: Sequence[str]
     rows: Sequence[Sequence[str]]
     badge: str = ""  # in place of a headline that is too long for one
+    remarks: Sequence[str] = ()  # listed between the headline and the table
 
 
 def add_json(parser: argparse.ArgumentParser, what: str) -> None:
@@ -87,4 +88,8 @@ def write_summary(options: argparse.Namespace, summary: Summary) -> None:
 
 def markdown(summary: Summary) -> str:
     """Return a summary in Markdown."""
-    return f"### onceproof: {markdown_text(summary.headline)}\n\n{Table(summary.heads, summary.rows).markdown()}\n"
+    blocks = [f"### onceproof: {markdown_text(summary.headline)}"]
+    if summary.remarks:
+        blocks.append("\n".join(f"- {markdown_text(remark)}" for remark in summary.remarks))
+    blocks.append(Table(summary.heads, summary.rows).markdown())
+    return "\n\n".join(blocks) + "\n"

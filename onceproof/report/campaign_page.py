@@ -81,10 +81,11 @@ def findings(record: CampaignRecord) -> Iterator[str]:
 
 
 def text(record: CampaignRecord, folder: Path, details: Iterable[str]) -> Iterator[str]:
-    """Yield the last lines of a campaign: its details and its pages, between two headlines."""
+    """Yield the last lines of a campaign: its details, pages, waivers and blind spots, between two headlines."""
     if lines := [shown(line) for each in details for line in each.split("\n")]:
         yield from (record.headline, *lines)
     if own := _OWN.get(record.kind):
         yield f"{own.text}: {folder / own.target}"
     yield f"page: {folder / PAGE}"
+    yield from (shown(" ".join(limit.line.split())) for limit in record.limits)
     yield record.headline + "; `--resume` continues it" * (not record.is_over)

@@ -287,6 +287,7 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         classes = ["lost", "reset-skip", *(["duplicate", "reset-reprocess"] if sink.most > 1 else [])]
         hides = "a lost or a repeated output" if sink.most > 1 else "a lost output"
         yield Limit(
+            kind="blind-spot",
             classes=classes,
             says=f"outputs.{sink.name}.each is {sink.least}..{sink.most}, so the number of outputs for an input may "
             f"vary, and {hides} may go unnoticed",
@@ -294,11 +295,13 @@ def _limits(tables: Tables) -> Iterator[Limit]:
     every = ["lost", "duplicate", "phantom", "corrupted", "reset-skip", "reset-reprocess", "reordered"]
     for name, numbers in blind_spots.inputs_without_id(tables).items():
         yield Limit(
+            kind="blind-spot",
             classes=every,
             says=f"the id of {counted(numbers.count(), 'input')} of {name} is NULL; such inputs are not compared",
         )
     if sinks := blind_spots.sinks_without_ids(tables):
         yield Limit(
+            kind="blind-spot",
             classes=every,
             says=f"no output of {', '.join(sinks)} has an id, so its outputs cannot be matched with their inputs",
         )
@@ -308,6 +311,7 @@ def _limits(tables: Tables) -> Iterator[Limit]:
         of_others = bool(pipeline.service_name) and each.name not in pipeline.read_topics
         if not (each.name in answered or each.preloaded or used or of_others):
             yield Limit(
+                kind="blind-spot",
                 classes=every,
                 says=f"no output has {each.name} in from_inputs, and no model reads it, so a loss of its records "
                 "would not be noticed",
@@ -321,6 +325,7 @@ def _limits(tables: Tables) -> Iterator[Limit]:
     if behind := sorted(row["partition"] for row in rows(pending.select("partition").distinct())):
         names = ", ".join(f"{each.name}/{partition}" for each, partition in map(pipeline.source_at, behind))
         yield Limit(
+            kind="blind-spot",
             classes=["lost", "reset-skip"],
             says=f"nothing shows that the last inputs of {names} were processed, so a loss among them would not be "
             "noticed",

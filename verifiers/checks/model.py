@@ -101,7 +101,7 @@ def _judge(tables: Tables) -> Judged:
                 f"keys of {name} were written several times, always with the same value; if each key must be written "
                 "only once"
             )
-            limits.append(Limit(classes=["duplicate"], says=f"{says}, set once = true in [model]"))
+            limits.append(Limit(kind="blind-spot", classes=["duplicate"], says=f"{says}, set once = true in [model]"))
     if expectation.of_state:
         at_end = [each for each in moments.of_run(tables) if each.rested is None]
         keys = sum(len(each.state.keys) for each in at_end)
@@ -212,20 +212,23 @@ def _limits(tables: Tables) -> Iterator[Limit]:
             f"in both is not found; {differ}"
         )
         yield Limit(
+            kind="blind-spot",
             classes=classes * bool(ignored and not _compares_values(tables, name, ignored)),
             says=says + (f"; not compared: {', '.join(ignored)}" * bool(ignored)),
         )
     compared = model_groups.comparisons(tables).values()
     for each in (it for it in compared if expectation.of_state and "number" in set(it.schema.names) - set(it.names)):
         yield Limit(
+            kind="blind-spot",
             says=f"the model's column `number` is not compared, since no output of {each.sink.name} has a field of "
-            "that name"
+            "that name",
         )
     if names := list(dict.fromkeys(name for each in compared for name in each.names)):
         mine = model_rows.rows(tables)
         [(total, *filled)] = rows(mine.agg(F.count("*"), *(F.count(mine[f"`{name}`"]) for name in names)))
         if total and (empty := [name for name, count in zip(names, filled, strict=True) if not count]):
             yield Limit(
+                kind="blind-spot",
                 classes=classes,
                 says=f"the model's column {', '.join(empty)} is always NULL, so it proves nothing about the outputs",
             )

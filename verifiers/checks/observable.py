@@ -102,7 +102,7 @@ def _of_state(tables: Tables) -> Judged:
     return Judged(
         compared={OBSERVABLE: count},
         reasons=[_vacuous(each, why) for each, why in blind.items()],
-        limits=[Limit(classes=["lost"], says=says)] * (count < _MOST * inputs),
+        limits=[Limit(kind="blind-spot", classes=["lost"], says=says)] * (count < _MOST * inputs),
     )
 
 

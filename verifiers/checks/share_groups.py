@@ -165,7 +165,11 @@ def _archived(tables: Tables, ledgers: Collection[ShareLedger]) -> Iterator[Limi
             says += '; Kafka allows that, so say in [app] whether your application does: archived = "allowed" or "lost"'
             yield Reason(kind="indeterminate", code="exhausted-inputs", says=says)
         else:
-            yield Limit(classes=["lost"], says=f'{says}; such inputs need no output, unless app.archived is "lost"')
+            yield Limit(
+                kind="blind-spot",
+                classes=["lost"],
+                says=f'{says}; such inputs need no output, unless app.archived is "lost"',
+            )
 
 
 def _without_outputs(tables: Tables, places: Sequence[Place]) -> list[Place]:

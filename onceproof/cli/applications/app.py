@@ -67,4 +67,4 @@ def print_level(results: Results) -> None:
         for each in said:
             commands.say(each.summary)
     for limit in results.limits:
-        commands.say(limit.says)
+        commands.say(limit.line if limit.kind else limit.says)

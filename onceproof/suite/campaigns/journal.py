@@ -102,10 +102,11 @@ class Journal:
         return self.record.seed * 1000 + self.record.runs
 
     def take_run(self, run: str, results: Results) -> None:
-        """Keep the lints and the notes of the run with this folder."""
+        """Keep the lints, the waivers, the blind spots and the notes of the run with this folder."""
         record = self.record
         known = {each.name for each in record.lints}
         record.lints += [each for each in results.lints or () if self.heeds_lints and each.name not in known]
+        record.add_limits(results.limits)
         for note in (each.says for each in results.limits):
             if note in record.notes or len(record.notes) < _NOTES_MAX:
                 record.notes[note] = run

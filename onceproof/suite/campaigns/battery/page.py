@@ -6,7 +6,7 @@ from typing import Self
 
 from onceproof.harness.record.campaign import CampaignRecord, Outcome, SkippedBy
 from onceproof.harness.record.exploration import Unexplained
-from onceproof.harness.record.results import Lint
+from onceproof.harness.record.results import Limit, Lint
 from onceproof.report import pages
 from onceproof.report.table import Link, Table, markdown_text
 
@@ -52,7 +52,8 @@ class Battery:
     side by side take less than the sum of theirs. `unexplained` has shared runs that were not valid, and for which no
     plan is blamed. `plans_of` has the plans that began in each shared run, by its folder, and `lints` the lints of
     these runs. A quick battery has `left` plans to the whole one, and in those `without_session` has not waited for the
-    end of a session. `headline` says whether it has passed, and what was found.
+    end of a session. `headline` says whether it has passed, and what was found. `limits` has the waivers and the blind
+    spots of its runs.
     """
 
     name: str
@@ -68,6 +69,7 @@ class Battery:
     left: list[str] = field(default_factory=list)
     without_session: list[str] = field(default_factory=list)
     headline: str = ""
+    limits: list[Limit] = field(default_factory=list)
 
     @classmethod
     def of(cls, record: CampaignRecord, *, quick: bool = False) -> Self:
@@ -92,6 +94,7 @@ class Battery:
             left=left * quick,
             without_session=[each.case for each in outcomes if each.without_session],
             headline=record.headline,
+            limits=record.limits,
         )
 
     @property
@@ -124,13 +127,14 @@ class Battery:
     def page(self, *, brief: bool = False) -> str:
         """Return the battery in Markdown: a table of its plans, its lints, and how to repeat what was not valid.
 
-        Unless it is `brief`, it also has the command of each valid plan that has shared a run.
+        Unless it is `brief`, it also has its limits, and the command of each valid plan that has shared a run.
         """
         lints = [(e.name, e.kip, e.says + f" (waived: {e.waived})" * bool(e.waived)) for e in self.all_lints]
         template = pages.environment(autoescape=False, trim_blocks=True).get_template("battery.md.j2")
         return template.render(
             battery=self,
             brief=brief,
+            limits=[markdown_text(limit.line) for limit in self.limits],
             plans=Table(("plan", "verdict", "recovery", "report"), map(_row, self.tried)),
             lints=Table(("lint", "source", "what can go wrong"), lints),
             not_aimed={each.plan: markdown_text(each.not_aimed) for each in self.tried if each.not_aimed},
