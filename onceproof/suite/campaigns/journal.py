@@ -19,6 +19,7 @@ from onceproof.suite.execution.runner import told_to_stop
 
 Say = Callable[[str], None]
 _NOTES_MAX = 200
+_DIGESTED_VERSION = 7  # of plans; it stays, so that a later release can resume a campaign
 _INTERRUPTED = (
     "The campaign was interrupted before it had found the case that caused this, or before it had repeated that case "
     "alone."
@@ -155,4 +156,4 @@ class Journal:
 
 def digest(scenario: Scenario, *options: object) -> str:
     """Return what tells a scenario with these options from any other."""
-    return hashlib.sha256(f"{plan.make(scenario, 0).to_json()} {options}".encode()).hexdigest()[:16]
+    return hashlib.sha256(f"{plan.make(scenario, 0).to_json(_DIGESTED_VERSION)} {options}".encode()).hexdigest()[:16]
