@@ -1,6 +1,7 @@
 """Read all tables of a run's PostgreSQL or SQLite, at one moment and without Spark."""
 
 import json
+import zlib
 from collections.abc import Iterator, Mapping
 from decimal import Decimal
 from typing import Any
@@ -37,6 +38,11 @@ _FOREIGN_IN_SQLITE = """
 SELECT "from", "table", coalesce("to", (SELECT name FROM pragma_table_info("table") WHERE pk = 1))
 FROM pragma_foreign_key_list(?)
 """
+_DIGESTS_IN_POSTGRESQL = """
+SELECT member.key, sum(hashtext(member.value::text)) FROM {table} whole_row, json_each(to_json(whole_row)) member
+WHERE json_typeof(member.value) <> 'null' GROUP BY member.key
+"""
+Digests = Mapping[str, Mapping[str, int]]  # by table and column
 _DECODER = json.JSONDecoder(parse_float=Decimal)
 
 
@@ -44,6 +50,31 @@ def tables(url: str) -> list[Written]:
     """Return each table with its rows. Raises HarnessError, also if a table stays locked for two seconds."""
     with transaction(url) as cursor:
         return list(_of_sqlite(cursor) if is_sqlite(url) else _of_postgresql(cursor))
+
+
+def column_digests(url: str) -> Digests:
+    """Return a checksum of each column that has a value, without keeping the rows. Raises as `tables` does."""
+    with transaction(url) as cursor:
+        if is_sqlite(url):
+            names = [name for (name,) in cursor.execute(_OF_SQLITE).fetchall()]
+            cursor.connection.text_factory = bytes
+            return {name: _sqlite_digests(cursor, name) for name in names}
+        cursor.execute("SET LOCAL lock_timeout = 2000")
+        return {
+            name: dict(cursor.execute(_DIGESTS_IN_POSTGRESQL.format(table=in_sql)).fetchall())
+            for name, in_sql, *_ in cursor.execute(_OF_POSTGRESQL).fetchall()
+        }
+
+
+def _sqlite_digests(cursor: Any, table: str) -> dict[str, int]:
+    cursor.execute(f"SELECT * FROM {quoted(table)}")
+    columns = [described[0] for described in cursor.description]
+    digests: dict[str, int] = {}
+    for row in cursor:
+        for column, value in zip(columns, row, strict=True):
+            if value is not None:
+                digests[column] = digests.get(column, 0) + zlib.crc32(repr(value).encode())
+    return digests
 
 
 def _of_postgresql(cursor: Any) -> Iterator[Written]:

@@ -31,6 +31,12 @@ def url(plan: Plan, cluster: Cluster, folder: Path, lane: int = topology.OBSERVE
     return database
 
 
+def own_url(plan: Plan, cluster: Cluster, folder: Path) -> str:
+    """Return `url` if the run has a database of its own, which holds only what this run has written; else nothing."""
+    has_file = plan.scenario.workload.database == SQLITE and (folder / _FILE).exists()
+    return url(plan, cluster, folder) if has_file or of_cluster(plan) else ""
+
+
 def of_project(plan: Plan) -> Database | None:
     """Return the service of the application's Compose project that is the run's PostgreSQL, if one is."""
     project = plan.scenario.app.project if plan.scenario.app and of_cluster(plan) else None

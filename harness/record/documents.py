@@ -10,6 +10,7 @@ What each version of a format added (docs/reference/compatibility.md has the ver
                 5  `aged`, `ageing-awaited`, `power-lost`, `load-held`, `partitions-added`, `topic-recreated`
                 6  `kill-aimed`, `output-maintained`, stores' commits; failures' `code`, `partitions`, `since`
                 7  `object-changed`, `keys-retired`, `load-rested`, `deleted-early`; `ended` of `quiesced`
+                8  `writes-seen`, `retry-awaited`, `inputs-kept`
     results     2  checks' `compared`, which replaces `counts`
                 4  `cause`; findings' `inputs`, `surplus`; lints' `waived`
                 5  reasons' `code`, `partitions`, `first_at`, `last_at`; checks' `not_recorded`

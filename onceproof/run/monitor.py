@@ -34,6 +34,7 @@ from onceproof.harness.record.events import (
     PowerLost,
     RecordsDeleted,
     ReplicasChanged,
+    RetryAwaited,
     Stalled,
     TopicRecreated,
 )
@@ -155,6 +156,8 @@ class Monitor:
                 return f"{event.kind}: {event.fault}: {event.reason}"
             case NodeExited():
                 return f"{event.node} exited with status {event.code}, and no fault caused it"
+            case RetryAwaited():
+                return event.says
             case Stalled():
                 return f"stalled: {event.reason}"
             case Died():

@@ -1,7 +1,7 @@
 """Bring a run to rest; only then may a missing record be called lost.
 
     1. Every input is processed: below the group's committed offset (lag 0), or as the scenario says (`done`). Then
-       event time is advanced, if windows may wait for that (`event_time`).
+       event time is advanced, if windows may wait for that (`event_time`), and an outbox may retry (`retries`).
     2. The workers are stopped and their proxied connections are closed, so that no late request can arrive.
     3. No transaction of this run is open at its coordinator, and LSO = HW on every judged partition and on the group's
        partition of __consumer_offsets. The deadline is max(transaction.timeout.ms) plus the clean-up interval, counted
@@ -31,6 +31,7 @@ from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import await_in_sync, lags, lso_behind, transactions
 from onceproof.harness.record.events import Behind, Quiesced, Stalled
 from onceproof.run import description_watch, done, event_time, rest
+from onceproof.run.retries import Retries
 from onceproof.run.sentinel import Sentinel
 from onceproof.run.state_watch import StateWatch, can_watch
 
@@ -44,7 +45,8 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
     Raises the failure of the workers if there is one, and an error of the harness itself; a step that misses its
     deadline does not raise. An application that has `crashed` is not waited for.
     """
-    _finish(context, (lambda: None) if crashed else partial(_await_done, context, folder, master))
+    retries = Retries(context, folder, master)
+    _finish(context, (lambda: None) if crashed else partial(_await_done, context, folder, master, retries))
     groups.describe_share_groups(context)
     alive_until = time.monotonic()
     workers, brokers = context.plan.scenario.workload.workers, context.cluster.brokers
@@ -66,6 +68,7 @@ def quiesce(context: FaultContext, folder: Path, master: str, *, crashed: bool =
         await_in_sync(context, "full ISR", deadline_s=_ISR_DEADLINE_S)
     if context.plan.scenario.app is None and not context.plan.scenario.cluster.bootstrap:
         _await_coordinators(context)
+    retries.record()
     if not crashed:
         rest.check_unseen(context, lambda: Sentinel(context, folder / "ledger", master).reached())
     context.workers.processes.stop_observers(_empty_topics(context))
@@ -107,12 +110,13 @@ def abort_what_is_left(context: FaultContext) -> None:
         _abort_open_transactions(context)
 
 
-def _await_done(context: FaultContext, folder: Path, master: str) -> None:
+def _await_done(context: FaultContext, folder: Path, master: str, retries: Retries) -> None:
     with description_watch.explained(context):
         done.wait(context, folder, master)
     description_watch.conclude(context)
     if event_time.advance(context, partial(_lacks_outputs, context, folder, master)):
         done.wait(context, folder, master)
+    retries.wait()
 
 
 def _lacks_outputs(context: FaultContext, folder: Path, master: str) -> bool:

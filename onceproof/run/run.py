@@ -68,6 +68,7 @@ from onceproof.run.pacing import Pacing
 from onceproof.run.room import Room, keep, new_folder
 from onceproof.run.source import source_of
 from onceproof.run.spark_turn import ONE_RUN
+from onceproof.run.write_watch import WriteWatch
 from onceproof.workloads import processes
 
 PROGRAMS = Programs(
@@ -156,6 +157,7 @@ class Run:
             self.workers.stores, self.workers.servers = self.context.stores, self._servers
         self._serving = [each for each in self.context.stores.values() if isinstance(each, Serving)]
         self._nemesis = Nemesis(self.context, LossTraces(self.context, self.folder, self._master))
+        self._writes = WriteWatch(self.context, self.folder)
         self._monitor = Monitor(self.context, self.progress)
         self._ageing = Ageing(self.context, self.folder)
         self.history.listen(Pacing(self.context))
@@ -391,6 +393,7 @@ class Run:
         ready.await_workers(self.context)
         ready.learn_groups(self.context, self.folder)
         ready.await_share_groups(self.context)
+        self._writes.begin()
 
     def _begin_load(self) -> None:
         self.context.visible.begin()
@@ -459,6 +462,7 @@ class Run:
             self.history.append("harness", HarnessFailed(reason=crash, code="process-crash"))
         for witnessed in vacuity.witnessed(self.plan, self.history.events()):
             self.history.append("harness", witnessed)
+        self._writes.record()
         self._ageing.finish()
         if self.names.pipeline != pipeline_file.read(self.folder):  # it has further partitions, or other groups
             pipeline_file.write(self.names.pipeline, self.folder)

@@ -23,7 +23,8 @@ from onceproof.verifiers.spark.frames import rows
 class Sentinel:
     """Each call reads what has been committed to the outputs' topics since the one before.
 
-    `repeats` is the number of inputs that need no output because an earlier one has their id.
+    `repeats` is the number of inputs that need no output because an earlier one has their id. `due` has the inputs
+    that need outputs.
     """
 
     def __init__(self, context: FaultContext, ledger: Path, master: str) -> None:
@@ -31,10 +32,12 @@ class Sentinel:
         self._spark, self._source = sessions.session(master), source_of(context, ledger.parent)
         self._read: dict[Partition, int] = {}
         self.repeats = 0
-        inputs = self._inputs_with_outputs()
+        self.due = self._inputs_with_outputs()
         self._missing: dict[str, set[int]] = {}  # sinks that are alternatives share their set
         for sink in (each for each in self._pipeline.sinks if each.compared):
-            self._missing[sink.name] = self._missing.setdefault(sink.instead_of or sink.name, self._last(inputs, sink))
+            self._missing[sink.name] = self._missing.setdefault(
+                sink.instead_of or sink.name, self._last(self.due, sink)
+            )
 
     def _inputs_with_outputs(self) -> DataFrame:
         """Return number, partition and offset of the inputs; with `topic`, if a model says where their outputs are."""

@@ -19,6 +19,7 @@ from tests.mutants import (
     of_chain,
     of_claims,
     of_coordinators,
+    of_effects,
     of_histories,
     of_ids,
     of_infos,
@@ -80,6 +81,7 @@ MODULES = (
     of_loads,
     of_stores,
     of_shares,
+    of_effects,
 )
 _NUMBER = re.compile(r"\d+")
 _HEAD = """# Mutants

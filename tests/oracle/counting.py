@@ -147,6 +147,8 @@ class Counting:
 
     def _lose(self, maybe: set[tuple[Key, tuple[int, int | None]]]) -> None:
         case = self.case
+        of_outboxes = [event for event in case.run.events if event["event"] == "inputs-kept"]
+        kept = {(event["output"], number) for event in of_outboxes for number in event["numbers"]}
         for key, digest, each in self.missing if case.pipeline.identified else ():
             topic, (partition, offset) = key[0], each.last()
             if key in case.excused or (topic, partition, offset) in self._claimed or key[1] in self.gone:
@@ -155,6 +157,9 @@ class Counting:
                 continue
             if offset is None:
                 case.wonder("indeterminate", "missing", topic)
+                continue
+            if key in kept:
+                case.wonder("stalled", "kept", partition)
                 continue
             if not case.is_consumed(partition, offset):
                 case.wonder("stalled", "not-consumed", partition)

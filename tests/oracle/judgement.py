@@ -14,6 +14,7 @@ from tests.oracle import (
     states,
     stores,
     totals,
+    uncompared,
     waiting,
     wholeness,
     witnesses,
@@ -56,6 +57,7 @@ def judge(run: RunData) -> Verdict:
     witnesses.replicas(case)
     served.judge(case)
     stores.judge(case)
+    uncompared.judge(case)
     witnesses.open_transactions(case)
     witnesses.history(case, services)
     return case.verdict

@@ -32,6 +32,8 @@ output is missing, the run is `unknown`, since it cannot be decided whether the 
 A sink of files or of a lake table may commit an offset long before the rows. So there an input is `lost` only if the
 sink has passed it: a later input of its partition has a row. Otherwise the run is `unknown`.
 
+An input that the application still kept for a retry when it was stopped is not `lost`, but a reason (`kept_inputs`).
+
 Inputs that share an id need the outputs of one (`repeated_ids`). An output may wait for its window (`late_outputs`).
 
 A tombstone or poison record that a fault has added needs no output, and may have some (`odd_outputs`). Those that are
@@ -61,6 +63,7 @@ from onceproof.verifiers.evidence import (
     comparison,
     incomplete_partitions,
     input_ledger,
+    kept_inputs,
     late_outputs,
     odd_outputs,
     repeated_ids,
@@ -203,6 +206,8 @@ def _judge(tables: Tables) -> Judged:
         for cls, (kind, code, says) in _UNSURE.items()
         if cls in counts
     ]
+    if "kept" in totals:
+        reasons.append(_of_kept(tables, totals["kept"]))
     findings: list[Finding] = []
     for cls, says in _SAYS.items():
         sample = partial(_input if cls in _BY_ABSENCE else _output, tables)
@@ -217,6 +222,13 @@ def _judge(tables: Tables) -> Judged:
         )
         findings += [_with_totals(each, totals[cls]) for each in of_class]
     return Judged(compared=compared, findings=findings + on_both, reasons=reasons, limits=limits)
+
+
+def _of_kept(tables: Tables, totals: Any) -> Reason:
+    those = counted(totals["inputs"], "input|inputs lacks|lack an output that the application may still write")
+    remedy = 'set by = "quiet: SECONDSs" in [done], with more seconds than the application waits before a retry'
+    says = f"{those}: {kept_inputs.evidence(tables)}; {remedy}"
+    return Reason(kind="stalled", code="inputs-kept", says=says, partitions=_partitions(tables, totals["sources"]))
 
 
 def _partitions(tables: Tables, indexes: Iterable[int]) -> list[tuple[str, int]]:
@@ -401,11 +413,12 @@ def _absent(tables: Tables, missing: DataFrame, there: DataFrame) -> DataFrame:
     placed = missing.join(F.broadcast(to), "topic", "left").join(
         F.broadcast(read), F.expr("input.partition = from_partition"), "left"
     )
-    placed = _with_passed(tables, placed)
+    placed = kept_inputs.mark(tables, _with_passed(tables, placed))
     overlap = "arrays_overlap(short, holes)" if tables.pipeline.expectation.placed else "holes IS NOT NULL"
     cls = (
         F.when(F.expr("input.offset IS NULL"), "unsure")
         .when(F.col("topic").isin(tables.unreadable), "unreadable")
+        .when(F.col("kept"), "kept")
         .when(F.expr(comparison.WAITING), "waiting")
         .when(F.expr(f"{overlap} OR from_hole"), "unsure")
         .when(_within(_skipped(tables)), "reset-skip")

@@ -22,6 +22,7 @@ from onceproof.harness.record.events.base import (
     Scalar,
     WorkerEvent,
 )
+from onceproof.harness.record.events.of_effects import InputsKept, RetryAwaited, WritesSeen, WrittenPlace
 from onceproof.harness.record.events.of_faults import (
     Completed,
     DeletedTo,
@@ -160,6 +161,7 @@ __all__ = [
     "HeldRowsCommitted",
     "HistoryBegins",
     "Initialised",
+    "InputsKept",
     "Interrupted",
     "Invoked",
     "KeysRetired",
@@ -198,6 +200,7 @@ __all__ = [
     "RequestEvent",
     "RequestLost",
     "RequestMatched",
+    "RetryAwaited",
     "RowsCommittedLate",
     "RunDescribed",
     "Scalar",
@@ -217,6 +220,8 @@ __all__ = [
     "WorkerEvent",
     "WorkerSentAway",
     "WorkloadFailed",
+    "WritesSeen",
+    "WrittenPlace",
     "ZombieLate",
     "kinds",
     "parse",

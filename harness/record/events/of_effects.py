@@ -1,0 +1,50 @@
+"""The events that say what an application has written, and what it may still write."""
+
+from typing import ClassVar
+
+from pydantic import BaseModel, ConfigDict, Field
+
+from onceproof.harness.record.events.base import Event
+
+
+class WrittenPlace(BaseModel):
+    """A table or topic that was written. Its `name` lacks the run's prefix.
+
+    `output` is its name in `[outputs]`, if it is there. `columns` are those of a table whose values have changed.
+    """
+
+    model_config = ConfigDict(frozen=True, extra="forbid", strict=True)
+    name: str
+    output: str = ""
+    columns: list[str] = Field(default_factory=list)
+
+
+class WritesSeen(Event):
+    """The application has changed these `tables` of the run's database during the load, and produced to these `topics`.
+
+    If the database could not be read, `unreadable` says why.
+    """
+
+    kind: ClassVar = "writes-seen"
+    tables: list[WrittenPlace] = Field(default_factory=list)
+    topics: list[WrittenPlace] = Field(default_factory=list)
+    unreadable: str = ""
+
+
+class RetryAwaited(Event):
+    """The run began to wait for outputs that the application may still write. `says` has which, and for how long."""
+
+    kind: ClassVar = "retry-awaited"
+    says: str
+
+
+class InputsKept(Event):
+    """When the application was stopped, the inputs with these `numbers` had no `output` yet, but it still kept them.
+
+    `evidence` says in which table, and how their rows differ from those of delivered inputs.
+    """
+
+    kind: ClassVar = "inputs-kept"
+    output: str
+    evidence: str
+    numbers: list[int]

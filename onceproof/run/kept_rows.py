@@ -1,0 +1,146 @@
+"""Find the inputs without an output that a table still keeps for a retry. No name of a table or column counts.
+
+    input   output   its row
+    1..90   yes      done = true
+    91      no       done = false     kept: its row is in another state than those of delivered inputs
+    92      no       done = true      not kept: nothing tells it from a delivered input
+    93      no       none             not kept
+
+If delivered inputs have no rows, as in an outbox that deletes what it has sent, any row keeps its input. A row belongs
+to the input whose id it has, also inside JSON. A state is the value of a field, or whether it is NULL. A field that
+copies a field of the inputs is no state, and neither is one in which delivered inputs have many values.
+
+Some delivered inputs may be in the waiting state too, since a relay can be killed before it marks what it has sent.
+"""
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+Fields = Mapping[str, str]  # the values that are not NULL, by their paths
+_USUAL_SHARE = 1 / 3  # of the delivered inputs, which makes a state a usual one
+_COVERED_SHARE = 3 / 4  # of the delivered inputs, which the usual states must have together
+_DEPTH_MAX = 8
+
+
+@dataclass(frozen=True, kw_only=True)
+class DueInput:
+    """An input that needs an output. `content` is what it consists of."""
+
+    number: int
+    id: str
+    content: Mapping[str, Any]
+    is_delivered: bool
+
+
+@dataclass(frozen=True, kw_only=True)
+class Kept:
+    """The `numbers` of inputs that a table keeps, and the `evidence` in words."""
+
+    numbers: frozenset[int]
+    evidence: str
+
+
+_Owned = Sequence[tuple[DueInput, Fields]]
+
+
+def find(table: str, rows: Sequence[Mapping[str, Any]], inputs: Sequence[DueInput]) -> list[Kept]:
+    """Return the undelivered inputs that these rows keep, each with one piece of evidence."""
+    flat_rows = [dict(_flatten(row)) for row in rows]
+    by_id: dict[str, list[DueInput]] = defaultdict(list)
+    for due in inputs:
+        by_id[due.id].append(due)
+    candidates: list[Kept] = []
+    for path in _id_paths(flat_rows, by_id):
+        owned = [(due, row) for row in flat_rows if path in row for due in by_id.get(row[path], ())]
+        candidates.append(_by_presence(table, owned, inputs))
+        candidates += _by_state(table, owned)
+    found = []
+    explained: set[int] = set()
+    for kept in sorted(candidates, key=lambda kept: -len(kept.numbers)):
+        if further := kept.numbers - explained:
+            found.append(Kept(numbers=further, evidence=kept.evidence))
+            explained |= further
+    return found
+
+
+def _id_paths(rows: Sequence[Fields], by_id: Mapping[str, object]) -> list[str]:
+    """Return the fields that have the most ids. An amount or an offset has far fewer, by chance."""
+    ids: dict[str, set[str]] = defaultdict(set)
+    for row in rows:
+        for path, value in row.items():
+            if value in by_id:
+                ids[path].add(value)
+    most = max(map(len, ids.values()), default=0)
+    return [path for path, found in ids.items() if 2 * len(found) >= most]
+
+
+def _by_presence(table: str, owned: _Owned, inputs: Sequence[DueInput]) -> Kept:
+    numbers = {due.number for due, _ in owned}
+    if any(due.is_delivered for due in inputs):
+        numbers &= _in_unusual_state([(due, due.number in numbers) for due in inputs])
+    return Kept(
+        numbers=frozenset(numbers), evidence=f"the table {table} has rows for them, unlike for delivered inputs"
+    )
+
+
+def _by_state(table: str, owned: _Owned) -> Iterator[Kept]:
+    for path in sorted({path for _, row in owned for path in row}):
+        numbers = _in_unusual_state([(due, row.get(path)) for due, row in owned])
+        numbers |= _in_unusual_state([(due, path in row) for due, row in owned])
+        if numbers and not _copies_input(path, owned):
+            evidence = f"their rows in the table {table} differ from those of delivered inputs in `{path}`"
+            yield Kept(numbers=frozenset(numbers), evidence=evidence)
+
+
+def _in_unusual_state(states: Sequence[tuple[DueInput, Hashable]]) -> set[int]:
+    """Return the numbers of the undelivered inputs whose state sets them apart from the delivered ones."""
+    delivered = Counter(state for due, state in states if due.is_delivered)
+    total = delivered.total()
+    usual = {state for state, count in delivered.items() if count >= _USUAL_SHARE * total}
+    if not usual or sum(delivered[state] for state in usual) < _COVERED_SHARE * total:
+        return set()
+    missing = [(due.number, state) for due, state in states if not due.is_delivered]
+    unusual = {number for number, state in missing if state not in usual}
+    if 2 * len(unusual) > len({number for number, _ in missing}):
+        return unusual
+    return {number for number, state in missing if state not in delivered}  # a rare state is in some rows by chance
+
+
+def _copies_input(path: str, owned: _Owned) -> bool:
+    """Return whether a field of the rows always equals the same field of their inputs."""
+    first, _ = next(pair for pair in owned if path in pair[1])
+    origins = {origin for origin, _ in _flatten(first.content)}
+    for due, row in owned:
+        content = dict(_flatten(due.content))
+        origins = {origin for origin in origins if content.get(origin) == row.get(path)}
+        if not origins:
+            return False
+    return True
+
+
+def _flatten(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, str]]:
+    value = _decode(value)
+    if isinstance(value, Mapping | list):
+        members = value.items() if isinstance(value, Mapping) else enumerate(value)
+        for name, member in members if len(path) < _DEPTH_MAX else ():
+            yield from _flatten(member, (*path, str(name)))
+    elif isinstance(value, bool):  # SQLite stores it as a number
+        yield ".".join(path), str(int(value))
+    elif value is not None:
+        yield ".".join(path), str(value)
+
+
+def _decode(value: Any) -> Any:
+    """Return bytes as text, also in PostgreSQL's hexadecimal form, and text that is JSON as its object or array."""
+    with suppress(ValueError, RecursionError):
+        if isinstance(value, str) and value.startswith("\\x"):
+            value = bytes.fromhex(value[2:])
+        if isinstance(value, bytes):
+            value = value.decode(errors="replace")
+        if isinstance(value, str) and value.startswith(("{", "[")):
+            value = json.loads(value)
+    return value
