@@ -16,12 +16,14 @@ def judge(case: Case) -> None:
     if not effects.get("complete"):
         return
     seen = next((event for event in case.run.events if event["event"] == "writes-seen"), {})
-    if not seen or seen.get("unreadable"):
+    if not seen:
+        case.wonder("indeterminate", "writes-unrecorded", "")
+    if seen.get("unreadable"):
         case.wonder("indeterminate", "writes-unseen", "")
     for parts in {*_outside_outputs(seen), *_inside_outputs(case, scenario)}:
         names = [".".join(parts[: length + 1]) for length in range(len(parts))]
         if not any(fnmatchcase(name, waiver) for name in names for waiver in effects.get("waive", ())):
-            case.wonder("indeterminate", "uncompared", names[-1])
+            case.wonder("indeterminate", "uncompared", parts[-1])
 
 
 def _outside_outputs(seen: Row) -> Iterator[tuple[str, ...]]:

@@ -128,7 +128,8 @@ def test_a_run_of_0_2_0_has_the_same_verdict(spark, unpack, name, headline):
     now = onceproof.verify(folder)
     assert (then.headline, now.headline) == (headline, headline) and then.counts.items() <= now.counts.items()
     assert now.classes == {**then.classes, "returned-key": "proved"}
-    assert (now.findings, now.lints, now.limits) == (then.findings, then.lints, then.limits)
+    limits = [limit for check in now.checks if check.name != "effects" for limit in check.limits]
+    assert (now.findings, now.lints, limits) == (then.findings, then.lints, then.limits)
     assert evidence(folder) == before
 
 

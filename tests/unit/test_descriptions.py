@@ -80,7 +80,7 @@ def test_a_column_that_is_always_null_proves_nothing(tmp_path):
         DescribedRun(model={"sql": "SELECT number, get_json_object(value, '$.x') AS x FROM inputs"}), tmp_path
     )
     assert (results.verdict, results.classes["corrupted"]) == ("valid", "by presence")
-    assert "column x is always NULL" in results.limits[0].says
+    assert any("column x is always NULL" in limit.says for limit in results.limits)
     assert "column x is always NULL" in report.write(tmp_path / "run").read_text()
 
 
@@ -132,7 +132,7 @@ def test_an_input_without_an_id_is_no_finding_and_hides_no_other(tmp_path, lost,
         run.remove_output(run.outputs[9])
     results = judged(run, tmp_path)
     assert (counts(results), results.reasons, results.classes["lost"]) == (classes, [], "by presence")
-    assert "the id of 1 input of input is NULL" in results.limits[0].says
+    assert any("the id of 1 input of input is NULL" in limit.says for limit in results.limits)
 
 
 @long
@@ -220,7 +220,9 @@ def test_a_reference_is_what_two_runs_agree_on(tmp_path, compare, wrong):
     results = judge(with_references(tmp_path, stamped(1000, wrong, compare=compare), stamped(0), stamped(1)))
     cls = "corrupted" if compare == "each" else "wrong-aggregate"
     assert (counts(results), results.reasons) == ({cls: 1} if wrong else {}, [])
-    assert results.headline.endswith("(by a reference run)") and "value.at differed" in results.limits[0].says
+    assert results.headline.endswith("(by a reference run)") and any(
+        "value.at differed" in limit.says for limit in results.limits
+    )
 
 
 @long

@@ -54,6 +54,11 @@ _SAYS = {
     "overwritten": "later inputs overwrote the inputs",
     "without-effect": "no input that was sent during it changes the compared",
     "may-be-open": "window may still be open",
+    "kept": "may still write",
+    "question": "{about}",
+    "uncompared": "{about}",
+    "writes-unseen": "not known which tables",
+    "writes-unrecorded": "has not recorded which",
     "copied": "inputs share their ids",
     "group-not-stable": "below the high watermark",
 }
