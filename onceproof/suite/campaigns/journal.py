@@ -19,7 +19,7 @@ from onceproof.suite.execution.runner import told_to_stop
 
 Say = Callable[[str], None]
 _NOTES_MAX = 200
-_DIGESTED_VERSION = 7  # of plans: a later one in the digest would keep an earlier release's campaign from resuming
+_DIGESTED_VERSION = 7  # of plans; it stays, so that a later release can resume a campaign
 _INTERRUPTED = (
     "The campaign was interrupted before it had found the case that caused this, or before it had repeated that case "
     "alone."
@@ -103,10 +103,11 @@ class Journal:
         return self.record.seed * 1000 + self.record.runs
 
     def take_run(self, run: str, results: Results) -> None:
-        """Keep the lints and the notes of the run with this folder."""
+        """Keep the lints, the waivers, the blind spots and the notes of the run with this folder."""
         record = self.record
         known = {each.name for each in record.lints}
         record.lints += [each for each in results.lints or () if self.heeds_lints and each.name not in known]
+        record.add_limits(results.limits)
         for note in (each.says for each in results.limits):
             if note in record.notes or len(record.notes) < _NOTES_MAX:
                 record.notes[note] = run
