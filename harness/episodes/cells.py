@@ -21,6 +21,7 @@ class Item:
     """A row or a record. `key` is its key as it was written, and `ids` has each generated id with its field."""
 
     key: str
+    place: tuple[int, int] | None = None
     cells: dict[str, str] = field(default_factory=dict)
     episodes: set[int] = field(default_factory=set)
     ids: list[tuple[str, str]] = field(default_factory=list)

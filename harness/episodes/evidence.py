@@ -10,6 +10,7 @@ import json
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -66,8 +67,9 @@ def numbered_rows(effects: Sequence[Effect], unordered: Iterable[str]) -> Iterat
 
 def _rows(effects: Effects) -> Iterator[dict[str, Any]]:
     for episode, of_episode in effects.of_episodes.items():
-        for row in numbered_rows(of_episode, effects.tables):
-            yield {"episode": episode, **row}
+        for row, place in zip_longest(numbered_rows(of_episode, effects.tables), effects.places.get(episode, ())):
+            partition, offset = place or (None, None)
+            yield {"episode": episode, **row, "partition": partition, "offset": offset}
     for effect in effects.shared.elements():
         yield {"episode": SHARED, **effect._asdict(), "nth": 0}
 

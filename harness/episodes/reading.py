@@ -28,10 +28,12 @@ _RESTORED = re.compile(f"{OPENS}[^{CLOSES}]*{CLOSES}")
 class Effects:
     """All that a program has written.
 
-    `of_episodes` has the records of each key in their order. `highest_ids` has the last number of each numbered column.
+    `of_episodes` has the records of each key in their order, and `places` the partition and the offset of each.
+    `highest_ids` has the last number of each numbered column.
     """
 
     of_episodes: dict[int, list[Effect]] = field(default_factory=dict)
+    places: dict[int, list[tuple[int, int] | None]] = field(default_factory=dict)
     shared: Counter[Effect] = field(default_factory=Counter)
     tables: frozenset[str] = frozenset()
     highest_ids: frozenset[int] = frozenset()
@@ -70,6 +72,7 @@ class EffectReader:
                     effects.shared[_effect(output.name, cells, key_fields)] += 1
                 else:
                     effects.of_episodes.setdefault(episode, []).append(_effect(output.name, item.cells, key_fields))
+                    effects.places.setdefault(episode, []).append(item.place)
         for episode, link in _links(items):
             effects.of_episodes[episode].append(link)
         return effects
@@ -78,12 +81,14 @@ class EffectReader:
         self._masking.tokens = self._renaming.tokens(episodes)
         found = {}
         for output in outputs:
-            contents = output.items
-            if output.name in self._latest:
-                last = {repr(record["key"]): record for record in contents}
-                contents = [record for record in last.values() if record["value"] is not None]
             flattener = Flattener(output.name, self._masking, self.promises.waivers)
-            found[output.name] = [flattener.item(content, _key_fields(output)) for content in contents]
+            items = [flattener.item(content, _key_fields(output)) for content in output.items]
+            for item, place in zip(items, output.places, strict=False):
+                item.place = place
+            if output.name in self._latest:
+                last = {item.key: item for item in items}
+                items = [item for item in last.values() if item.cells.get("value") != "null"]
+            found[output.name] = items
         return found
 
     def _keyed(self, outputs: Sequence[Written], items: _Items) -> Iterator[tuple[str, Item]]:

@@ -138,8 +138,12 @@ COPIES = _table(
 # This table has the rows and records of a run with episodes. `episode` is -1 for those that belong to no single one.
 # `content` and `key` are JSON objects with the text of each field, in which the samples' ids are restored and generated
 # ids and times are hidden. `nth` is the place of a record among those of its key and episode, or 0 for a row. If
-# `output` is empty, `content` has the fields in which one generated id occurs.
-EPISODE_EFFECTS = _table("episode_effects", "episode bigint, output string, key string, content string, nth int")
+# `output` is empty, `content` has the fields in which one generated id occurs. Only the records of an episode have
+# a `partition` and an `offset`.
+EPISODE_EFFECTS = _table(
+    "episode_effects",
+    "episode bigint, output string, key string, content string, nth int, partition int, offset bigint",
+)
 # This table has the output records that the live observer read during the run. `at` is the time at which it read them.
 OBSERVED = _table("observed", "topic string, partition int, offset bigint, number bigint, digest bigint, at double")
 # This table has the read_committed reads that began at chosen offsets of tiered partitions. Each read went from `first`

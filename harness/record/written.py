@@ -10,11 +10,13 @@ class Written:
     """The rows of a table, or the records of a topic as `key`, `value` and `headers`, in each partition's order.
 
     Of a table, `key` has the columns of its primary key or else of its first unique index, `numbered` those that a
-    sequence fills, and `references` the table and the column to which each foreign key points.
+    sequence fills, and `references` the table and the column to which each foreign key points. Of a topic, `places` has
+    the partition and the offset of each record.
     """
 
     name: str
     items: Sequence[Mapping[str, Any]]
+    places: Sequence[tuple[int, int]] = ()
     is_table: bool = False
     key: tuple[str, ...] = ()
     numbered: tuple[str, ...] = ()

@@ -24,7 +24,7 @@ Written = dict[int, list[tuple[int, float]]]  # by partition, each input's offse
 def applies(facts: Facts) -> bool:
     """Return whether the description of an application leaves it no place for an input but its outputs."""
     scenario, pipeline, claim = facts.plan.scenario, facts.pipeline, facts.pipeline.claim
-    if scenario.app is None or claim.transactional or not pipeline.identified:
+    if scenario.app is None or claim.transactional or not (pipeline.identified or pipeline.expectation.episodes):
         return False
     app = scenario.app.of_stage(pipeline.service_name)
     unseen = any(not each.traits.observed for each in pipeline.sinks)

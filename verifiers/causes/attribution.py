@@ -145,9 +145,11 @@ def _of_finding(run: Run, finding: Finding) -> Cause | None:
 
 def _of_ranges(run: Run, finding: Finding) -> Cause | None:
     """Return the mistake behind the inputs that a replay has found dropped or repeated."""
-    if not finding.ranges:
+    if not finding.ranges or finding.cls != "wrong-aggregate":  # the outputs of other classes name their inputs
         return None
-    sink = run.pipeline.sink(run.facts.role(finding.samples[0]["topic"]))
+    if (name := run.facts.role(finding.samples[0]["topic"])) not in run.pipeline.compared:
+        return None
+    sink = run.pipeline.sink(name)
     found = list(symptoms.of_ranges(run.facts, run.log, replace(sink, least=1), finding.ranges))
     cause = _of_symptoms(run.with_symptoms(found), finding, [(each, each.inputs) for each in found], True)
     return cause and replace(cause, says=f"{cause.says} {replay_words.says(run, finding)}")

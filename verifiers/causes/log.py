@@ -16,6 +16,7 @@ from numpy.typing import NDArray
 from onceproof.harness.record import provenance, row_notes
 from onceproof.harness.record.share_requests import ACCEPT
 from onceproof.harness.record.snapshot import OFFSETS
+from onceproof.verifiers.causes import episode_outputs
 from onceproof.verifiers.causes.clients import Batch, Clients, ClientTransaction, Commit
 from onceproof.verifiers.evidence import share_ledger
 from onceproof.verifiers.evidence.facts import Facts
@@ -85,13 +86,21 @@ class RequestEffects:
                 "told_0",
                 *["header"] * (filed and self._facts.pipeline.sink(name).encoded),
             ]
-            for part in _parts(self._table("outputs") / f"topic={name}", columns):
+            for part in self._stored_outputs(name, columns):
                 known = part.filter(pc.is_valid(part["told_0"]))
                 places = zip(known["partition"].to_pylist(), known["offset"].to_pylist(), strict=True)
                 numbers = array("q", (UNKNOWN if None in at else self._number_at(topic, *at) for at in places))
-                files = row_notes.files(known["header"]) if "header" in columns else pa.repeat("", len(numbers))
+                files = (
+                    row_notes.files(known["header"]) if "header" in known.column_names else pa.repeat("", len(numbers))
+                )
                 parts.append(pa.table([pa.repeat(name, len(numbers)), known["told_0"], numbers, files], schema=schema))
         return pa.concat_tables(parts)
+
+    def _stored_outputs(self, name: str, columns: list[str]) -> Iterator[pa.Table]:
+        if not self._facts.pipeline.expectation.episodes:
+            yield from _parts(self._table("outputs") / f"topic={name}", columns)
+        elif placed := episode_outputs.by_output(self._facts)[name].rows:
+            yield pa.Table.from_pylist(placed)
 
     @cached_property
     def written(self) -> dict[tuple[ClientTransaction, int], Span]:

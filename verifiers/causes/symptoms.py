@@ -25,6 +25,7 @@ from onceproof.harness.model.pipelines.numbering import ODD, STRIDE
 from onceproof.harness.model.pipelines.pipeline import Sink
 from onceproof.harness.record import provenance
 from onceproof.harness.record.results import InputRange
+from onceproof.verifiers.causes import episode_outputs
 from onceproof.verifiers.causes.clients import Batch, Commit
 from onceproof.verifiers.causes.log import RequestEffects, rows
 from onceproof.verifiers.evidence import share_ledger, suspects
@@ -176,11 +177,17 @@ def gaps(facts: Facts, log: RequestEffects) -> list[Gap]:
     needless = suspects.needing_none(facts) if isinstance(facts, Tables) else ()
     inputs = places(ledger(facts, needless).sort_by([("partition", "ascending"), ("offset", "ascending")]))
     pipeline, seen = facts.pipeline, set[int]()
+
+    def needing(sink: Sink) -> pa.Array:
+        if pipeline.expectation.episodes:
+            return pa.array(sorted(episode_outputs.by_output(facts)[sink.name].needed), pa.int64())
+        return inputs.combine_chunks()
+
     return [
         gap
         for sink in map(pipeline.sink, pipeline.compared)
         if not sink.instead_of
-        for gap in _gaps_of(facts, log, sink, inputs.combine_chunks(), seen)
+        for gap in _gaps_of(facts, log, sink, needing(sink), seen)
         if _is_passed(facts, gap)
     ]
 

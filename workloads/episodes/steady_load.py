@@ -66,9 +66,9 @@ class SteadyLoad:
         self._streams[0].poll()
 
     def finish(self) -> None:
-        """End the open episodes. Shared totals need whole ones."""
+        """End the open episodes. Shared totals need whole ones, and the run needs its least number of inputs."""
         deadline = time.monotonic() + _LAST_WAIT_S
-        while self._sender.open and not self._shortens:
+        while self._sender.open and (not self._shortens or self._sender.sent < self._streams[0].source["records"]):
             self._sender.advance(pause_s=0, patience_s=_LAST_WAIT_S if time.monotonic() < deadline else 0)
             self._streams[0].poll()
             time.sleep(_TICK_S)

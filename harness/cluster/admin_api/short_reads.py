@@ -37,6 +37,7 @@ class Record:
     value: bytes
     nulls: frozenset[str] = frozenset()
     headers: tuple[tuple[str, bytes | None], ...] = ()
+    offset: int = 0
     timestamp_ms: int = -1
 
 
@@ -78,5 +79,11 @@ def _record(place: Partition, read: Any) -> Record:
     nulls = frozenset(name for name, each in parts.items() if each is None)
     headers = tuple((str(it.key()), None if it.value() is None else bytes(it.value())) for it in read.headers())
     return Record(
-        partition=place, key=key, value=value, nulls=nulls, headers=headers, timestamp_ms=int(read.timestamp())
+        partition=place,
+        key=key,
+        value=value,
+        nulls=nulls,
+        headers=headers,
+        offset=int(read.offset()),
+        timestamp_ms=int(read.timestamp()),
     )

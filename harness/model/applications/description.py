@@ -41,6 +41,8 @@ class Description:
 
     def origins(self, name: str) -> tuple[str, ...]:
         """Return the inputs whose records have outputs on an output."""
+        if self.has_episodes:
+            return tuple(self.loads)
         return self.outputs[name].from_inputs or (next(iter(self.loads)),)
 
     @property
@@ -193,7 +195,7 @@ class Description:
                 f"{self.key_of(name)}.id: no output says where it has this id; allowed: only with `input` in "
                 "[outputs.NAME]"
             )
-        for name in self.compared:
+        for name in () if self.has_episodes else self.compared:
             if len({bool(self.loads[origin].id) for origin in self.origins(name)}) > 1:
                 yield (
                     f"outputs.{name}.from_inputs: only some of these inputs have an `id`; allowed: an `id` in all of "

@@ -28,20 +28,24 @@ class TopicReader:
     def __init__(self, context: FaultContext) -> None:
         self._context = context
         self._positions: dict[Partition, int] = {}
-        self._records: dict[Partition, list[Mapping[str, Any]]] = {}
+        self._records: dict[Partition, dict[int, Mapping[str, Any]]] = {}
         self._decoder = LenientDecoder(context.workers.processes.schema_registry)
 
-    def read(self, topic: str, key: Codec, value: Codec) -> list[Mapping[str, Any]]:
-        """Return all records of a topic so far. Raises HarnessError."""
+    def read(self, name: str, topic: str, key: Codec, value: Codec) -> Written:
+        """Return all records of a topic so far, as the output `name`. Raises HarnessError."""
         cluster = self._context.cluster
         places = [(topic, number) for number in sorted(cluster.patient_admin.partitions(topic))]
         ends = cluster.patient_admin.offsets(places, "latest", "read_committed")
         ranges = {place: (self._positions.get(place, 0), ends[place]) for place in places}
         new = short_reads.records(cluster.connection(topology.OBSERVER_LANE), ranges, "read_committed")
-        for place, content in [(record.partition, self._decoded(record, key, value)) for record in new]:
-            self._records.setdefault(place, []).append(content)
+        for record in new:
+            self._records.setdefault(record.partition, {})[record.offset] = self._decoded(record, key, value)
         self._positions |= {place: max(span) for place, span in ranges.items()}
-        return [record for place in places for record in self._records.get(place, ())]
+        return Written(
+            name=name,
+            items=[record for place in places for record in self._records.get(place, {}).values()],
+            places=[(place[1], offset) for place in places for offset in self._records.get(place, ())],
+        )
 
     def _decoded(self, record: short_reads.Record, key: Codec, value: Codec) -> dict[str, Any]:
         content = {}
@@ -117,7 +121,7 @@ class RunOutputs:
             sinks.append(Sink(name=general_name(self._context, topic), location=topic))
         for sink in sinks:
             if not is_waived(self._waivers, sink.name):
-                yield Written(name=sink.name, items=self._topics.read(sink.location, sink.key, sink.value))
+                yield self._topics.read(sink.name, sink.location, sink.key, sink.value)
 
     def _of_store(self, sink: Sink) -> Written:
         from onceproof.verifiers.collect import store_rows

@@ -137,4 +137,4 @@ class TrialProgram:
                 return Written(name=name, items=[])
             read = topic_reads.decoded(records, self._context.workers.processes.schema_registry)
             self.formats[topic] = {"key": read.key, "value": read.value}
-        return Written(name=name, items=self._topics.read(topic, **self.formats[topic]))
+        return self._topics.read(name, topic, **self.formats[topic])
