@@ -6,10 +6,12 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     fields, renaming    the values in the samples, and their replacements in each copy
     copies              which copies there are, and how each is sent
     masking, cells      the fields of rows and records, without what the program generates
-    reading             rows and records as effects, and to which episode each belongs
+    reading, links      rows and records as effects, and to which episode each belongs
     effect, standard    an effect, and those that each episode must have
     differences         what is wrong with the effects of one episode
     shared              what is wrong with the effects that belong to no single episode
     outcome             both, for a whole run
+    promises            what the description allows
+    blind_spots         what a standard cannot show
     evidence, words     how all this is stored, and how it is told
 """

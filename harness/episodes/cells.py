@@ -6,7 +6,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any
 
-from onceproof.harness.episodes.effect import TIME, field_of
+from onceproof.harness.episodes.effect import SHARED, TIME, field_of
 from onceproof.harness.episodes.fields import nested_json
 from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.model.applications.effects import is_waived
@@ -25,6 +25,11 @@ class Item:
     cells: dict[str, str] = field(default_factory=dict)
     episodes: set[int] = field(default_factory=set)
     ids: list[tuple[str, str]] = field(default_factory=list)
+
+    @property
+    def owner(self) -> int:
+        """Its only episode, or `SHARED`."""
+        return next(iter(self.episodes)) if len(self.episodes) == 1 else SHARED
 
 
 class Flattener:

@@ -16,15 +16,26 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from decimal import Decimal
 from functools import lru_cache
+from itertools import pairwise
 from typing import Literal
 
 from onceproof.harness.base.grouping import grouped
-from onceproof.harness.episodes.effect import LINKS, OPENS, Effect, differing_fields, field_of, is_amount
+from onceproof.harness.episodes.effect import (
+    LINKS,
+    OPENS,
+    TIME,
+    Effect,
+    differing_fields,
+    field_of,
+    is_amount,
+    without_ids,
+)
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
 Class = Literal["lost", "duplicate", "wrong-aggregate", "corrupted", "reordered"]
-Doubt = Literal["", "ends-otherwise", "may-come", "guarantee", "not-processed", "no-order", "question"]
+# With `ends-otherwise` and `may-come`, a run waits for the episode. One that just `differs` will stay as it is.
+Doubt = Literal["", "ends-otherwise", "differs", "may-come", "guarantee", "not-processed", "no-order", "question"]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]
 _ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}
@@ -78,6 +89,7 @@ class EpisodeJudge:
         self._promises = promises
         self._tables = tables
         self._expected = [grouped((effect.output, effect) for effect in effects) for effects in standard.beginnings]
+        self._known_states = {self._state(effect) for effect in standard.known if effect.output in tables}
         self._judged = lru_cache(maxsize=5_000)(self._judge)  # speed: many episodes are damaged alike
 
     def differences(self, length: int, effects: Sequence[Effect]) -> Sequence[Difference]:
@@ -94,6 +106,9 @@ class EpisodeJudge:
                 keeps_work |= self._keeps_work(expected.get(output, []), actual.get(output, []))
             else:
                 found += map(self._under_guarantee, self._of_output(output, length, actual.get(output, [])))
+        if any(difference.missing and difference.output not in self._tables for difference in found):
+            rows = (effect for difference in found if difference.output in self._tables for effect in difference.extra)
+            keeps_work |= any(self._state(row) not in self._known_states for row in rows)
         if keeps_work or any(difference.doubt == "ends-otherwise" for difference in found):
             return [in_doubt(difference, "may-come") for difference in found]
         if all(difference.is_allowed for difference in found):
@@ -120,23 +135,41 @@ class EpisodeJudge:
         """Classify a difference with effects that the episode should not have at all."""
         if any(map(self._ends_otherwise, difference.extra)):
             return replace(difference, cls="corrupted", doubt="ends-otherwise")
+        if not difference.missing and any(map(self._has_new_words, difference.extra)):  # such as a note on a duplicate
+            return replace(difference, cls="corrupted", doubt="differs")
+        if all(TIME in effect.key for effect in difference.extra) and not _moves(difference.missing, difference.extra):
+            return replace(difference, doubt="differs")  # a day or an hour has ended within the episode
         if fit := self._fit(difference, length):
-            return replace(difference, happened=fit[0], steps=fit[1])
+            may_be_version = fit[0] == "repeated" and self._only_counts_writes(difference)
+            return replace(difference, happened=fit[0], steps=fit[1], doubt="differs" if may_be_version else "")
         if self._standard.known.issuperset(difference.extra) and self._is_state(difference.output):
             return replace(difference, happened="dropped", steps=self._steps_writing(difference.missing, length))
         has_new_text = any(not is_amount(text) for effect in difference.extra for _, text in self._unknown(effect))
         return replace(difference, cls="corrupted") if has_new_text else difference
+
+    def _only_counts_writes(self, difference: Difference) -> bool:
+        """Return whether rows have the right data, and differ only in a count of their writes, such as a version."""
+        if self._promises.independent or difference.output not in self._tables or not difference.fields:
+            return False
+        states = [by_output.get(difference.output, []) for by_output in self._expected]
+        moves = (move for before, after in pairwise(states) for move in _moves(before, after).items())
+        row = difference.extra[0]
+        data = {field_of(path) for path in row.cells.keys() - row.key_cells} - difference.fields
+        has_data = row.key != "" and not all(self._is_flag(row.output, field) for field in data)
+        return has_data and all(step == 1 for (_, path), step in moves if field_of(path) in difference.fields)
 
     def _is_state(self, output: str) -> bool:
         return output in self._tables or output in self._promises.latest
 
     def _under_guarantee(self, difference: Difference) -> Difference:
         allowed = _ALLOWS.get(self._promises.guarantee(difference.output))
+        if difference.happened == allowed:
+            return replace(difference, is_allowed=True)
         if allowed is None or difference.doubt or difference.cls == "reordered":
             return difference
         if not difference.happened:
             return replace(difference, doubt="guarantee")
-        return replace(difference, is_allowed=difference.happened == allowed)
+        return difference
 
     def _unknown(self, effect: Effect) -> list[tuple[str, str]]:
         """Return the fields of an effect whose texts the standard never has there."""
@@ -150,9 +183,23 @@ class EpisodeJudge:
         texts = self._standard.values.get((output, field), set())
         return len(texts) <= 1 and all(text in ("0", "1") or not (is_amount(text) or OPENS in text) for text in texts)
 
+    def _has_new_words(self, effect: Effect) -> bool:
+        """Return whether a field has a text that is unknown even apart from the ids in it."""
+        for field, text in self._unknown(effect):
+            known = self._standard.values.get((effect.output, field), ())
+            if not is_amount(text) and without_ids(text) not in map(without_ids, known):
+                return True
+        return False
+
+    def _state(self, row: Effect) -> tuple[str, frozenset[tuple[str, str]]]:
+        """Return a row without its amounts, but with the fields that are only ever 0 or 1."""
+        values = self._standard.values
+        moving = {path for path in row.amounts if not values.get((row.output, field_of(path)), set()) <= {"0", "1"}}
+        return row.output, frozenset(cell for cell in row.cells.items() if cell[0] not in moving)
+
     def _ends_otherwise(self, effect: Effect) -> bool:
         unknown = self._unknown(effect)
-        if effect.output in self._tables and any(not is_amount(text) and OPENS not in text for _, text in unknown):
+        if effect.output in self._tables and self._has_new_words(effect):
             return True
         return bool(unknown) and all(self._is_flag(effect.output, field) for field, _ in unknown)
 
@@ -169,22 +216,43 @@ class EpisodeJudge:
         moved = _moves(difference.missing, difference.extra)
         undone = {name: -amount for name, amount in moved.items()}
         states = [by_output.get(difference.output, []) for by_output in self._expected]
+        fits: dict[Happened, tuple[int, ...]] = {}
         for size in range(1, length + 1) if moved else ():
             for first in range(length - size + 1):
                 of_steps = _moves(states[first], states[first + size])
                 if of_steps in (moved, undone):
-                    return "repeated" if of_steps == moved else "dropped", tuple(range(first, first + size))
-        return None
+                    fits.setdefault("repeated" if of_steps == moved else "dropped", tuple(range(first, first + size)))
+        if len(fits) > 1:  # a repeated withdrawal and a lost deposit give the same
+            return "", ()
+        return next(iter(fits.items()), None)
 
     def _of_links(self, expected: Sequence[Effect], actual: Sequence[Effect]) -> Iterator[Difference]:
-        """Yield an id that is missing from an output which is written exactly once, and which should have it too."""
-        for link in sorted(set(actual) - set(expected)):
-            for whole in (whole for whole in expected if link.cells.keys() < whole.cells.keys()):
-                lacking = (output for field, output in whole.cells.items() if field not in link.cells)
-                strict = [output for output in lacking if self._promises.guarantee(output) == "exactly-once"]
-                if strict and not any(map(self._promises.waives, whole.cells.values())):
-                    yield Difference(output=strict[0], cls="corrupted", missing=(whole,), extra=(link,))
-                    return
+        """Yield the first difference in where the generated ids are, of an episode that has all of its effects."""
+        missing = sorted(Counter(expected) - Counter(actual))
+        for link in sorted(Counter(actual) - Counter(expected)):
+            found = self._of_generated_key(link, missing) if link.key else self._of_generated_id(link, missing)
+            if found is not None:
+                yield found
+                return
+
+    def _of_generated_key(self, link: Effect, missing: Sequence[Effect]) -> Difference | None:
+        def records(of_key: Effect) -> tuple[Effect, ...]:
+            return tuple(Effect(of_key.key, "", content) for content in of_key.cells.values())
+
+        in_order = next((records(other) for other in missing if set(records(other)) == set(records(link))), None)
+        if in_order is None or link.key in self._promises.unordered:
+            return None
+        return Difference(output=link.key, cls="reordered", missing=in_order, extra=records(link))
+
+    def _of_generated_id(self, link: Effect, missing: Sequence[Effect]) -> Difference | None:
+        """An id that has left one of its places is wrong. No reader can recognise a repeat with a new id."""
+        whole = next((other for other in missing if link.cells.keys() < other.cells.keys()), None)
+        outputs = sorted((whole or link).cells.values())
+        guarantees = set(map(self._promises.guarantee, outputs))
+        if "at-most-once" in guarantees or any(map(self._promises.waives, outputs)):
+            return None
+        found = Difference(output=outputs[-1], cls="corrupted", missing=(whole,) if whole else (), extra=(link,))
+        return found if whole and guarantees == {"exactly-once"} else replace(found, doubt="differs")
 
 
 def in_doubt(difference: Difference, doubt: Doubt) -> Difference:

@@ -17,6 +17,7 @@ GENERATED_ID = "<id>"
 TIME = "<time>"
 OPENS, CLOSES = "\N{SINGLE LEFT-POINTING ANGLE QUOTATION MARK}\N{SINGLE RIGHT-POINTING ANGLE QUOTATION MARK}"
 _AMOUNT = re.compile(r"-?[0-9]{1,60}(\.[0-9]{1,60})?")
+_RESTORED = re.compile(f"{OPENS}[^{CLOSES}]*{CLOSES}")
 _INDEX = re.compile(r"\[[0-9]+\]")
 
 
@@ -33,9 +34,14 @@ class Effect(NamedTuple):
         return _parse(self.content)
 
     @property
+    def key_cells(self) -> Mapping[str, str]:
+        """The same of its key."""
+        return _parse(self.key or "{}")
+
+    @property
     def amounts(self) -> dict[str, Decimal]:
         """The numbers outside its key."""
-        in_key = _parse(self.key or "{}")
+        in_key = self.key_cells
         return {path: Decimal(text) for path, text in self.cells.items() if path not in in_key and is_amount(text)}
 
     def without_amounts(self) -> "Effect":
@@ -75,6 +81,11 @@ def field_of(path: str) -> str:
 def unmarked(text: str) -> str:
     """Return a text without the marks around the ids that were restored in it."""
     return text.replace(OPENS, "").replace(CLOSES, "")
+
+
+def without_ids(text: str) -> str:
+    """Return a text in which the restored ids are hidden like generated ones."""
+    return _RESTORED.sub(GENERATED_ID, text)
 
 
 def differing_fields(one: Effect, other: Effect) -> set[str]:

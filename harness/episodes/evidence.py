@@ -17,7 +17,7 @@ from typing import Any
 from pydantic import ConfigDict, TypeAdapter
 
 from onceproof.harness.episodes.copies import Copy
-from onceproof.harness.episodes.effect import SHARED, Effect
+from onceproof.harness.episodes.effect import LINKS, SHARED, Effect
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.record import documents, tables
@@ -60,7 +60,7 @@ def numbered_rows(effects: Sequence[Effect], unordered: Iterable[str]) -> Iterat
     """Yield the effects of an episode as rows. `nth` is the place of a record among those of its key, or else 0."""
     seen = Counter[tuple[str, str]]()
     for effect in effects:
-        if effect.key and effect.output not in unordered:
+        if effect.key and effect.output != LINKS and effect.output not in unordered:
             seen[effect.output, effect.key] += 1
         yield {**effect._asdict(), "nth": seen[effect.output, effect.key]}
 

@@ -28,6 +28,8 @@ _UNITS_PER_S = {10: 1, 13: 10**3, 16: 10**6, 19: 10**9}  # by the digits of a ti
 _HOUR_S = 3_600
 _DAY_S = 86_400
 _OF_THE_RUN_S = range(-15 * _HOUR_S, 25 * _HOUR_S)
+_DIGITS_OF_MS = 13
+_AHEAD_MAX_S = 400 * _DAY_S  # of a number, which may be an amount too
 _DAY_BEGINS_S = 27_100  # no usual time-out is so much short of a whole number of days
 
 
@@ -111,7 +113,7 @@ class Masking:
         is_date = len(text) == len("2000-01-01") and "-" in text
         if ahead_s in _OF_THE_RUN_S or (is_date and ahead_s + _DAY_S in _OF_THE_RUN_S):
             return TIME
-        if ahead_s > 0 and ":" in text:
+        if ahead_s > 0 and (":" in text or (len(text) == _DIGITS_OF_MS and ahead_s < _AHEAD_MAX_S)):
             return f"<time in {(ahead_s + _DAY_BEGINS_S) // _DAY_S} days>"
         return ""
 

@@ -108,17 +108,34 @@ def _with_doubts(
     for copy in copies:
         if copy.length == standard.steps and copy.episode not in lacking:
             finished[copy.partition] = max(copy.ended, finished.get(copy.partition, 0.0))
+    # Rows that the standard episode once had were deleted, as by a job that cleans an outbox up.
+    purged = {
+        difference.output for copy, difference in damages if copy.episode == STANDARD and difference.cls == "lost"
+    }
     for copy, difference in damages:
         stored = {effect.output for effect in effects.of_episodes.get(copy.episode, ())} & effects.tables
         may_hold = promises.hides_work or bool(stored - {difference.output})
+        is_passed = finished.get(copy.partition, 0.0) > copy.ended or _has_later_effects(standard, copy, difference)
         if copy.episode in unprocessed:
             yield copy, in_doubt(difference, "not-processed")
+        elif difference.cls == "lost" and difference.output in purged & effects.tables:
+            yield copy, in_doubt(difference, "differs")
         elif not copy.in_order:
             yield copy, in_doubt(difference, "no-order")
-        elif _may_be_behind(difference) and may_hold and finished.get(copy.partition, 0.0) <= copy.ended:
+        elif _may_be_behind(difference) and may_hold and not is_passed:
             yield copy, in_doubt(difference, "may-come")
         else:
             yield copy, difference
+
+
+def _has_later_effects(standard: Standard, copy: Copy, difference: Difference) -> bool:
+    """Return whether a step after the first lost one has its effects on the same output."""
+    later = (step for step in range(copy.length) if step > min(difference.steps, default=copy.length))
+    written = (effect for step in later if step not in difference.steps for effect in standard.added_by(step))
+    at_rest = standard.beginnings[copy.length]
+    return difference.cls == "lost" and any(
+        effect.output == difference.output and effect in at_rest for effect in written
+    )
 
 
 def _may_be_behind(difference: Difference) -> bool:

@@ -4,24 +4,28 @@ An effect belongs to the episode whose tokens it has. One without a token belong
 generated id, as the lines of an order do. All others are *shared*, such as a total or the stock of a product.
 
 A number counts as a generated id if a sequence made it, if it is a table's only key column, or if it refers to such a
-number. Hiding an id would hide that it has changed, so a further effect says in which fields each id occurs.
+number. Hiding an id would hide that it has changed, so further effects say where each id occurs (`links`).
 """
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from onceproof.harness.episodes import links
 from onceproof.harness.episodes.cells import Flattener, Item
-from onceproof.harness.episodes.effect import CLOSES, GENERATED_ID, LINKS, OPENS, SHARED, Effect, field_of, serialize
+from onceproof.harness.episodes.effect import (
+    GENERATED_ID,
+    SHARED,
+    Effect,
+    field_of,
+    serialize,
+    without_ids,
+)
+from onceproof.harness.episodes.links import Column, Items
 from onceproof.harness.episodes.masking import Masking
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.written import Written
-
-_Column = tuple[str, str]
-_Items = Mapping[str, Sequence[Item]]
-_RESTORED = re.compile(f"{OPENS}[^{CLOSES}]*{CLOSES}")
 
 
 @dataclass(kw_only=True)
@@ -46,14 +50,16 @@ class EffectReader:
         self._renaming = renaming
         self.promises = promises
         self._latest = promises.latest
-        self._unnumbered: set[_Column] = set()
+        self._common: set[Column] | None = None
+        self._unnumbered: set[Column] = set()
         self._masking = Masking(renaming, began_s, (str(item) for output in before for item in output.items))
         self._shared_keys = {(name, item.key) for name, item in self._keyed(before, self._items(before, 0))}
-        self._references: set[_Column] = set()
+        self._references: set[Column] = set()
 
     def learn(self, earlier: Sequence[Written], later: Sequence[Written], episodes: int) -> None:
         """Learn which rows are shared and which numbers are ids, from two moments with one episode between them."""
         self._references = set(_undeclared_references(later, self._items(later, episodes)))
+        self._common = links.common_fields(self._owned(later, episodes))
         owners = {(name, item.key): item.episodes for name, item in self._keyed(later, self._owned(later, episodes))}
         for name, item in self._keyed(earlier, self._owned(earlier, episodes)):
             if not item.episodes or owners.get((name, item.key), item.episodes) != item.episodes:
@@ -67,17 +73,17 @@ class EffectReader:
         for output in outputs:
             key_fields = _key_fields(output)
             for item in items[output.name]:
-                if (episode := _owner(item)) == SHARED:
-                    cells = {path: _RESTORED.sub(GENERATED_ID, text) for path, text in item.cells.items()}
+                if (episode := item.owner) == SHARED:
+                    cells = {path: without_ids(text) for path, text in item.cells.items()}
                     effects.shared[_effect(output.name, cells, key_fields)] += 1
                 else:
                     effects.of_episodes.setdefault(episode, []).append(_effect(output.name, item.cells, key_fields))
                     effects.places.setdefault(episode, []).append(item.place)
-        for episode, link in _links(items):
+        for episode, link in links.of_items(items, self._common_fields(items), tables):
             effects.of_episodes[episode].append(link)
         return effects
 
-    def _items(self, outputs: Sequence[Written], episodes: int) -> _Items:
+    def _items(self, outputs: Sequence[Written], episodes: int) -> Items:
         self._masking.tokens = self._renaming.tokens(episodes)
         found = {}
         for output in outputs:
@@ -91,13 +97,13 @@ class EffectReader:
             found[output.name] = items
         return found
 
-    def _keyed(self, outputs: Sequence[Written], items: _Items) -> Iterator[tuple[str, Item]]:
+    def _keyed(self, outputs: Sequence[Written], items: Items) -> Iterator[tuple[str, Item]]:
         """Yield the items that a later one with the same key would replace."""
         for output in outputs:
             if output.key or output.name in self._latest:
                 yield from ((output.name, item) for item in items[output.name])
 
-    def _owned(self, outputs: Sequence[Written], episodes: int) -> _Items:
+    def _owned(self, outputs: Sequence[Written], episodes: int) -> Items:
         """Return the items with their generated numbers hidden, and with the episodes that their ids lead to."""
         items = self._items(outputs, episodes)
         numbered = _numbered_columns(outputs, items) - self._unnumbered
@@ -110,10 +116,13 @@ class EffectReader:
                     item.episodes = {SHARED}
                 elif targets:
                     self._hide_numbers(item, targets)
-        _follow_ids(items)
+        links.follow_ids(items, self._common_fields(items))
         return items
 
-    def _hide_numbers(self, item: Item, targets: Mapping[str, _Column]) -> None:
+    def _common_fields(self, items: Items) -> set[Column]:
+        return links.common_fields(items) if self._common is None else self._common
+
+    def _hide_numbers(self, item: Item, targets: Mapping[str, Column]) -> None:
         for path, text in item.cells.items():
             target = targets.get(field_of(path)) if text.isdecimal() else None
             if target and (target in self._references or (target[0], f"[{text}]") not in self._shared_keys):
@@ -123,10 +132,6 @@ class EffectReader:
 
 def _key_fields(output: Written) -> tuple[str, ...]:
     return output.key if output.is_table else ("key",)
-
-
-def _owner(item: Item) -> int:
-    return next(iter(item.episodes)) if len(item.episodes) == 1 else SHARED
 
 
 def _effect(output: str, cells: Mapping[str, str], key_fields: Collection[str]) -> Effect:
@@ -139,7 +144,7 @@ def _id_columns(output: Written) -> set[str]:
     return {*output.numbered, *(output.key if len(output.key) == 1 else ())}
 
 
-def _numbered_columns(outputs: Sequence[Written], items: _Items) -> set[_Column]:
+def _numbered_columns(outputs: Sequence[Written], items: Items) -> set[Column]:
     """Return the columns with numbers that the database or the program has drawn. A renamed id is none of these."""
     return {
         (output.name, column)
@@ -156,61 +161,16 @@ def _highest_ids(outputs: Sequence[Written]) -> Iterator[int]:
                 yield max(numbers)
 
 
-def _undeclared_references(outputs: Sequence[Written], items: _Items) -> Iterator[_Column]:
+def _undeclared_references(outputs: Sequence[Written], items: Items) -> Iterator[Column]:
     """Yield the fields that always have the number of a row of their own episode, as an event about that row does."""
-    numbers = defaultdict[_Column, set[tuple[int, str]]](set)
+    numbers = defaultdict[Column, set[tuple[int, str]]](set)
     for name, of_output in items.items():
-        for item in (item for item in of_output if _owner(item) != SHARED):
+        for item in (item for item in of_output if item.owner != SHARED):
             for path, text in item.cells.items():
                 if text.isdecimal():
-                    numbers[name, field_of(path)].add((_owner(item), text))
+                    numbers[name, field_of(path)].add((item.owner, text))
     numbered = _numbered_columns(outputs, items)
     for column, values in numbers.items():
         is_in_several = len({episode for episode, _ in values}) > 1
         if is_in_several and column not in numbered and any(values <= numbers.get(ids, set()) for ids in numbered):
             yield column
-
-
-def _common_fields(items: _Items) -> set[_Column]:
-    """Return the fields in which several episodes have one id, such as that of a process or a batch."""
-    owners: dict[tuple[_Column, str], int] = {}
-    common = set()
-    for name, of_output in items.items():
-        for item in (item for item in of_output if item.ids and item.episodes):
-            for path, generated in item.ids:
-                if owners.setdefault(((name, path), generated), _owner(item)) != _owner(item):
-                    common.add((name, path))
-    return common
-
-
-def _own_ids(items: _Items) -> Iterator[tuple[_Column, int, str]]:
-    """Yield the field, the episode and the value of each id that was generated for one episode."""
-    common = _common_fields(items)
-    for name, of_output in items.items():
-        for item in (item for item in of_output if item.ids and _owner(item) != SHARED):
-            for path, generated in item.ids:
-                if (name, path) not in common:
-                    yield (name, path), _owner(item), generated
-
-
-def _follow_ids(items: _Items) -> None:
-    """Give each item without a token the episode with which it shares a generated id."""
-    waiting = [item for of_output in items.values() for item in of_output if item.ids and not item.episodes]
-    while waiting:
-        owners = {generated: episode for _, episode, generated in _own_ids(items)}
-        for item in waiting:
-            item.episodes.update(owners[generated] for _, generated in item.ids if generated in owners)
-        if not any(item.episodes for item in waiting):
-            return
-        waiting = [item for item in waiting if not item.episodes]
-
-
-def _links(items: _Items) -> Iterator[tuple[int, Effect]]:
-    """Yield an effect for each id whose field is ever linked to another. Each cell is a field, and has its output."""
-    places = defaultdict[tuple[int, str], set[_Column]](set)
-    for column, episode, generated in _own_ids(items):
-        places[episode, generated].add(column)
-    linked = {column for columns in places.values() if len(columns) > 1 for column in columns}
-    for (episode, _), columns in places.items():
-        if columns & linked:
-            yield episode, Effect(LINKS, "", serialize({f"{name}.{path}": name for name, path in sorted(columns)}))

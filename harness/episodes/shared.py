@@ -103,13 +103,16 @@ def differences(
         step = steps.get(total, Decimal())
         expected = first.get(total, Decimal()) + episodes * step
         actual = last.get(total, Decimal())
+        # A relay's cursor skips the numbers of a rollback, but a wrong count may equal the highest id too.
         is_cursor = total.path != COUNT and first.get(total) in standard.highest_ids and actual in effects.highest_ids
-        if _is_equal(expected, actual) or is_cursor:  # a sequence skips the numbers of a rollback
+        if _is_equal(expected, actual):
             continue
         went_too_far = (actual - expected) * step > 0
         guarantee = promises.guarantee(total.effect.output)
         doubt: Doubt = ""
-        if not step or total not in last or 0 < actual - expected <= odd_records:
+        if is_cursor:
+            doubt = "differs"
+        elif not step or total not in last or 0 < actual - expected <= odd_records:
             doubt = "ends-otherwise"
         elif not went_too_far and (has_new_rows or promises.hides_work):
             doubt = "may-come"

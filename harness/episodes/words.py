@@ -46,7 +46,7 @@ def of_effect(effect: Effect | None, first: Collection[str] = ()) -> str:
         return NOTHING
     if effect.output == LINKS:
         return f"one generated id in {' and '.join(effect.cells)}"
-    in_key = effect._replace(content=effect.key or "{}").cells
+    in_key = effect.key_cells
     paths = sorted(effect.cells, key=lambda path: (path not in in_key, field_of(path) not in first, "headers." in path))
     return shortened(unmarked(", ".join(f"{path}={shortened(effect.cells[path], _CELL_MAX)}" for path in paths)))
 

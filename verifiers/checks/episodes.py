@@ -44,6 +44,11 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
         says=f"the samples never end so, but a correct program may after a fault; {_LATER}; if the difference is "
         "intended, add {waivers} to [effects.waive]",
     ),
+    "differs": Reason(
+        kind="indeterminate",
+        code="other-ending",
+        says="a correct program may do that after a fault; if it is intended, add {waivers} to [effects.waive]",
+    ),
     "guarantee": Reason(
         kind="indeterminate",
         code="unexplained-amounts",

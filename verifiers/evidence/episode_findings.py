@@ -85,7 +85,7 @@ class _Teller:
         return Finding(
             cls=first.cls,
             count=len(damages),
-            says=_SAYS[first.cls].format(first.output),
+            says=_SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output),
             samples=[self._sample(*damage, is_told=index < SAMPLES_MAX) for index, damage in enumerate(listed)],
             inputs=sum(span.inputs for span in ranges) or None,
             ranges=ranges,

@@ -183,12 +183,14 @@ class EpisodeConduct:
             return Counter(effect.output for effect in whole) >= Counter(effect.output for effect in burst)
 
         self._say(f"sending the {counted(self._steps, 'sample')} without faults, to learn their effects")
+        began = time.monotonic()
         rig.send(self._renaming, copies.beginnings(self._steps, "burst"))
         beginnings = rig.settle(
             self._quiet_s, is_complete=has_all_outputs, patience_s=FIRST_COMMIT_S, needs_commits=True
         )
+        patience_s = _UNEQUAL_S + time.monotonic() - began
         rig.send(self._renaming, [Copy(episode=STANDARD, length=self._steps, mode="paced")])
-        whole = rig.settle(self._quiet_s, is_complete=equals_the_burst, patience_s=_UNEQUAL_S, needs_commits=True)
+        whole = rig.settle(self._quiet_s, is_complete=equals_the_burst, patience_s=patience_s, needs_commits=True)
         rig.write_ledger()
         self._own_copies = rig.copies
         self._sent = rig.sent

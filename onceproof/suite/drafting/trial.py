@@ -46,8 +46,8 @@ from onceproof.suite.execution.runner import Runner
 
 _START_S = 90.0
 _UNCONNECTED_S = 10.0
-_SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0)  # each in turn, for a program that writes some effects late
-_REFUSALS_MAX = 3
+_SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0, 35.0)  # each in turn, for a program that writes some effects late
+_REFUSALS_MAX = 4
 _SETTLED_S = 1.5  # without a new topic or partition, after which the program is taken to be ready
 _DEAD_LETTER_S = 2.0
 _LOOK_S = 0.5

@@ -45,6 +45,10 @@ class Candidates:
         """Return whether one of the fields differs in all samples."""
         return any(len(set(self._columns[field])) == len(self._columns[field]) for field in fields)
 
+    def is_name(self, fields: Fields) -> bool:
+        """Return whether the fields have a text that differs in all samples, as a login in a unique column does."""
+        return self.is_unique(fields) and not any(value.lstrip("-").isdecimal() for value in self.values(fields))
+
     def likely(self) -> list[Fields]:
         """Return the classes that look like ids, without those whose values the program knows already."""
         classes = self._joined(lambda part: {value for value in self.values(part) if not _SMALL.fullmatch(value)})

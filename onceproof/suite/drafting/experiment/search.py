@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from onceproof.suite.drafting.experiment.candidates import Candidates, Fields, is_key
 from onceproof.suite.drafting.experiment.fit import Fit
 
+_HINTED_SHARE = 0.5
+
 
 class Search:
     """`tried` has the fit of each renaming, and `refused` has why the program failed on others.
@@ -19,22 +21,12 @@ class Search:
     @property
     def best(self) -> Fields | None:
         """The renaming whose copies came nearest to the samples; of equal ones, the first."""
-        best = None
-        for fields in self.tried:
-            if best is None or self._is_better(fields, best):
-                best = fields
-        return best
+        return min(self.tried, key=lambda fields: self.tried[fields].distance, default=None)
 
     def next(self, candidates: Candidates) -> Fields | None:
         """Return a renaming that may be better, or None."""
         untried = (fields for fields in self._options(candidates) if fields not in {*self.tried, *self.refused})
         return next(untried, None)
-
-    def _is_better(self, fields: Fields, best: Fields) -> bool:
-        """Copies that share their keys may look more like the samples, but only because less is compared."""
-        if any(map(is_key, best - fields)) and self.tried[fields].own < self.tried[best].own:
-            return False
-        return self.tried[fields].distance < self.tried[best].distance
 
     def _options(self, candidates: Candidates) -> Iterator[Fields]:
         best = self.best
@@ -45,6 +37,7 @@ class Search:
             guess = Fields().union(*likely)
             yield guess
             yield guess.difference(*(fields for fields in likely if not candidates.is_unique(fields)))
+            yield guess.union(*(fields for fields in candidates.classes if candidates.is_name(fields)))
             yield from (guess - fields for fields in likely)
             return
         fit = self.tried[best]
@@ -54,7 +47,11 @@ class Search:
         }
         switches.sort(key=lambda fields: (-hinted[fields], fields <= best, fields not in candidates.classes))
         for fields in switches:
+            is_hinted = hinted[fields] >= _HINTED_SHARE
+            # Copies that share their keys may look more like the samples, but only because less is compared.
+            if fields <= best and any(map(is_key, fields)) and fit.own and not is_hinted:
+                continue
             if fit.wrong:
                 yield best - fields if fields <= best else best | fields
-            elif hinted[fields] >= 0.5:
+            elif is_hinted:
                 yield best | fields

@@ -1,0 +1,62 @@
+"""Follow the ids that a program generates, and describe where they occur, as effects of the output `LINKS`.
+
+the places of an id       a cell for each field that has it, with the name of that field's output
+the order under a key     its `key` is the name of a topic, and its cells are the records with one generated key
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes.cells import Item
+from onceproof.harness.episodes.effect import LINKS, SHARED, Effect, serialize
+
+Column = tuple[str, str]  # an output and a field
+Items = Mapping[str, Sequence[Item]]
+
+
+def common_fields(items: Items) -> set[Column]:
+    """Return the fields in which several episodes have one id, such as that of a process or a batch."""
+    owners: dict[tuple[Column, str], int] = {}
+    ids = _own_ids(items, ())
+    return {column for column, episode, generated in ids if owners.setdefault((column, generated), episode) != episode}
+
+
+def _own_ids(items: Items, common: Collection[Column]) -> Iterator[tuple[Column, int, str]]:
+    """Yield the field, the episode and the value of each id that was generated for one episode."""
+    for name, of_output in items.items():
+        for item in (item for item in of_output if item.ids and item.owner != SHARED):
+            for path, generated in item.ids:
+                if (name, path) not in common:
+                    yield (name, path), item.owner, generated
+
+
+def follow_ids(items: Items, common: Collection[Column]) -> None:
+    """Give each item without a token the episode with which it shares a generated id."""
+    waiting = [item for of_output in items.values() for item in of_output if item.ids and not item.episodes]
+    while waiting:
+        owners = {generated: episode for _, episode, generated in _own_ids(items, common)}
+        for item in waiting:
+            item.episodes.update(owners[generated] for _, generated in item.ids if generated in owners)
+        if not any(item.episodes for item in waiting):
+            return
+        waiting = [item for item in waiting if not item.episodes]
+
+
+def of_items(items: Items, common: Collection[Column], tables: Collection[str]) -> Iterator[tuple[int, Effect]]:
+    """Yield each link with its episode. An id that is only ever in one column of a table needs none."""
+    places = defaultdict[tuple[int, str], set[Column]](set)
+    for column, episode, generated in _own_ids(items, common):
+        places[episode, generated].add(column)
+    linked = {
+        column for columns in places.values() for column in columns if len(columns) > 1 or column[0] not in tables
+    }
+    for (episode, _), columns in places.items():
+        if columns & linked:
+            yield episode, Effect(LINKS, "", serialize({f"{name}.{path}": name for name, path in sorted(columns)}))
+    for topic in (name for name in items if name not in tables):
+        keyed = (item for item in items[topic] if any(path.startswith("key") for path, _ in item.ids))
+        for (episode, _), records in grouped(((item.owner, item.key), serialize(item.cells)) for item in keyed).items():
+            if episode != SHARED and len(in_order := dict.fromkeys(records)) > 1:
+                cells = {f"{index:04}": record for index, record in enumerate(in_order)}
+                yield episode, Effect(LINKS, topic, serialize(cells))

@@ -1,0 +1,232 @@
+"""Ordinary programs that are easy to misjudge: a broken one is never valid, and a correct one never invalid."""
+
+import itertools
+import secrets
+import time
+import uuid
+import zlib
+
+import pytest
+
+from onceproof.harness.episodes.outcome import is_repeat
+from tests.simulated import Service, per_record, redelivers
+
+PLAIN_PRODUCER = {"in_transactions": set(), "commits": {"member"}}
+SCHEMA = """
+CREATE TABLE bookings (id integer PRIMARY KEY, ref text UNIQUE, detail);
+CREATE TABLE lines (ref text PRIMARY KEY, parent int REFERENCES bookings);
+CREATE TABLE sums (name text PRIMARY KEY, amount int);
+CREATE TABLE outbox (ref text PRIMARY KEY, sent int);
+CREATE TABLE shipments (ref text PRIMARY KEY, state text, notified int);
+CREATE TABLE profiles (name text PRIMARY KEY, cents int, version int);
+CREATE TABLE users (id text PRIMARY KEY, login text UNIQUE);
+CREATE TABLE log (id integer PRIMARY KEY, message text);
+"""
+
+
+def status(service, fault):
+    """Return the verdict by the rules of checks/episodes.py, with a control run."""
+    found = service.run(fault).differences
+    decided = [difference for difference in found if not difference.doubt]
+    if any(map(is_repeat, decided)) or (decided and not service.run().differences):
+        return "invalid"
+    return "unknown" if found or service.questions else "valid"
+
+
+def insert(world, order, detail=None):
+    return world.sql("INSERT OR IGNORE INTO bookings (ref, detail) VALUES (?, ?)", order["id"], detail)
+
+
+def add(world, name, amount):
+    world.sql("INSERT INTO sums VALUES (?1, ?2) ON CONFLICT DO UPDATE SET amount = amount + ?2", name, amount)
+
+
+def of_one_key(field, values):
+    return [{"key": "o-1", "value": {"id": "o-1", field: value}} for value in values]
+
+
+def troubles(world, batch):
+    world.memory["troubled"] = True
+    world.deliver(batch)
+    world.memory["troubled"] = False
+
+
+# Broken programs
+
+
+def test_a_count_that_redeliveries_raise_does_not_pass_for_a_cursor(tmp_path):
+    def handle(world, order):
+        serial = next(world.memory.setdefault("sequence", itertools.count(1)))  # PostgreSQL draws on a conflict too
+        world.sql("INSERT OR IGNORE INTO bookings (id, ref) VALUES (?, ?)", serial, order["id"])
+        add(world, "orders", 1)
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert status(service, redelivers) == "unknown"
+
+
+def test_lines_that_a_stale_id_attaches_to_the_order_of_another_episode_are_found(tmp_path):
+    def handle(world, order):
+        insert(world, order)
+        [parent] = world.sql("SELECT max(id) FROM bookings").fetchone()
+        world.sql("INSERT OR REPLACE INTO lines VALUES (?, ?)", order["id"], parent)
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert status(service, redelivers) == "invalid"
+
+
+def test_reordered_events_are_found_when_their_key_is_a_generated_id(tmp_path):
+    def handle(world, order):
+        payment = str(uuid.uuid4())
+        states = ["CAPTURED", "AUTHORIZED"] if world.memory.get("troubled") else ["AUTHORIZED", "CAPTURED"]
+        for state in states:
+            world.produce("out", payment, {"order": order["id"], "state": state})
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert status(service, troubles) == "invalid"
+
+
+def test_a_second_payment_with_an_id_of_its_own_is_no_allowed_repeat(tmp_path):
+    def handle(world, order):
+        world.produce("out", order["id"], {"payment": str(uuid.uuid4()), "cents": order["cents"]})
+        insert(world, order)
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft(traffic=PLAIN_PRODUCER, yes=["out.repeats"])
+    assert status(service, redelivers) != "valid"
+
+
+def test_a_count_of_one_that_a_redelivery_doubles_is_undecided_like_a_count_of_attempts(tmp_path):
+    service = Service(tmp_path, SCHEMA, per_record(lambda world, order: add(world, order["id"], 1)))
+    service.draft()
+    assert status(service, redelivers) == "unknown"
+
+
+# Correct programs
+
+
+def test_sent_rows_that_a_restart_purges_from_an_outbox_are_no_loss(tmp_path):
+    def handle(world, order):
+        if insert(world, order).rowcount:
+            world.sql("INSERT INTO outbox VALUES (?, 1)", order["id"])
+            world.produce("out", order["id"], order)
+
+    def restarts(world, batch):
+        world.sql("DELETE FROM outbox WHERE sent")  # an hourly job, which also runs at each start
+        world.deliver(batch)
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert status(service, restarts) != "invalid"
+
+
+def test_a_row_that_waits_for_a_retry_is_no_loss_although_an_earlier_step_has_the_same_flag(tmp_path):
+    def handle(world, event):
+        notifies = event["state"] == "SHIPPED" and not world.memory.get("troubled")  # else a job does, in 30 s
+        world.sql("INSERT OR REPLACE INTO shipments VALUES (?, ?, ?)", event["id"], event["state"], notifies)
+        if notifies:
+            world.produce("out", event["id"], event)
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft(of_one_key("state", ["PACKED", "SHIPPED"]))
+    assert status(service, troubles) == "unknown"
+
+
+def test_the_version_of_an_idempotent_upsert_is_no_finding(tmp_path):
+    def handle(world, order):
+        update = "cents = excluded.cents, version = version + 1"
+        query = f"INSERT INTO profiles VALUES (?, ?, 1) ON CONFLICT DO UPDATE SET {update}"
+        world.sql(query, order["customer"], order["cents"])
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert status(service, redelivers) != "invalid"
+
+
+def test_an_allowed_repeat_may_have_the_trace_id_of_its_own_attempt(tmp_path):
+    def handle(world, order):
+        trace = secrets.token_hex(16)
+        insert(world, order, trace)
+        world.produce("out", order["id"], {**order, "trace": trace})
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft(traffic=PLAIN_PRODUCER, yes=["out.repeats"])
+    assert status(service, redelivers) != "invalid"
+
+
+def test_a_logged_skip_of_a_duplicate_is_no_finding(tmp_path):
+    def handle(world, order):
+        what = "Booked" if insert(world, order).rowcount else "Skipped duplicate"
+        world.sql("INSERT INTO log (message) VALUES (?)", f"{what} {order['id']}")
+
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert status(service, redelivers) != "invalid"
+
+
+def test_a_repeated_withdrawal_is_not_called_a_dropped_deposit(tmp_path):
+    def repeats_withdrawals(world, batch):
+        world.deliver(batch)
+        world.deliver([record for record in batch if record["value"]["change"] < 0])
+
+    service = Service(tmp_path, SCHEMA, per_record(lambda world, event: add(world, event["id"], event["change"])))
+    service.draft(of_one_key("change", [50, 20, -50]))
+    found = service.run(repeats_withdrawals).differences
+    assert "dropped" not in {difference.happened for difference in found}
+
+
+# Drafts
+
+
+def test_a_unique_word_is_renamed_when_the_program_refuses_its_repetition(tmp_path):
+    def handle(world, user):
+        world.sql("INSERT INTO users VALUES (?, ?) ON CONFLICT (id) DO NOTHING", user["id"], user["login"])
+
+    samples = [{"key": f"u-{n}", "value": {"id": f"u-{n}", "login": login}} for n, login in enumerate(["ann", "bob"])]
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    found = service.draft(samples)
+    assert service.questions == {}
+    assert "value.login" in found["inputs"]["orders"]["rename"]
+
+
+def announces_the_number_of_its_row(world, order):
+    number = insert(world, order).lastrowid
+    world.produce("out", str(number), {"order": number, "cents": order["cents"]})
+
+
+def formats_the_number_of_its_row(world, order):
+    number = insert(world, order).lastrowid
+    world.produce("out", order["id"], {"link": f"/orders/{number}"})
+
+
+def expires_in_a_week(world, order):
+    insert(world, order, time.time_ns() // 10**6 + 7 * 86_400_000)
+
+
+@pytest.mark.parametrize(
+    ("handle", "questions"),
+    [
+        (announces_the_number_of_its_row, []),
+        (formats_the_number_of_its_row, ["out.value.link"]),
+        (expires_in_a_week, []),
+    ],
+)
+def test_a_generated_value_is_recognised_or_asked_about(tmp_path, handle, questions):
+    service = Service(tmp_path, SCHEMA, per_record(handle))
+    service.draft()
+    assert list(service.questions) == questions
+    service.draft(yes=questions)
+    assert service.verdict() == set()
+
+
+def test_keys_are_still_renamed_when_offsets_are_stored_with_the_results(tmp_path):
+    def program(world, batch):
+        for record in batch:
+            insert(world, record["value"])
+            add(world, f"offset of partition {zlib.crc32(record['key'].encode()) % 4}", 1)
+
+    service = Service(tmp_path, SCHEMA, program)
+    found = service.draft()
+    assert "key" in found["inputs"]["orders"]["rename"]
