@@ -139,9 +139,10 @@ class EpisodeJudge:
             return replace(difference, cls="corrupted", doubt="differs")
         if all(TIME in effect.key for effect in difference.extra) and not _moves(difference.missing, difference.extra):
             return replace(difference, doubt="differs")  # a day or an hour has ended within the episode
+        if self._only_counts_writes(difference):
+            return replace(difference, happened="repeated", doubt="differs")
         if fit := self._fit(difference, length):
-            may_be_version = fit[0] == "repeated" and self._only_counts_writes(difference)
-            return replace(difference, happened=fit[0], steps=fit[1], doubt="differs" if may_be_version else "")
+            return replace(difference, happened=fit[0], steps=fit[1])
         if self._standard.known.issuperset(difference.extra) and self._is_state(difference.output):
             return replace(difference, happened="dropped", steps=self._steps_writing(difference.missing, length))
         has_new_text = any(not is_amount(text) for effect in difference.extra for _, text in self._unknown(effect))
@@ -156,7 +157,14 @@ class EpisodeJudge:
         row = difference.extra[0]
         data = {field_of(path) for path in row.cells.keys() - row.key_cells} - difference.fields
         has_data = row.key != "" and not all(self._is_flag(row.output, field) for field in data)
-        return has_data and all(step == 1 for (_, path), step in moves if field_of(path) in difference.fields)
+        is_higher = all(amount > 0 for amount in _moves(difference.missing, difference.extra).values())
+        are_amounts = difference.fields <= set(map(field_of, row.amounts))
+        return (
+            has_data
+            and are_amounts
+            and is_higher
+            and all(step == 1 for (_, path), step in moves if field_of(path) in difference.fields)
+        )
 
     def _is_state(self, output: str) -> bool:
         return output in self._tables or output in self._promises.latest
