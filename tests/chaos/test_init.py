@@ -19,6 +19,7 @@ from onceproof.harness.codecs import encoders, schema_files
 from onceproof.harness.codecs.embedded_registry import EmbeddedRegistry
 from onceproof.harness.model.spec import ClusterSpec
 from tests import deployed
+from tests.chaos import wallets
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 ROOT = Path(__file__).parents[2]
@@ -86,6 +87,29 @@ def test_totals_in_sqlite(shop, path, fixed, word):
     found = tomllib.loads((shop / "chaos" / "app.toml").read_text())
     assert (found["app"]["command"][2], "totals" in found["outputs"]) == ("{database_file}", True)
     assert last_line(shop / "chaos", "--only=kill-worker").startswith(word)
+
+
+def test_two_inputs_with_binary_keys_avro_and_ids_in_headers_and_in_nested_text(tmp_path, monkeypatch):
+    opened = [{"key": str(number), "value": {"owner": "Ann"}} for number in (7, 8)]
+    details = [json.dumps({"invoice": f"R-{number}", "cents": 30 + number}) for number in range(4)]
+    credited = [
+        {"key": str(7 + number % 2), "value": {"details": text}, "headers": {"id": f"c-{number}"}}
+        for number, text in enumerate(details)
+    ]
+    options = ["--schema=credited=credit.avsc", "--yes=receipts.repeats"]
+    for topic, records in (("opened", opened), ("credited", credited)):
+        (tmp_path / f"{topic}.jsonl").write_text("\n".join(map(json.dumps, records)))
+        options += [f"--sample={topic}={topic}.jsonl", f"--key-format={topic}=long"]
+    (tmp_path / "credit.avsc").write_text(json.dumps(wallets.CREDIT))
+    program = ["python", wallets.__file__, "{bootstrap}", "{database_file}"]
+    drafted = onceproof(tmp_path, "init", "chaos", *options, "--", *program)
+    assert drafted.returncode == 0, drafted.stdout + drafted.stderr
+    found = tomllib.loads((tmp_path / "chaos" / "app.toml").read_text())
+    assert found["inputs"]["credited"]["rename"] == ["headers.id", "key", "value.details.invoice"]
+    assert (found["workload"]["workers"], list(found["outputs"])) == (2, ["receipts", "wallets", "applied"])
+    assert last_line(tmp_path / "chaos", "--only=kill-worker").startswith("FAILED: wrong-aggregate")
+    monkeypatch.setenv("REMEMBER", "yes")
+    assert last_line(tmp_path / "chaos", "--only=kill-worker").startswith("PASSED")
 
 
 def test_a_program_that_does_not_start_leaves_only_its_output(shop):
