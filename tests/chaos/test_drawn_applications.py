@@ -8,6 +8,8 @@ meet the fault that brings it out. The program logs each write before it sends i
 so its log shows what it really dropped or repeated, also after SIGKILL. No right application may be `invalid` or hung,
 and none that did damage `valid`. At most one in ten may be `unknown`, and eight in ten of the wrong ones must get a
 true cause (`CAUSES` in tests/drawn/drawing.py) and no false one.
+
+Twenty also run from samples alone, with drawn names, as tests/drawn/from_samples.py describes.
 """
 
 import os
@@ -15,15 +17,20 @@ import os
 import pytest
 
 from onceproof.suite.execution.sharing import default_jobs
-from tests.drawn import running
+from tests.drawn import from_samples, running
 
 
 @pytest.fixture
-def run(request, chaos_clusters, capsys):
+def say(capsys):
     def say(line):
         with capsys.disabled():
             print(line, flush=True)  # noqa: T201
 
+    return say
+
+
+@pytest.fixture
+def run(request, chaos_clusters, say):
     def run(seed, numbers):
         options = request.config.option
         folder = request.config.rootpath / options.chaos_runs / f"drawn-{seed}"
@@ -39,6 +46,14 @@ def test_no_right_application_is_invalid_and_none_that_did_damage_is_valid(run):
     outcomes, lacks = run(int(os.environ.get("ONCEPROOF_DRAWN_SEED", "0")), numbers)
     assert lacks == []
     assert len(outcomes) == len(numbers)
+
+
+@pytest.mark.long
+def test_from_samples_alone_none_gets_a_false_verdict_and_few_need_a_query(request, chaos_clusters, say):
+    seed = int(os.environ.get("ONCEPROOF_DRAWN_SEED", "0"))
+    numbers = running.numbers_in(os.environ.get("ONCEPROOF_DRAWN", "0:20"))
+    folder = request.config.rootpath / request.config.option.chaos_runs / f"sampled-{seed}"
+    assert from_samples.run(seed, numbers, clusters=chaos_clusters, folder=folder, say=say) == []
 
 
 @pytest.mark.long

@@ -65,13 +65,24 @@ def _store(drawn):
     return {"store": {"name": "delta", **on_s3}}, {"TARGET": "{store:output}"}
 
 
+def arguments_of(drawn):
+    return [drawn.shape, drawn.sink, drawn.position, drawn.writes, *filter(None, [drawn.mistake])]
+
+
+def keeps_files(drawn):
+    return drawn.position == "checkpoint" or shape_of(drawn.shape, drawn.writes).stateful
+
+
 def _app(drawn, env):
-    words = [drawn.shape, drawn.sink, drawn.position, drawn.writes, *filter(None, [drawn.mistake])]
     sources = " ".join(f"{{topic:{each}}}" for each in _INPUTS.get(drawn.shape, ["input"]))
     env = env | {"BOOTSTRAP": "{bootstrap}", "GROUP": "{group}", "SOURCES": sources}
-    if drawn.position == "checkpoint" or shape_of(drawn.shape, drawn.writes).stateful:
+    if keeps_files(drawn):
         env["STATE"] = "{state}"
-    app = {"command": [sys.executable, "-m", "tests.drawn.program", *words], "folder": str(ROOT), "env": env}
+    app = {
+        "command": [sys.executable, "-m", "tests.drawn.program", *arguments_of(drawn)],
+        "folder": str(ROOT),
+        "env": env,
+    }
     if drawn.position == "transaction":
         env["TRANSACTIONAL_ID"] = "{transactional_id}"
         return app
@@ -80,7 +91,7 @@ def _app(drawn, env):
     return app if drawn.position == "group" else app | own
 
 
-def _fault(drawn):
+def fault_of(drawn):
     if drawn.sink == "delta" and drawn.fault != "kill":
         return {"name": "store-commit", "action": _AT_A_COMMIT[drawn.fault], "at_s": 1.5}
     if drawn.fault == "held":
@@ -104,6 +115,6 @@ def description(drawn, name):
         "inputs": _INPUTS.get(drawn.shape),
         "outputs": {"output": store | compared},
         "model": model,
-        "faults": [_fault(drawn)],
+        "faults": [fault_of(drawn)],
     }
     return {key: each for key, each in tables.items() if each}

@@ -120,10 +120,11 @@ def mended(drawn):
     return [replace(each, guarantee=guarantee, mistake="") for each, guarantee in promised if guarantee]
 
 
-def draw(seed, number):
+def draw(seed, number, sinks=tuple(POSITIONS)):
     """Each 16 numbers have every shape once right and once wrong."""
     dice = random.Random(f"{seed}:{number}")
     fitting = wrong_ones(list(SHAPES)[number // 2 % len(SHAPES)])
+    fitting = [wrong for wrong in fitting if wrong.sink in sinks]
     for trait in ("mistake", "position", "sink"):  # so that a rare one is as likely as a common one
         chosen = dice.choice(sorted({getattr(each, trait) for each in fitting}))
         fitting = [each for each in fitting if getattr(each, trait) == chosen]

@@ -25,9 +25,9 @@ class Outcome:
     folder: Path
 
     @classmethod
-    def of(cls, folder, results, seconds):
+    def of(cls, folder, results, seconds, drawn=None):
         seed, number = map(int, results.name.split("-")[1:])
-        drawn = draw(seed, number)
+        drawn = drawn or draw(seed, number)
         return cls(
             number=number,
             drawn=drawn,

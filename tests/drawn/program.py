@@ -16,6 +16,7 @@ from pathlib import Path
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 
 from tests.drawn import sinks
+from tests.drawn.names import fields_in_environment, renamed
 from tests.drawn.shapes import Input, shape_of
 
 MARK = "drawn: "
@@ -31,10 +32,11 @@ class Source:
         # A static member gets its partitions back without waiting for the session of its predecessor.
         static = {"group.instance.id": "only", "session.timeout.ms": 10_000} if member else {}
         self.consumer = Consumer(sinks.consumer_config() | static)
+        self._own_names = {outer: own for own, outer in fields_in_environment().items()}
         self._places = {
             f"{side}.{partition}": (topic, partition)
             for side, topic in enumerate(self._topics)
-            for partition in range(sinks.PARTITIONS)
+            for partition in sinks.partitions_of(self.consumer, topic)
         }
 
     def offsets(self, position):
@@ -61,7 +63,7 @@ class Source:
     def _decoded(self, record):
         value = {name: each for name, each in json.loads(record.value()).items() if name != "text"}
         place = self._topics.index(record.topic()), record.partition(), record.offset()
-        return Input(*place, record.timestamp()[1], record.key().decode(), value)
+        return Input(*place, record.timestamp()[1], record.key().decode(), renamed(value, self._own_names))
 
 
 class Application:

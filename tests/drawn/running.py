@@ -1,6 +1,7 @@
 """Run drawn applications on one cluster, and tell each outcome as soon as it is known."""
 
 import time
+from functools import partial
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.scenarios import scenario as scenarios
@@ -25,15 +26,17 @@ def numbers_in(text):
     return sorted({each for ends in ranges for each in (range(*ends) if ends[1:] else ends)})
 
 
+def tell_and_append(say, folder, line):
+    say(line)
+    with (folder / "outcomes.txt").open("a") as file:
+        file.write(f"{line}\n")
+
+
 def run(seed, numbers, *, clusters, folder, jobs, say):
     """Return the outcomes by number, and what they lack. A refused description does not stop the others."""
     folder.mkdir(parents=True, exist_ok=True)
     began, outcomes, refused, accepted = time.monotonic(), [], [], []
-
-    def tell(line):
-        say(line)
-        with (folder / "outcomes.txt").open("a") as file:
-            file.write(f"{line}\n")
+    tell = partial(tell_and_append, say, folder)
 
     def ended(finished):
         outcomes.append(Outcome.of(finished.run.folder, finished.results, sum(finished.phases.values())))

@@ -10,6 +10,8 @@ import time
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
+from tests.drawn.names import fields_in_environment, renamed
+
 DEADLINE_S, PARTITIONS = 30, 2
 
 
@@ -20,6 +22,16 @@ def client_config():
 def consumer_config():
     reading = {"auto.offset.reset": "earliest", "isolation.level": "read_committed", "fetch.wait.max.ms": 100}
     return client_config() | reading | {"group.id": os.environ["GROUP"], "enable.auto.commit": False}
+
+
+def partitions_of(client, topic):
+    """Return the numbers of a topic's partitions, once the brokers know it."""
+    deadline = time.monotonic() + DEADLINE_S
+    while not (partitions := client.list_topics(topic, DEADLINE_S).topics[topic].partitions):
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"{topic} has no partitions after {DEADLINE_S} s")
+        time.sleep(0.1)
+    return sorted(partitions)
 
 
 def one_for_each_key(rows, columns, writes):
@@ -39,6 +51,7 @@ class Topic:
 
     def __init__(self, source):
         self._source, self._topic, name = source, os.environ["TARGET"], os.environ.get("TRANSACTIONAL_ID")
+        self._fields = fields_in_environment()
         # With the long linger, a write is one batch for each partition, so a refusal cannot change their order.
         config = client_config() | {"enable.idempotence": True, "linger.ms": 1000}
         self._producer = Producer(
@@ -67,7 +80,7 @@ class Topic:
         for index, (key, value, _) in enumerate(rows):
             self._producer.produce(
                 self._topic,
-                value and json.dumps(value),
+                value and json.dumps(renamed(value, self._fields)),
                 key,
                 headers={"receipt": f"{receipt}/{index}"},
                 on_delivery=lambda error, _: errors.append(error),
@@ -79,9 +92,10 @@ class Topic:
 
     def receipts(self):
         consumer = Consumer(consumer_config() | {"enable.partition.eof": True})
-        consumer.assign([TopicPartition(self._topic, each, OFFSET_BEGINNING) for each in range(PARTITIONS)])
+        partitions = partitions_of(consumer, self._topic)
+        consumer.assign([TopicPartition(self._topic, partition, OFFSET_BEGINNING) for partition in partitions])
         found, ended, deadline = [], set(), time.monotonic() + DEADLINE_S
-        while len(ended) < PARTITIONS:
+        while len(ended) < len(partitions):
             if (record := consumer.poll(max(0, deadline - time.monotonic()))) is None:
                 raise TimeoutError(f"only the partitions {ended} of {self._topic} were read to their end")
             if record.error() is None:
@@ -100,11 +114,14 @@ class PostgreSQL:
 
         self._psycopg, self._connection = psycopg, None
         self._table, self._columns, self._writes = f'"{os.environ["TARGET"]}"', columns, writes
-        typed = [f"{each} {'text' if each == 'id' else 'bigint'}" for each in columns]
+        self._journal = os.environ.get("JOURNAL", "writes")
+        fields = fields_in_environment()
+        self._quoted = {column: f'"{fields.get(column, column)}"' for column in columns}
+        typed = [f"{self._quoted[column]} {'text' if column == 'id' else 'bigint'}" for column in columns]
         typed[0] += "" if writes == "append" else " PRIMARY KEY"
         self._transaction(
             (f"CREATE TABLE IF NOT EXISTS {self._table} ({', '.join(typed)})", None),
-            ("CREATE TABLE IF NOT EXISTS writes (number serial, receipt text, position text)", None),
+            (f"CREATE TABLE IF NOT EXISTS {self._journal} (number serial, receipt text, position text)", None),
         )
 
     def _transaction(self, *statements):
@@ -124,25 +141,26 @@ class PostgreSQL:
         return found
 
     def write(self, rows, receipt, position):
-        (key, *others), (values, deleted) = self._columns, one_for_each_key(rows, self._columns, self._writes)
+        key, *others = self._quoted.values()
+        values, deleted = one_for_each_key(rows, self._columns, self._writes)
         insert = f"INSERT INTO {self._table} AS old VALUES ({', '.join(f'%({each})s' for each in self._columns)})"
         if self._writes != "append":
             changes = (f"{each} = {f'old.{each} + ' * (self._writes == 'add')}excluded.{each}" for each in others)
             insert += f" ON CONFLICT ({key}) DO UPDATE SET {', '.join(changes)}"
         self._transaction(
-            ("INSERT INTO writes (receipt, position) VALUES (%s, %s)", [(receipt, json.dumps(position))]),
+            (f"INSERT INTO {self._journal} (receipt, position) VALUES (%s, %s)", [(receipt, json.dumps(position))]),
             (insert, values),
             (f"DELETE FROM {self._table} WHERE {key} = %s", [(each,) for each in deleted]),
         )
 
     def position(self):
         """The lock waits for a commit that is still on its way, as that of a killed process may be."""
-        last = "SELECT position FROM writes ORDER BY number DESC LIMIT 1"
-        found = self._transaction(("LOCK writes IN SHARE MODE", None), (last, None))
+        last = f"SELECT position FROM {self._journal} ORDER BY number DESC LIMIT 1"
+        found = self._transaction((f"LOCK {self._journal} IN SHARE MODE", None), (last, None))
         return json.loads(found[0][0]) if found else {}
 
     def receipts(self):
-        return [each for (each,) in self._transaction(("SELECT receipt FROM writes", None))]
+        return [each for (each,) in self._transaction((f"SELECT receipt FROM {self._journal}", None))]
 
 
 class Delta:
