@@ -36,7 +36,7 @@ from onceproof.harness.context.fault import Drawn, SelfTimed
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications.app import AppSpec, JavaSpec, PythonSpec, StageSpec
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
-from onceproof.harness.model.applications.effects import EpisodesSpec
+from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
 from onceproof.harness.model.applications.endpoints import FormatSpec
 from onceproof.harness.model.applications.inputs import LoadSpec
 from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
@@ -95,6 +95,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "key_format and value_format": FormatSpec,
     "[model]": ModelSpec,
     "[episodes]": EpisodesSpec,
+    "[effects]": EffectsSpec,
     "[done]": DoneSpec,
     "[random]": RandomSpec,
     "[collect]": CollectSpec,

@@ -262,6 +262,12 @@ def test_a_program_that_refuses_a_renamed_value_is_tried_again_without_it(tmp_pa
     assert (found["inputs"]["orders"]["rename"], service.questions) == (["key", "value.id"], {})
 
 
+def test_a_code_that_means_something_to_the_program_keeps_its_digits(tmp_path):
+    service = Service(tmp_path, SCHEMA, per_record(lambda w, order: note(w, order, order["card"].endswith("9"))))
+    found = service.draft(records(lambda n: {"id": f"e-{n}", "card": f"****{996 + n}"}))
+    assert (found["inputs"]["orders"]["rename"], service.questions) == (["key", "value.id"], {})
+
+
 def test_copies_that_do_nothing_are_never_taken_for_a_fit(tmp_path):
     service = Service(tmp_path, SCHEMA, per_record(lambda world, order: len(order["id"]) < 8 and is_new(world, order)))
     service.draft()

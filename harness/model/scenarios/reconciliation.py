@@ -54,6 +54,7 @@ Word = Annotated[str, Field(min_length=1, max_length=1_000)]
 
 
 class _Input(LoadSpec):
+    header_id: Selects = Field(default="", exclude=True)  # a released name of `id`
     content: Selects = ""
     pattern: Pattern = ""
 
@@ -329,7 +330,7 @@ def _compiled(file: _File) -> Reconciliation:
     sources = []
     for name, each in sorted(file.inputs.items(), key=lambda each: each[1].preload):
         theirs = next((sink.input for sink in sinks if name in sink.sources), None)
-        own = compiler.selector_of(each.id) if each.id else theirs
+        own = compiler.selector_of(each.id or each.header_id) if each.id or each.header_id else theirs
         endpoint = _endpoint(f"inputs.{name}", name, each, group) | ({"location": each.pattern} if each.pattern else {})
         sources.append(
             Source(**endpoint, load=each.value, id=own, tracked=each.offsets == "group", preloaded=each.preload)

@@ -123,6 +123,7 @@ class Rig:
         patience_s: float = 0.0,
         needs_commits: bool = False,
         at_most_s: float = float("inf"),
+        deadline_s: float = _DEADLINE_S,
     ) -> Look:
         """Return the outputs once they have stayed as they are for `quiet_s`, and the program has committed its inputs.
 
@@ -151,7 +152,7 @@ class Rig:
             written = counted(sum(len(output.items) for output in latest), "row|rows or record|records")
             return f"it has written {written}, and has {'not ' if is_behind else ''}committed its inputs"
 
-        deadline_s = _DEADLINE_S + quiet_s + patience_s
+        deadline_s += quiet_s + patience_s
         what = "the effects of the samples"
         until_none(what, remaining, deadline_s=deadline_s, every_s=_LOOK_EVERY_S, abort=self._program.check)
         assert look is not None

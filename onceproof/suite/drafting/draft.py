@@ -4,7 +4,7 @@ import re
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import chdir
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput
@@ -77,6 +77,9 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
         tables.of("effects", "waive").set(name, reason)
     behaviour.describe(seen, tables, folder, answers)
     for question in effect_questions.of_experiment(seen.experiment, given):
+        answers.decide(question, tables)
+    answered = replace(given, waivers=list(tables.of("effects", "waive").keys))
+    for question in effect_questions.of_samples(seen.experiment, answered):
         answers.decide(question, tables)
     if answers.open:
         texts = [words.shortened(question.line, _SENTENCE_MAX) for question in answers.open]

@@ -1,6 +1,6 @@
 """The questions that the effects of the trial raise. A mistake and a design look alike in all of them."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 from glob import escape
 from itertools import combinations
@@ -22,7 +22,7 @@ _QUERY = 'Describe the outputs with a query instead, as the manual does under "W
 
 
 def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Question]:
-    """Yield the questions, given what the user has promised or waived so far."""
+    """Yield the questions about copies that differ, given what the user has promised or waived so far."""
     if experiment.load is None or experiment.fit is None:
         yield _without_copies(experiment)
         return
@@ -41,7 +41,6 @@ def of_experiment(experiment: Experiment, promises: Promises) -> Iterator[Questi
                 if_yes=[waiver(escape(output), "Copies of the samples do not change it as the samples do.")],
                 if_no=None,
             )
-    yield from _of_samples(learned.of_samples(experiment, promises), promises)
 
 
 def _without_copies(experiment: Experiment) -> Question:
@@ -105,7 +104,9 @@ def _weakenings(load: Load, found: Outcome, output: str, promises: Promises) -> 
         yield question, replace(promises, waivers=[*promises.waivers, *patterns])
 
 
-def _of_samples(caused: Sequence[Caused], promises: Promises) -> Iterator[Question]:
+def of_samples(experiment: Experiment, promises: Promises) -> Iterator[Question]:
+    """Yield the questions about what every copy does alike."""
+    caused = learned.of_samples(experiment, promises)
     if idle := [step for step, effects in enumerate(caused) if not (effects.added or effects.removed)]:
         yield Question(
             name="without-effect",

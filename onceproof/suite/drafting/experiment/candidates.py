@@ -49,6 +49,10 @@ class Candidates:
         """Return whether the fields have a text that differs in all samples, as a login in a unique column does."""
         return self.is_unique(fields) and not any(value.lstrip("-").isdecimal() for value in self.values(fields))
 
+    def is_surely_id(self, fields: Fields) -> bool:
+        """Return whether more than their digits speaks for it: one of them is the key, or is named as an id."""
+        return any(is_key(field) or is_named_id(field[1]) for field in fields)
+
     def likely(self) -> list[Fields]:
         """Return the classes that look like ids, without those whose values the program knows already."""
         classes = self._joined(lambda part: {value for value in self.values(part) if not _SMALL.fullmatch(value)})

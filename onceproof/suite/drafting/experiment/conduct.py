@@ -22,9 +22,11 @@ from onceproof.suite.drafting.experiment.fit import COPIES, Fit, Original
 from onceproof.suite.drafting.experiment.search import Search
 
 _LOAD_EPISODES = 30
+_TRIALS_MIN = 4
 _TRIALS_MAX = 20
-_SEARCH_S = 75.0
+_SEARCH_S = 45.0
 _FIRST_STEP_S = 40.0  # a cold program is slow, and Kafka Streams flushes its cache twice a minute
+_STUCK_S = 30.0  # beyond the time that the samples took, after which a program is stuck on a copy
 _STEP_S = 1.5
 _GLANCE_S = 0.05
 _NO_OUTPUT_S = 15.0
@@ -103,6 +105,7 @@ class Experimenter:
         self._settle_s = settle_s
         self._waivers = waivers
         self._may_wait_longer = may_wait_longer
+        self._stuck_s = _STUCK_S
         self._say = say
         self._first_id = new_first_id()
         self._mode: Mode = "burst"
@@ -122,6 +125,7 @@ class Experimenter:
 
     def send_samples(self) -> bool:
         """Send the samples as they are, one at a time, and return whether they had any effect."""
+        began = time.monotonic()
         for index, step in enumerate(self._steps):
             if index and step.source != self._steps[index - 1].source:
                 self._after_steps[-1] = self._last = self._rig.settle(_GLANCE_S)
@@ -135,12 +139,13 @@ class Experimenter:
         )
         self._after_steps[-1] = self._last
         self._original = replace(self._original, after=self._last)
+        self._stuck_s += time.monotonic() - began
         return has_effects(self._last)
 
     def search(self) -> None:
         """Try renamings. Raises StartAfresh when the program fails on one, or writes late."""
         deadline = time.monotonic() + _SEARCH_S + 10 * self._settle_s
-        while len(self._search.tried) < _TRIALS_MAX and time.monotonic() < deadline:
+        while len(self._search.tried) < (_TRIALS_MAX if time.monotonic() < deadline else _TRIALS_MIN):
             if (fields := self._search.next(self._candidates)) is None:
                 return
             self._say(
@@ -195,7 +200,10 @@ class Experimenter:
         measure = partial(fit.of_copies, self._original, renaming, self._last, waivers=self._waivers)
         self._rig.send(renaming, [Copy(episode=number, length=len(self._steps), mode=mode) for number in range(COPIES)])
         self._last = self._rig.settle(
-            _GLANCE_S, is_complete=lambda look: measure(look).is_right, patience_s=self._settle_s
+            _GLANCE_S,
+            is_complete=lambda look: measure(look).is_right,
+            patience_s=self._settle_s,
+            deadline_s=self._stuck_s,
         )
         self._refuse_late_effects()
         self._earlier_trial = renaming, COPIES, self._last
