@@ -73,6 +73,7 @@ def is_amount(text: str) -> bool:
     return _AMOUNT.fullmatch(text) is not None
 
 
+@lru_cache(maxsize=20_000)
 def field_of(path: str) -> str:
     """Return a path as a waiver names it: without the positions in arrays."""
     return unmarked(_INDEX.sub("", path))

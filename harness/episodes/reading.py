@@ -4,9 +4,11 @@ An effect belongs to the episode whose tokens it has. One without a token belong
 generated id, as the lines of an order do. All others are *shared*, such as a total or the stock of a product.
 
 A number counts as a generated id if a sequence made it, if it is a table's only key column, or if it refers to such a
-number. Hiding an id would hide that it has changed, so further effects say where each id occurs (`links`).
+number. So does a code with letters and digits, such as ORD-7F3A09C1, if no two episodes of the standard have the same.
+Hiding an id would hide that it has changed, so further effects say where each id occurs (`links`).
 """
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -26,6 +28,8 @@ from onceproof.harness.episodes.masking import Masking
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.written import Written
+
+_CODE = re.compile(r"[\w/#-]{8,}", re.ASCII)
 
 
 @dataclass(kw_only=True)
@@ -54,11 +58,14 @@ class EffectReader:
         self._unnumbered: set[Column] = set()
         self._masking = Masking(renaming, began_s, (str(item) for output in before for item in output.items))
         self._shared_keys = {(name, item.key) for name, item in self._keyed(before, self._items(before, 0))}
+        self._codes: set[Column] = set()
         self._references: set[Column] = set()
 
     def learn(self, earlier: Sequence[Written], later: Sequence[Written], episodes: int) -> None:
         """Learn which rows are shared and which numbers are ids, from two moments with one episode between them."""
-        self._references = set(_undeclared_references(later, self._items(later, episodes)))
+        items = self._items(later, episodes)
+        self._references = set(_undeclared_references(later, items))
+        self._codes = set(_drawn_codes(items))
         self._common = links.common_fields(self._owned(later, episodes))
         owners = {(name, item.key): item.episodes for name, item in self._keyed(later, self._owned(later, episodes))}
         for name, item in self._keyed(earlier, self._owned(earlier, episodes)):
@@ -111,11 +118,15 @@ class EffectReader:
         for output in outputs:
             targets = {path: (name, path) for name, path in numbered | self._references if name == output.name}
             targets |= {path: target for path, target in output.references.items() if target in numbered}
+            codes = {path for name, path in self._codes if name == output.name}
             for item in items[output.name]:
                 if (output.name, item.key) in self._shared_keys:
                     item.episodes = {SHARED}
-                elif targets:
+                    continue
+                if targets:
                     self._hide_numbers(item, targets)
+                if codes:
+                    _hide_codes(item, codes)
         links.follow_ids(items, self._common_fields(items))
         return items
 
@@ -174,3 +185,26 @@ def _undeclared_references(outputs: Sequence[Written], items: Items) -> Iterator
         is_in_several = len({episode for episode, _ in values}) > 1
         if is_in_several and column not in numbered and any(values <= numbers.get(ids, set()) for ids in numbered):
             yield column
+
+
+def _drawn_codes(items: Items) -> Iterator[Column]:
+    """Yield the fields that have a new code in each episode. An amount is never one."""
+    texts = defaultdict[Column, set[tuple[int, str]]](set)
+    for name, of_output in items.items():
+        for item in (item for item in of_output if item.owner != SHARED):
+            for path, text in item.cells.items():
+                if text != "null":
+                    texts[name, field_of(path)].add((item.owner, text))
+    for column, values in texts.items():
+        codes = {text for _, text in values}
+        is_new = len(codes) == len(values) and len({episode for episode, _ in values}) > 1
+        is_mixed = all(re.search(pattern, "".join(codes)) for pattern in ("[0-9]", "[A-Za-z]"))
+        if is_new and is_mixed and all(map(_CODE.fullmatch, codes)):
+            yield column
+
+
+def _hide_codes(item: Item, fields: Collection[str]) -> None:
+    for path, text in item.cells.items():
+        if field_of(path) in fields and _CODE.fullmatch(text):
+            item.cells[path] = GENERATED_ID
+            item.ids.append((field_of(path), text))

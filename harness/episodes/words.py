@@ -1,5 +1,6 @@
 """Samples, effects and their differences, as a person reads them."""
 
+import re
 from collections.abc import Collection, Iterable, Sequence
 from decimal import Decimal
 
@@ -11,7 +12,8 @@ from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.shared import COUNT, SharedDifference, Total
 
 NOTHING = "(nothing)"
-_LINE_MAX = 160
+_UUID = re.compile(r"\b([0-9a-f]{4})[0-9a-f]{4}(?:-[0-9a-f]{4}){3}-[0-9a-f]{8}([0-9a-f]{4})\b", re.IGNORECASE)
+_LINE_MAX = 200
 _CELL_MAX = 60
 _LISTED_MAX = 8
 
@@ -37,7 +39,7 @@ def of_samples(steps: Sequence[int]) -> str:
 def of_step(step: Step) -> str:
     """Return a sample with its topic and its key."""
     key, value = (part if isinstance(part, str) else json_text(part) for part in map(step.record.get, ("key", "value")))
-    return shortened(f"{step.source}, key {key}: {value}")
+    return shortened(_brief(f"{step.source}, key {key}: {value}"))
 
 
 def of_effect(effect: Effect | None, first: Collection[str] = ()) -> str:
@@ -48,7 +50,12 @@ def of_effect(effect: Effect | None, first: Collection[str] = ()) -> str:
         return f"one generated id in {' and '.join(effect.cells)}"
     in_key = effect.key_cells
     paths = sorted(effect.cells, key=lambda path: (path not in in_key, field_of(path) not in first, "headers." in path))
-    return shortened(unmarked(", ".join(f"{path}={shortened(effect.cells[path], _CELL_MAX)}" for path in paths)))
+    cells = (f"{path.removeprefix('value.')}={shortened(_brief(effect.cells[path]), _CELL_MAX)}" for path in paths)
+    return shortened(unmarked(", ".join(cells)))
+
+
+def _brief(text: str) -> str:
+    return _UUID.sub(r"\1…\2", unmarked(text))
 
 
 def of_total(total: Total) -> str:

@@ -201,23 +201,22 @@ def formats_the_number_of_its_row(world, order):
     world.produce("out", order["id"], {"link": f"/orders/{number}"})
 
 
+def draws_a_short_code(world, order):
+    insert(world, order, code := f"ORD-{secrets.token_hex(5)}")
+    world.produce("out", code, {"cents": order["cents"], "order": order["id"]})
+
+
 def expires_in_a_week(world, order):
     insert(world, order, time.time_ns() // 10**6 + 7 * 86_400_000)
 
 
 @pytest.mark.parametrize(
-    ("handle", "questions"),
-    [
-        (announces_the_number_of_its_row, []),
-        (formats_the_number_of_its_row, ["out.value.link"]),
-        (expires_in_a_week, []),
-    ],
+    "handle", [announces_the_number_of_its_row, formats_the_number_of_its_row, draws_a_short_code, expires_in_a_week]
 )
-def test_a_generated_value_is_recognised_or_asked_about(tmp_path, handle, questions):
+def test_an_ordinary_generated_value_raises_no_question(tmp_path, handle):
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert list(service.questions) == questions
-    service.draft(yes=questions)
+    assert service.questions == {}
     assert service.verdict() == set()
 
 

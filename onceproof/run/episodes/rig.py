@@ -26,6 +26,7 @@ UNTRACKED_S = 4.0  # what a program gets for its inputs if no committed offset s
 _QUICK_COMMITS_S = 0.8
 _DEADLINE_S = 90.0  # without progress; Kafka Connect commits once a minute
 _SEND_EVERY_S = 0.01
+_AFTER_COMMIT_S = 0.4
 _LOOK_EVERY_S = 0.1
 
 
@@ -147,7 +148,8 @@ class Rig:
                 behind_at = now
             needed_s = quiet_s if complete else quiet_s + patience_s
             is_restless = now - behind_at > 3 * needed_s + 5
-            if now - max(changed_at, behind_at) > needed_s or is_restless or now - began > at_most_s:
+            is_quiet = now - changed_at > needed_s and now - behind_at > min(needed_s, _AFTER_COMMIT_S)
+            if is_quiet or is_restless or now - began > at_most_s:
                 return ""
             written = counted(sum(len(output.items) for output in latest), "row|rows or record|records")
             return f"it has written {written}, and has {'not ' if is_behind else ''}committed its inputs"

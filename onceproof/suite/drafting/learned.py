@@ -31,11 +31,13 @@ def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
     load = experiment.load
     if load is None:
         return []
-    standard, _ = load.judge(promises)
+    standard, found = load.judge(promises)
+    # The beginnings are different episodes, so they tell nothing about an output in which episodes differ.
+    unsteady = {difference.output for difference in found.differences}
     original = experiment.original
     reader = EffectReader(load.renaming, original.after, promises, began_s=original.began_s)
     looks = [reader.read(look, 0).shared for look in (original.before, *experiment.after_steps)]
-    of_copies = standard.outputs - set(standard.shared_outputs)
+    of_copies = standard.outputs - set(standard.shared_outputs) - unsteady
 
     def joined(own: list[Effect], seen: Counter[Effect]) -> list[Effect]:
         effects = [effect for effect in own if effect.output in of_copies]
