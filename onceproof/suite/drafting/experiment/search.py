@@ -46,7 +46,7 @@ class Search:
             fields: len(candidates.values(fields) & fit.hints) / len(candidates.values(fields)) for fields in switches
         }
         switches.sort(key=lambda fields: (-hinted[fields], fields <= best, fields not in candidates.classes))
-        if fit.wrong and not fit.shared:  # the program may read a meaning into a renamed value, as into a card's number
+        if not fit.is_right and not fit.shared:  # a renamed value may mean something, as the digits of a card do
             yield from (best - fields for fields in switches if fields <= best and not candidates.is_surely_id(fields))
         for fields in switches:
             is_hinted = hinted[fields] >= _HINTED_SHARE
