@@ -46,6 +46,11 @@ def is_time(text: str) -> bool:
     return re.fullmatch(rf"{_ISO_TIME}|\d\d:\d\d(:[\d.]+)?", text) is not None
 
 
+def without_drawn_ids(text: str) -> str:
+    """Return a text without any id that looks drawn, also one that the database had before the first input."""
+    return _SPECIAL.sub(lambda found: GENERATED_ID if found["id"] else found[0], text)
+
+
 class Masking:
     """The masking of one run, which began at `began_s` since 1970. It knows the `tokens` that were sent so far."""
 

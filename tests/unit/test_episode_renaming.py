@@ -6,6 +6,7 @@ import uuid
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from itertools import combinations
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given
@@ -16,6 +17,9 @@ from onceproof.harness.episodes.effect import unmarked
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.record.client_profile import ClientProfile
+from onceproof.run.episodes import commit_pace
+from onceproof.run.episodes.commit_pace import CommitPace
 from onceproof.suite.drafting.experiment.candidates import Candidates
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.episodes.sender import Sender
@@ -138,3 +142,15 @@ def test_the_keys_of_a_burst_hash_to_one_partition_and_a_step_on_another_waits_f
     sender.begin(Copy(episode=2, length=4, mode="burst"))
     sender.advance(patience_s=0)
     assert [(copy.length, copy.in_order) for copy in finished] == [(4, True), (4, False)]
+
+
+@pytest.mark.parametrize(("lag", "is_awaited"), [(1, False), (2, True)])
+def test_a_lag_of_one_that_stays_is_not_waited_for(monkeypatch, lag, is_awaited):
+    profile = ClientProfile()
+    for at in (1.0, 1.2):
+        profile.on_commit("worker", at)
+    pace = CommitPace(profile)
+    assert pace.is_behind({("in", 0): lag})
+    later = time.monotonic() + 10
+    monkeypatch.setattr(commit_pace, "time", SimpleNamespace(monotonic=lambda: later))
+    assert (pace.is_behind({("in", 0): lag}), pace.is_quick) == (is_awaited, is_awaited)

@@ -24,7 +24,7 @@ from dataclasses import replace
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import blind_spots, evidence, outcome, shared, words
 from onceproof.harness.episodes.differences import Difference, Doubt
-from onceproof.harness.episodes.effect import Effect
+from onceproof.harness.episodes.masking import without_drawn_ids
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.record.events import FaultBegins
@@ -137,9 +137,14 @@ def _objection(tables: Tables, run: StoredEpisodes) -> Reason | None:
     return Reason(kind="indeterminate", code="episodes-differ-without-faults", says=says)
 
 
-def _compared_standard(run: StoredEpisodes) -> tuple[list[Counter[Effect]], list[float]]:
-    beginnings = run.standard.beginnings
-    own = [Counter(effect for effect in effects if not run.promises.waives(effect.output)) for effects in beginnings]
+def _compared_standard(run: StoredEpisodes) -> tuple[Counter[tuple[int, str, str]], list[float]]:
+    """Return what is the same in each run. A migration may give its rows other ids each time."""
+    own = Counter(
+        (length, effect.output, without_drawn_ids(effect.content))
+        for length, effects in enumerate(run.standard.beginnings)
+        for effect in effects
+        if not run.promises.waives(effect.output)
+    )
     steps = shared.steps_of(run.standard, run.promises, run.summary.tables)
     return own, sorted(round(float(step), 6) for step in steps.values())
 

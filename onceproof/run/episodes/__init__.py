@@ -1,7 +1,8 @@
 """The live part of a run with episodes. The trial of `init` uses the same `outputs` and `rig`.
 
-outputs    reads all tables and topics of the program
-rig        sends single episodes, and waits for their effects
-conduct    measures the standard, waits for the effects of the load, and stores them
-control    repeats the load without faults
+commit_pace  says what the program's commits show
+outputs      reads all tables and topics of the program
+rig          sends single episodes, and waits for their effects
+conduct      measures the standard, waits for the effects of the load, and stores them
+control      repeats the load without faults
 """

@@ -25,8 +25,9 @@ from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import OddRecordsSent
 from onceproof.run import rest
+from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
 from onceproof.run.episodes.outputs import RunOutputs
-from onceproof.run.episodes.rig import UNTRACKED_S, Look, Rig, commits_quickly, common_timestamp_ms
+from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
 from onceproof.workloads.episodes.script import read_renaming
 
 _UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that was sent in a burst
@@ -40,6 +41,8 @@ class EpisodeConduct:
 
     def __init__(self, context: FaultContext, folder: Path, master: str, say: Callable[[str], None]) -> None:
         processes = context.workers.processes
+        assert context.workers.tracker is not None
+        self._pace = CommitPace(context.workers.tracker.profile)
         self._context = context
         self._folder = folder
         self._master = master
@@ -62,7 +65,7 @@ class EpisodeConduct:
 
     def is_behind(self) -> bool:
         """Return whether the program has a lag."""
-        return self._records_progress and bool(lags(self._context))
+        return self._records_progress and self._pace.is_behind(lags(self._context))
 
     def groups(self, source: str) -> Collection[str]:
         """Return the consumer groups that commit offsets of a source."""
@@ -80,14 +83,13 @@ class EpisodeConduct:
             self._before = self._new_rig().settle(0, at_most_s=0)
             self._reader = self._new_reader()
             self._standard = self._measure()
-        tracker = self._context.workers.tracker
         groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
         return {
             "sent": self._sent,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
             "shortens": self._standard is None or not self._standard.shares_rows,
-            "spreads": tracker is not None and commits_quickly(tracker.profile) and all(groups.values()),
+            "spreads": self._pace.is_quick and all(groups.values()),
         }
 
     def await_effects(self) -> None:

@@ -12,7 +12,6 @@ from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.text import counted
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import Renaming
-from onceproof.harness.record.client_profile import ClientProfile
 from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
 from onceproof.workloads.episodes.commits import Commits
@@ -22,8 +21,6 @@ from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, producer_config
 
 Look = Sequence[Written]
-UNTRACKED_S = 4.0  # what a program gets for its inputs if no committed offset shows that they are processed
-_QUICK_COMMITS_S = 0.8
 _DEADLINE_S = 90.0  # without progress; Kafka Connect commits once a minute
 _SEND_EVERY_S = 0.01
 _AFTER_COMMIT_S = 0.4
@@ -53,11 +50,6 @@ class Program(Protocol):
 def common_timestamp_ms() -> int:
     """Return a timestamp for all episodes. Each step adds a millisecond, and still no second ends within an episode."""
     return int(time.time()) * 1000 + 1
-
-
-def commits_quickly(profile: ClientProfile) -> bool:
-    """Return whether an episode may wait for a commit at each of its steps, and still end in a few seconds."""
-    return 0 < profile.usual_interval_s < _QUICK_COMMITS_S
 
 
 class Rig:

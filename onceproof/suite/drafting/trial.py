@@ -29,7 +29,7 @@ from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_sqlite_file
 from onceproof.run import ready
-from onceproof.run.episodes.rig import Rig, commits_quickly, common_timestamp_ms
+from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
 from onceproof.suite.drafting import feeding
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
@@ -186,7 +186,7 @@ class _Trial:
             program.expect_no_exit(expects=True)
             experimenter.search()
             program.expect_no_exit(expects=False)
-        experiment = experimenter.conclude(spreads=commits_quickly(self._tracker.profile))
+        experiment = experimenter.conclude(spreads=program.pace.is_quick)
         seen = self._observation(inputs, preloaded.keys(), experiment, program)
         self._say(f"it writes {', '.join([*seen.topics, *seen.tables]) or 'no topic and no table'}")
         return seen

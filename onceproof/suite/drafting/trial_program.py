@@ -16,7 +16,8 @@ from onceproof.harness.record import memberships
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes import outputs
-from onceproof.run.episodes.rig import UNTRACKED_S, Look
+from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
+from onceproof.run.episodes.rig import Look
 from onceproof.suite.drafting import topic_reads
 from onceproof.suite.drafting.traffic import Traffic
 
@@ -51,6 +52,7 @@ class TrialProgram:
         self._ends: dict[Partition, int] = {}
         self._last: Look | None = None
         self._watched: Child | None = None
+        self.pace = CommitPace(self._tracker.profile)
         self.formats: dict[str, dict[str, Codec]] = {}
         self.table_names: dict[str, str] = {}
         self.changes: list[float] = []
@@ -71,13 +73,13 @@ class TrialProgram:
 
     def is_behind(self) -> bool:
         """Return whether it has a lag. One that commits nothing is given some seconds after each input."""
+        if self._commits:
+            return not self._traffic.commits or self.pace.is_behind(self._lags())
         now = time.monotonic()
         ends = self._context.cluster.admin.offsets(self._partitions(self._inputs), "latest", "read_uncommitted")
         if ends != self._ends:
             self._ends = ends
             self._sent_at = now
-        if self._commits:
-            return not self._traffic.commits or self._has_lag()
         is_starting = not self.changes and now - self._began < FIRST_COMMIT_S
         return is_starting or now - self._sent_at < UNTRACKED_S + self._tracker.profile.usual_interval_s
 
@@ -102,7 +104,8 @@ class TrialProgram:
         )
         return bool(self._traffic.commits) or (is_member and time.monotonic() - self._began < FIRST_COMMIT_S)
 
-    def _has_lag(self) -> bool:
+    def _lags(self) -> dict[Partition, int]:
+        found: dict[Partition, int] = {}
         cluster = self._context.cluster
         committed = self._tracker.usage.committed
         assigned = {topic for shares in self._tracker.memberships.by_worker().values() for topic, _ in shares}
@@ -113,18 +116,9 @@ class TrialProgram:
             reader = Reader(
                 admin=cluster.admin, connection=connection, group=group, partitions=self._partitions(topics)
             )
-            # Only a topic that the program writes can end with a marker. A program may also commit one too low.
-            lag = GroupOffsets(reader).lag(exact=not topics.isdisjoint(self._traffic.in_transactions))
-            if lag and not (max(lag.values()) == 1 and self._has_rested()):
-                return True
-        return False
-
-    def _has_rested(self) -> bool:
-        waited_s = UNTRACKED_S + 2 * self._tracker.profile.usual_interval_s
-        return (
-            max([self._sent_at, *self.changes]) < time.monotonic() - waited_s
-            and self._tracker.profile.usual_interval_s > 0
-        )
+            may_end_with_marker = not topics.isdisjoint(self._traffic.in_transactions)
+            found |= GroupOffsets(reader).lag(exact=may_end_with_marker)
+        return found
 
     def _partitions(self, topics: Collection[str]) -> list[Partition]:
         return [(topic, number) for topic in topics for number in self._context.cluster.admin.partitions(topic)]
