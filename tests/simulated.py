@@ -191,7 +191,7 @@ class Service:
                 sent = {"renaming": renaming, "moments": moments, "copies": world.copies}
                 return Load(began_s=time.time(), last=world.settle(), **sent).judge(promised)
 
-            planned = copies.of_load(steps, 1, shortens=not judge()[0].shares_rows, spreads=False)
+            planned = copies.of_load(steps, 1, shortens=judge()[0].allows_short_episodes, spreads=False)
             for world.fault in (World.deliver, fault, World.deliver):
                 world.send(renaming, list(islice(planned, 20)))
             return judge()[1]

@@ -139,6 +139,8 @@ class EpisodeJudge:
             return replace(difference, cls="corrupted", doubt="differs")
         if all(TIME in effect.key for effect in difference.extra) and not _moves(difference.missing, difference.extra):
             return replace(difference, doubt="differs")  # a day or an hour has ended within the episode
+        if self._standard.depends_on_batches:
+            return difference
         if self._only_counts_writes(difference):
             return replace(difference, happened="repeated", doubt="differs")
         if fit := self._fit(difference, length):

@@ -19,6 +19,7 @@ class Standard:
     `shared_before` and `shared_after` have the shared effects around one whole episode, each with its count, and
     `highest_ids` is as in `Effects` after it. `shared_outputs` are those whose shared effects any episode has
     changed. `is_late` is whether it was measured only after the faults.
+    The shorter beginnings are sent in bursts, so they say nothing about single steps if it `depends_on_batches`.
     """
 
     beginnings: list[list[Effect]]
@@ -27,6 +28,7 @@ class Standard:
     shared_outputs: list[str]
     highest_ids: list[int]
     is_late: bool = False
+    depends_on_batches: bool = False
 
     @property
     def steps(self) -> int:
@@ -37,6 +39,11 @@ class Standard:
     def shares_rows(self) -> bool:
         """Whether episodes change anything that they share."""
         return bool(self.shared_outputs)
+
+    @property
+    def allows_short_episodes(self) -> bool:
+        """Whether it is known what an episode that ends early must leave."""
+        return not (self.shares_rows or self.depends_on_batches)
 
     @cached_property
     def known(self) -> frozenset[Effect]:
@@ -87,10 +94,13 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
     later = reader.read(moments.whole, episodes)
     changed = (before.shared.items() ^ earlier.shared.items()) | (earlier.shared.items() ^ later.shared.items())
     numbers = [*range(STANDARD + 1, STANDARD + steps), STANDARD]
+    whole, burst = (Counter(later.of_episodes.get(episode, ())) for episode in (STANDARD, STANDARD + steps))
+    unequal = (effect.output for effect, _ in whole.items() ^ burst.items() if effect.output != LINKS)
     return Standard(
         beginnings=[[], *(later.of_episodes.get(episode, []) for episode in numbers)],
         shared_before=list(earlier.shared.items()),
         shared_after=list(later.shared.items()),
         shared_outputs=sorted({effect.output for effect, _ in changed if not reader.promises.waives(effect.output)}),
         highest_ids=sorted(later.highest_ids),
+        depends_on_batches=not all(map(reader.promises.waives, unequal)),
     )

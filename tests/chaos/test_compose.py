@@ -51,7 +51,10 @@ def test_a_drafted_project_loses_orders_until_it_is_fixed(tmp_path, request):
     drafted = onceproof(shop, "init", "chaos", *project, "--sample", "orders.jsonl", "--keep", **wrong)
     assert drafted.returncode == 0 and "warning" not in drafted.stderr, drafted.stdout + drafted.stderr
     description = (shop / "chaos" / "app.toml").read_text()
-    assert tomllib.loads(description)["outputs"]["invoices"]["input"] == "json: $.order_id"
+    assert "value.id" in tomllib.loads(description)["inputs"]["orders"]["rename"]
+
+    same_ids = "[episodes]\nfirst_id = 300_000_000\n"  # which the Redis and the table of the first run have had
+    (shop / "chaos" / "app.toml").write_text(description + same_ids)
 
     def verdict(runs: str, *options: str, **variables: str) -> tuple[str, list[str]]:
         done = onceproof(
@@ -63,7 +66,7 @@ def test_a_drafted_project_loses_orders_until_it_is_fixed(tmp_path, request):
 
     assert verdict("wrong", "--keep", **wrong) == ("invalid", ["lost"])
     keep = ["--keep"] * request.config.getoption("--chaos-keep")
-    assert verdict("right", *keep) == ("valid", [])  # with the ids of the first run, which its Redis and its table had
+    assert verdict("right", *keep) == ("valid", [])
     assert not [each for each in shop.glob("chaos/**/*") if each.is_file() and PASSWORD.encode() in each.read_bytes()]
     ours = {"label": ["io.onceproof.project", f"io.onceproof.home={paths.home()}"]}
     assert engine().containers.list(all=True, filters=ours) + engine().volumes.list(filters=ours) == []

@@ -156,6 +156,7 @@ def test_an_amount_that_a_batch_overwrites_is_asked_about_and_not_masked(tmp_pat
     assert (len(found["effects"]["questions"]), "waive" in found["effects"]) == (1, False)
     assert service.draft(no=["sums.amount"])["episodes"] == {"independent": True}
     assert ("sums", "wrong-aggregate") in service.verdict()
+    assert {damage.happened for _, damage in service.run().damages} == {""}  # so no cause blames a redelivery
 
 
 def swaps_neighbours(world, batch):

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.deadlines import coded, until_none
+from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.settled import lags
@@ -82,13 +83,16 @@ class EpisodeConduct:
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
             self._reader = self._new_reader()
-            self._standard = self._measure()
+            try:
+                self._standard = self._measure()
+            except DeadlineError as error:
+                raise WorkloadError(f"the program has not processed the samples, before any fault: {error}") from error
         groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
         return {
             "sent": self._sent,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
-            "shortens": self._standard is None or not self._standard.shares_rows,
+            "shortens": self._standard is None or self._standard.allows_short_episodes,
             "spreads": self._pace.is_quick and all(groups.values()),
         }
 
