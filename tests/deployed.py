@@ -55,7 +55,7 @@ def _samples(spec, file: Path, *, named: bool) -> list[str]:
         config = {"load": spec.value, "key_field": spec.key_field}
         made = [load.load(config).record(number) for number in range(10)]
     elif spec.value == "json":
-        config = {"load": "json", "seed": 1, "record_bytes": 100, "keys": 1_000, "key_skew": 0.0}
+        config = {"load": "json", "seed": 1, "record_bytes": 100, "keys": 4, "key_skew": 0.0}
         made = [load.load(config).record(number) for number in range(10)]
     else:
         import random

@@ -25,7 +25,9 @@ SELECT name, in_sql,
         FROM pg_constraint JOIN named parent ON parent.oid = confrelid
         JOIN pg_attribute own ON own.attrelid = conrelid AND own.attnum = conkey[1]
         JOIN pg_attribute other ON other.attrelid = confrelid AND other.attnum = confkey[1]
-        WHERE conrelid = t.oid AND contype = 'f' AND cardinality(conkey) = 1)
+        WHERE conrelid = t.oid AND contype = 'f' AND cardinality(conkey) = 1),
+  (SELECT json_object_agg(attname, atttypmod - 4) FROM pg_attribute
+   WHERE attrelid = t.oid AND atttypid IN ('varchar'::regtype, 'bpchar'::regtype) AND atttypmod > 0)
 FROM named t ORDER BY oid
 """
 _OF_SQLITE = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"
@@ -80,7 +82,7 @@ def _sqlite_digests(cursor: Any, table: str) -> dict[str, int]:
 def _of_postgresql(cursor: Any) -> Iterator[Written]:
     cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
     cursor.execute("SET LOCAL lock_timeout = 2000")
-    for name, in_sql, key, numbered, foreign in cursor.execute(_OF_POSTGRESQL).fetchall():
+    for name, in_sql, key, numbered, foreign, widths in cursor.execute(_OF_POSTGRESQL).fetchall():
         texts = cursor.execute(f"SELECT to_json(whole_row)::text FROM {in_sql} whole_row").fetchall()
         yield Written(
             name=name,
@@ -88,6 +90,7 @@ def _of_postgresql(cursor: Any) -> Iterator[Written]:
             items=[_DECODER.decode(text) for (text,) in texts],
             key=tuple(key),
             numbered=tuple(numbered),
+            widths=widths or {},
             references={column: (table, target) for column, table, target in foreign},
         )
 

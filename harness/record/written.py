@@ -11,7 +11,7 @@ class Written:
 
     Of a table, `key` has the columns of its primary key or else of its first unique index, `numbered` those that a
     sequence fills, and `references` the table and the column to which each foreign key points. Of a topic, `places` has
-    the partition and the offset of each record.
+    the partition and the offset of each record. `widths` has the most characters that a column takes.
     """
 
     name: str
@@ -20,4 +20,5 @@ class Written:
     is_table: bool = False
     key: tuple[str, ...] = ()
     numbered: tuple[str, ...] = ()
+    widths: Mapping[str, int] = field(default_factory=dict)
     references: Mapping[str, tuple[str, str]] = field(default_factory=dict)

@@ -18,9 +18,10 @@ from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.client_profile import ClientProfile
+from onceproof.harness.record.written import Written
 from onceproof.run.episodes import commit_pace
 from onceproof.run.episodes.commit_pace import CommitPace
-from onceproof.suite.drafting.experiment.candidates import Candidates
+from onceproof.suite.drafting.experiment.candidates import Candidates, fits_columns
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.episodes.sender import Sender
 from onceproof.workloads.processes.destinations import murmur2
@@ -154,3 +155,9 @@ def test_a_lag_of_one_that_stays_is_not_waited_for(monkeypatch, lag, is_awaited)
     later = time.monotonic() + 10
     monkeypatch.setattr(commit_pace, "time", SimpleNamespace(monotonic=lambda: later))
     assert (pace.is_behind({("in", 0): lag}), pace.is_quick) == (is_awaited, is_awaited)
+
+
+@pytest.mark.parametrize(("width", "fits"), [(12, False), (13, True)])
+def test_a_value_is_not_renamed_if_its_column_is_too_narrow(width, fits):
+    table = Written(name="cards", items=[{"card": "****7844", "holder": "A"}], widths={"card": width, "holder": 1})
+    assert fits_columns(renaming_of("****7844"), [table]) == fits

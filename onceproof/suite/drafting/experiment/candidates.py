@@ -10,8 +10,9 @@ from collections.abc import Callable, Collection, Sequence
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.masking import is_time
-from onceproof.harness.episodes.renaming import Field, can_rename
+from onceproof.harness.episodes.renaming import Field, Renaming, can_rename
 from onceproof.harness.judge.id_fields import is_named_id
+from onceproof.harness.record.written import Written
 
 Fields = frozenset[Field]
 _FRACTION = re.compile(r"-?\d+(\.\d+)+")
@@ -20,7 +21,7 @@ _SMALL = re.compile(r"-?\d{1,3}")
 
 
 class Candidates:
-    """`can_send` says whether the formats of the inputs take a renaming. `known` are values that the program has."""
+    """`can_send` says whether formats and columns take a renaming. `known` are values that the program has."""
 
     def __init__(self, steps: Sequence[Step], can_send: Callable[[Fields], bool], known: Collection[str]) -> None:
         fields = ((step.source, path, value) for step in steps for path, value in list_fields(step.record))
@@ -85,3 +86,21 @@ class Candidates:
 def is_key(field: Field) -> bool:
     """Return whether a field is the key of the records, or a part of it."""
     return field[1].partition(".")[0] == "key"
+
+
+def stored_values(tables: Sequence[Written]) -> set[str]:
+    """Return the keys and the texts in some rows, such as the products that a migration has put there."""
+    cells = ((table, *cell) for table in tables for row in table.items for cell in row.items())
+    return {str(value) for table, column, value in cells if column in table.key or isinstance(value, str)}
+
+
+def fits_columns(renaming: Renaming, tables: Sequence[Written]) -> bool:
+    """Return whether each new value is short enough for the columns that have the sample's value."""
+    lengths = {
+        str(old): len(str(new))
+        for step in renaming.steps
+        for (_, old), (_, new) in zip(list_fields(step.record), list_fields(renaming.copy(step, 0, {})), strict=False)
+        if old != new
+    }
+    cells = ((row[column], width) for table in tables for row in table.items for column, width in table.widths.items())
+    return all(lengths.get(str(value).rstrip(), 0) <= width for value, width in cells)

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import islice
 
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
@@ -16,7 +16,7 @@ from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming, new_first_id
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.run.episodes.rig import Look, Rig
-from onceproof.suite.drafting.experiment import fit
+from onceproof.suite.drafting.experiment import candidates, fit
 from onceproof.suite.drafting.experiment.candidates import Candidates, Fields
 from onceproof.suite.drafting.experiment.fit import COPIES, Fit, Original
 from onceproof.suite.drafting.experiment.search import Search
@@ -115,13 +115,7 @@ class Experimenter:
         self._after_steps: list[Look] = []
         self._original = Original(before=self._last, after=self._last, began_s=rig.timestamp_ms / 1000)
         self._earlier_trial: tuple[Renaming, int, Look] | None = None
-        in_keys = {str(row[column]) for table in self._last for row in table.items for column in table.key}
-        in_texts = {
-            value for table in self._last for row in table.items for value in row.values() if isinstance(value, str)
-        }
-        self._candidates = Candidates(
-            steps, self._can_send, {*(str(step.record["key"]) for step in preloaded), *in_keys, *in_texts}
-        )
+        self._preloaded_keys = {str(step.record["key"]) for step in preloaded}
 
     def send_samples(self) -> bool:
         """Send the samples as they are, one at a time, and return whether they had any effect."""
@@ -176,8 +170,14 @@ class Experimenter:
             Renaming([step], (), self._first_id), [Copy(episode=0, length=1, mode="burst")], first_step=index
         )
 
+    @cached_property
+    def _candidates(self) -> Candidates:
+        known = self._preloaded_keys | candidates.stored_values(self._original.before)
+        return Candidates(self._steps, self._can_send, known)
+
     def _can_send(self, fields: Fields) -> bool:
-        return self._rig.can_send(Renaming(self._steps, fields, self._first_id))
+        renaming = Renaming(self._steps, fields, self._first_id)
+        return candidates.fits_columns(renaming, self._original.after) and self._rig.can_send(renaming)
 
     def _new_renaming(self, fields: Fields) -> Renaming:
         renaming = Renaming(self._steps, fields, self._first_id)

@@ -36,6 +36,7 @@ class Search:
             )
             guess = Fields().union(*likely)
             yield guess
+            yield Fields().union(*filter(candidates.is_surely_id, likely)) or guess
             yield guess.difference(*(fields for fields in likely if not candidates.is_unique(fields)))
             yield guess.union(*(fields for fields in candidates.classes if candidates.is_name(fields)))
             yield from (guess - fields for fields in likely)
