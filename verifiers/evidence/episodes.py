@@ -1,7 +1,8 @@
 """Compare the stored episodes of a run, or of its control run, with their standard.
 
-Spark counts each effect of each episode (`comparison`). Only the episodes that do not fit, and the shared effects, come
-to the driver, where `harness/episodes` says what is wrong with them.
+Spark first compares a checksum for each block of episodes, which needs no memory for single effects. In the blocks that
+differ, it counts each effect of each episode (`comparison`). Only the episodes that do not fit, and the shared effects,
+come to the driver, where `harness/episodes` says what is wrong with them.
 """
 
 from collections.abc import Collection
@@ -11,7 +12,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as F
 
 from onceproof.harness.episodes import evidence, outcome, promises
-from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD
+from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.effect import SHARED, Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
@@ -23,6 +24,7 @@ from onceproof.verifiers.evidence.tables import Tables
 from onceproof.verifiers.spark.frames import each_row, rows, small
 
 _IDENTITY = "xxhash64(output, content, nth) AS effect"
+_EPISODES_OF_A_BLOCK = 64
 
 
 class StoredEpisodes:
@@ -38,7 +40,24 @@ class StoredEpisodes:
         self.summary = evidence.read_summary(tables.folder / name)
         self.standard = self.summary.standard
         self.promises = promises.of_scenario(tables.plan.scenario)
-        self.copies = evidence.read_copies([tables.folder / name / evidence.COPIES_FILE], numbers=False)
+
+    @cached_property
+    def copies(self) -> list[Copy]:
+        """An entry for each episode that was sent, without its `numbers`. Only a suspect is sure to have its own.
+
+        Of the others, an outcome needs only how many there are of each kind, and when the last one ended. So that last
+        one stands for all of its kind, and an episode takes the driver 8 bytes instead of 450.
+        """
+        suspects = small(self._tables.spark, ([episode] for episode in self.suspects), "suspect bigint")
+        marked = self._copies.join(F.broadcast(suspects), F.expr("episode = suspect"), "left")
+        is_of_load = F.col("episode") >= first_of_load(self.standard.steps)
+        kinds = marked.groupBy("suspect", "length", "mode", "partition", "in_order", is_of_load)
+        of_last = (F.max_by(name, "ended").alias(name) for name in ("episode", "began", "ended"))
+        fields = [name for name in COPIES.columns if name != "numbers"]
+        found: list[Copy] = []
+        for row in each_row(kinds.agg(F.count("*").alias("episodes"), *of_last)):
+            found += [Copy(**{name: row[name] for name in fields})] * row["episodes"]
+        return sorted(found, key=lambda copy: copy.episode)
 
     @cached_property
     def suspects(self) -> frozenset[int]:
@@ -52,8 +71,14 @@ class StoredEpisodes:
         of_length = F.broadcast(standard.selectExpr("length", _IDENTITY))
         expected = self._copies.join(of_length, "length").selectExpr("episode", "effect", "0 AS gives")
         actual = self._effects.where(f"episode != {SHARED}").selectExpr("episode", _IDENTITY, "1 AS gives")
+        records = expected.unionAll(actual).selectExpr("*", f"episode DIV {_EPISODES_OF_A_BLOCK} AS block")
+        blocks = _unequal_blocks(records)
+        if not blocks:  # speed
+            return frozenset()
+        listed = small(self._tables.spark, ([block] for block in blocks), "block bigint")
+        of_blocks = records.join(F.broadcast(listed), "block", "left_semi")
         counts = ("nullif(1 - gives, 0) AS needs", "nullif(1 - gives, 0) AS allows", "'processed' AS progress")
-        compared = comparison.compare(expected.unionAll(actual), ["episode", "effect"], {}, counts)
+        compared = comparison.compare(of_blocks, ["episode", "effect"], {}, counts)
         unequal = compared.where("missing > 0 OR surplus > 0").select("episode").distinct()
         return frozenset(row["episode"] for row in each_row(unequal))
 
@@ -119,6 +144,14 @@ class StoredEpisodes:
     def _of_episodes(self, frame: DataFrame, episodes: Collection[int]) -> DataFrame:
         listed = small(self._tables.spark, ([episode] for episode in episodes), "episode bigint")
         return frame.join(F.broadcast(listed), "episode", "left_semi")
+
+
+def _unequal_blocks(records: DataFrame) -> list[int]:
+    """Return the blocks whose expected and actual effects have other sums of hashes. Halves cannot overflow."""
+    hashed = records.selectExpr("block", "2 * gives - 1 AS sign", "xxhash64(episode, effect) AS digest")
+    halves = ("sum(sign * shiftright(digest, 32)) AS high", "sum(sign * (digest & 4294967295)) AS low")
+    sums = hashed.groupBy("block").agg(*map(F.expr, halves))
+    return [row["block"] for row in each_row(sums.where("(high | low) != 0"))]
 
 
 def _steps(copies: DataFrame) -> DataFrame:
