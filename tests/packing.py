@@ -75,6 +75,9 @@ def pack(runs: Sequence[RunData]) -> RunData:
     packed.plan_json, packed.mode = runs[0].plan_json, runs[0].mode
     packed.redescribed = runs[0].redescribed
     packed.facts = runs[0].facts
+    assert len(runs) == 1 or not any(run.episodes for run in runs), "a folder has only one standard"
+    packed.episodes = runs[0].episodes
+    packed.control = runs[0].control
     packed.numbered = any(run.numbered for run in runs)
     packed.moved = [each for run in runs for each in run.moved]
     packed.events = [next(event for event in runs[0].events if event["event"] == "history")]
@@ -162,6 +165,8 @@ def _home(sample: Row) -> tuple[int, Place]:
     if sample["topic"] == _OFFSETS:
         case, offset = divmod(sample["offset"], NUMBERS)
         return case, (_OFFSETS, sample["partition"], offset)
+    if episode := re.fullmatch(r"episode (\d+)", sample.get("where", "")):
+        return 0, (sample["topic"].removeprefix(PREFIX), -1, int(episode[1]))
     # A key without an output has the partition -1, which names no case: its run must be the only one in its folder.
     case, partition = (0, -1) if sample["partition"] < 0 else divmod(sample["partition"], PARTITIONS)
     return case, (sample["topic"].removeprefix(PREFIX), partition, sample["offset"])

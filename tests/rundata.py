@@ -39,6 +39,7 @@ from onceproof.harness.record.tables import (
     write_rows,
 )
 from onceproof.verifiers.evidence.tables import TRANSACTION
+from tests.episode_data import EpisodeData
 
 TOLD = ("source_partition", "source_offset", *TRANSACTION, "intermediate_partition", "intermediate_offset")
 STRANGER = 999_999  # the id of a producer that is no worker's
@@ -57,7 +58,8 @@ class RunData:
     Of an application, `load` has number, key and value of each input and of the bait; if it has a model, each output
     has its key, value and header. `requests` are those of a share group's members, with their bodies decoded.
     `rested` has the outputs at each rest of the load, with the `nth` of its event. A run that is `redescribed` gets a
-    pipeline.json, since the workload.json of the recorded runs has no place for newer keys."""
+    pipeline.json, since the workload.json of the recorded runs has no place for newer keys. A run with samples has
+    `episodes`, and may have those of a `control` run."""
 
     def __init__(self) -> None:
         self.ledger: list[Row] = []
@@ -88,6 +90,8 @@ class RunData:
         self.requests: list[Row] = []
         self.share_states: list[Row] = []
         self.dropped: list[Row] = []
+        self.episodes: EpisodeData | None = None
+        self.control: EpisodeData | None = None
         self.facts: Row = {}  # further keys of collect.json
         self.plan_json = ""
         self.redescribed = False
@@ -121,6 +125,9 @@ class RunData:
                 for row in _rows(tables / "requests.parquet")
                 if row["api"] in share_requests.APIS
             ]
+        run.episodes = EpisodeData.read(tables / "episodes")
+        run.control = EpisodeData.read(tables / "control")
+        run.redescribed = run.episodes is not None
         run.plan_json = (folder / "plan.json").read_text()
         return run
 
@@ -165,6 +172,10 @@ class RunData:
             pq.write_table(pa.Table.from_pylist(sent, REQUESTS.arrow), folder / "tables" / "requests.parquet")
             rows = pa.Table.from_pylist(self.share_states, SHARE_STATES.arrow)
             pq.write_table(rows, folder / "tables" / "share_states.parquet")
+        if self.episodes:
+            self.episodes.write(folder / "tables" / "episodes")
+        if self.control:
+            self.control.write(folder / "tables" / "control")
         if self.hidden is not None:
             self.write_hidden(folder)
         facts = {

@@ -22,6 +22,7 @@ TWICE, BANK, CHAIN = "twice", "bank", "chain"
 # Runs of `application.py`. The last two have a model; the outputs of the first and the last one name no input.
 APP_LEVEL_0, APP_LEVEL_1, APP_EACH, APP_BY_KEY = "app-level-0", "app-level-1", "app-each", "app-by-key"
 SHARE = "share"  # of `share_member.py`
+EPISODES = "episodes"  # of `shop.py`
 # What of an output says where it comes from.
 ORIGIN = ("number", "digest", "source_partition", "source_offset")
 OFFSETS = "__consumer_offsets"
@@ -139,7 +140,7 @@ def mutant(
             pipeline=pipeline,
             model=model,
             described=described,
-            alone=alone or run == BANK,
+            alone=alone or run in (BANK, EPISODES),
             unknown=unknown,
         )
         return change

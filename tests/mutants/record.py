@@ -1,6 +1,6 @@
 """Records the small good runs that mutants are made from: real clusters, real faults, kept in tests/mutants/runs.
 
-    python -m tests.mutants.record [NAME …]
+    python -m tests.mutants.record [--keep] [NAME …]        --keep leaves the cluster up
 
 Needs a container engine, and the repository's root as the working folder. Only what verify reads is kept, without the
 requests of an application but those to a share group: its history has the transactions that they show.
@@ -16,7 +16,7 @@ from onceproof.harness.cluster import pool
 from onceproof.harness.model.scenarios import scenario
 from onceproof.run.run import Run
 from tests.mutants import models
-from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, APP_LEVEL_0, APP_LEVEL_1, RUNS, SHARE
+from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, APP_LEVEL_0, APP_LEVEL_1, EPISODES, RUNS, SHARE
 from tests.rundata import RunData
 
 _SMALL = {
@@ -158,13 +158,42 @@ SCENARIOS: list[dict[str, Any]] = [
         "outputs": {"output": _NUMBER},
         "faults": [{"name": "drop-response", "target": "worker-0", "api": "ShareAcknowledge", "at_s": 2}],
     },
+    {
+        "name": EPISODES,
+        "about": "totals, a shared total and an outbox, with samples and bait as the load; the instance is killed",
+        "app": {
+            "command": ["{python}", "tests/mutants/shop.py"],
+            "env": {
+                "BOOTSTRAP": "{bootstrap}",
+                "GROUP": "{group}",
+                "SOURCE": "{topic:input}",
+                "TARGET": "{topic:output}",
+                "DATABASE": "{database_file}",
+            },
+            "guarantee": "exactly-once",
+            "transactional": False,
+            "position": "group",
+        },
+        "workload": {"workers": 1, "records": 300, "records_per_s": 30, "partitions": 3},
+        "inputs": {
+            "input": {
+                "samples": "tests/mutants/orders.jsonl",
+                "rename": ["key", "value.id", "value.customer"],
+                "aborted": 0.05,
+            }
+        },
+        "outputs": {"output": {"guarantee": "at-least-once"}},
+        "effects": {"complete": True},
+        "faults": [{"name": "kill-worker", "target": "worker-0", "at_s": 3, "lasts_s": 1}],
+    },
 ]
 
 
-def main(names: list[str]) -> int:
+def main(arguments: list[str]) -> int:
+    names = [argument for argument in arguments if argument != "--keep"]
     chosen = [raw for raw in SCENARIOS if raw["name"] in names or not names]
     specs = [scenario.parse(raw, where="record.py") for raw in chosen]
-    with pool.lease(specs[0].cluster, keep=False) as cluster, tempfile.TemporaryDirectory() as work:
+    with pool.lease(specs[0].cluster, keep="--keep" in arguments) as cluster, tempfile.TemporaryDirectory() as work:
         for spec in specs:
             run = Run(spec, seed=1, cluster=cluster, runs=Path(work), command=f"tests.mutants.record {spec.name}")
             results = run.all()

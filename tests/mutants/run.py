@@ -20,6 +20,8 @@ from tests.mutants import (
     of_claims,
     of_coordinators,
     of_effects,
+    of_episode_proofs,
+    of_episodes,
     of_histories,
     of_ids,
     of_infos,
@@ -82,6 +84,8 @@ MODULES = (
     of_stores,
     of_shares,
     of_effects,
+    of_episode_proofs,
+    of_episodes,
 )
 _NUMBER = re.compile(r"\d+")
 _HEAD = """# Mutants

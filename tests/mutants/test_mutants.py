@@ -27,7 +27,7 @@ COVERING = (
     *("info-committed", "offset-not-told", "replica-below-the-log-start"),
     *("wrong-number-field", "level-2-output-lost", "level-2-bait-read", "level-2-zombie-commits"),
     *("last-value-wrong", "last-value-missing", "step-wrong", "steps-swapped", "tombstone-missed"),
-    "effects-field-left-out",
+    *("effects-field-left-out", "episodes-amount-in-another-episode", "episodes-control-absent"),
     *("poison-passed-on-twice", "file-committed-twice", "batch-committed-twice", "acknowledged-commit-gone"),
     *("accepted-and-delivered-again", "locks-overlap", "start-offset-goes-back", "archived-too-early"),
     *("stale-key-before-a-later-effect", "repeated-id-with-two-outputs", "unmatched-row-lost"),

@@ -4,6 +4,7 @@ from tests.oracle import (
     contents,
     coordinators,
     effects,
+    episodes,
     odd,
     order,
     protection,
@@ -57,6 +58,7 @@ def judge(run: RunData) -> Verdict:
     witnesses.replicas(case)
     served.judge(case)
     stores.judge(case)
+    episodes.judge(case)
     uncompared.judge(case)
     witnesses.open_transactions(case)
     witnesses.history(case, services)

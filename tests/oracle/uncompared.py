@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from fnmatch import fnmatchcase
 
 from tests.oracle.case import Case
+from tests.oracle.episodes import has_samples
 from tests.rundata import Row
 
 
@@ -13,7 +14,7 @@ def judge(case: Case) -> None:
     effects = scenario.get("effects", {})
     for question in effects.get("questions", ()):
         case.wonder("indeterminate", "question", question)
-    if not effects.get("complete"):
+    if not effects.get("complete") or has_samples(scenario):
         return
     seen = next((event for event in case.run.events if event["event"] == "writes-seen"), {})
     if not seen:

@@ -45,7 +45,7 @@ def test_a_recorded_run_is_valid_by_its_logs_alone(run: str, tmp_path: Path) -> 
     assert (done.findings, done.reasons) == ([], [])
     states = pq.read_table(RUNS / run / "tables" / "states.parquet")["state"].to_pylist()
     assert done.compared["spans"] >= done.compared["decisions"] == sum(x.startswith("Prepare") for x in states) > 0
-    if run != "share":  # it has eight transactions
+    if run not in ("share", "episodes"):  # only their bait has transactions
         assert done.compared["spans"] > 100 and done.compared["decisions"] > 50
     assert {row["state"] for row in done.ids} <= {"Empty", "CompleteCommit", "CompleteAbort"}
 

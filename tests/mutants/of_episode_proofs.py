@@ -1,0 +1,244 @@
+"""Mutants of what a difference of episodes is weighed against: the control run, the description and the standard."""
+
+from tests.mutants.catalogue import Expected
+from tests.mutants.episode_changes import (
+    BAIT,
+    PACED,
+    STANDARD,
+    add_control,
+    effect,
+    ignore_oil,
+    lose_record,
+    move_revenue,
+    never_write,
+    remove_repeats,
+    repeat_record,
+    set_total,
+)
+from tests.mutants.of_episodes import TOPIC_EXACTLY_ONCE, of_episodes
+from tests.rundata import RunData
+
+_TOPIC_AT_MOST_ONCE = {"outputs": {"output": {"guarantee": "at-most-once"}}}
+_TABLES_AT_LEAST_ONCE = {"app": {"guarantee": "at-least-once"}}
+_NO_CONTROL = "no control run"
+_DIFFER_ANYWAY = "differ without any fault;"
+
+
+def _waived(output: str) -> dict[str, object]:
+    return {"effects": {"waive": {output: "It may differ."}}}
+
+
+# The control run
+
+
+@of_episodes(unknown=_NO_CONTROL)
+def control_absent(run: RunData) -> Expected:
+    """Nothing is asserted: a total lacks an order, the revenue has one too many, and there is no control run."""
+    set_total(run.episodes, 100)
+    move_revenue(run.episodes, 250)
+    return {}
+
+
+@of_episodes(unknown=_DIFFER_ANYWAY)
+def control_differs(run: RunData) -> Expected:
+    """Nothing is asserted: a total is wrong in the control run too."""
+    set_total(add_control(run), 100, PACED)
+    set_total(run.episodes, 100)
+    return {}
+
+
+@of_episodes(unknown="only if their steps come in one batch")
+def control_differs_in_bursts(run: RunData) -> Expected:
+    """Nothing is asserted: a total is wrong in the control run too, in an episode that was sent at once."""
+    set_total(add_control(run), 100)
+    set_total(run.episodes, 100, PACED)
+    return {}
+
+
+@of_episodes(unknown=_DIFFER_ANYWAY)
+def control_with_other_effects(run: RunData) -> Expected:
+    """Nothing is asserted: the control run agrees with its own standard, which has other effects."""
+    ignore_oil(add_control(run))
+    set_total(run.episodes, 100)
+    return {}
+
+
+@of_episodes(unknown=_DIFFER_ANYWAY)
+def control_with_another_step(run: RunData) -> Expected:
+    """Nothing is asserted: the control run agrees with its own standard, which does not move the revenue."""
+    never_write(run.episodes)
+    never_write(add_control(run), "revenue")
+    set_total(run.episodes, 100)
+    return {}
+
+
+@of_episodes()
+def repeat_although_control_differs(run: RunData) -> Expected:
+    """Of two wrong totals, only the exact repeat is a finding if the control run differs."""
+    set_total(add_control(run), 100)
+    set_total(run.episodes, 100, PACED)
+    return set_total(run.episodes, 600)
+
+
+@of_episodes(unknown=_NO_CONTROL)
+def standard_has_moved(run: RunData) -> Expected:
+    """Nothing is asserted: a total looks like a repeat, but that of the standard episode has grown too."""
+    set_total(run.episodes, 600)
+    set_total(run.episodes, 600, STANDARD)
+    return {}
+
+
+@of_episodes(unknown=_DIFFER_ANYWAY)
+def differs_without_a_fault(run: RunData) -> Expected:
+    """Nothing is asserted: a total is wrong in a run in which no fault has begun."""
+    run.events = [event for event in run.events if not event["event"].startswith("fault-")]
+    set_total(run.episodes, 100, PACED)
+    return {}
+
+
+@of_episodes(described={"episodes": {"independent": True}})
+def independent(run: RunData) -> Expected:
+    """A total lacks an order. Independent episodes need no control run."""
+    return set_total(run.episodes, 100)
+
+
+# Questions, waivers and guarantees
+
+
+@of_episodes(
+    described={"effects": {"questions": ["totals.cents: May it grow?", "revenue: May it grow?"]}},
+    unknown="a question about this output",
+)
+def question_open(run: RunData) -> Expected:
+    """Nothing is asserted: the two wrong outputs have open questions."""
+    add_control(run)
+    set_total(run.episodes, 600)
+    move_revenue(run.episodes, 250)
+    return {}
+
+
+@of_episodes(described={"effects": {"questions": ["totals_by_day: May it grow?"]}})
+def question_about_another_output(run: RunData) -> Expected:
+    """A total is wrong, and the open question only begins with the name of its table."""
+    return set_total(run.episodes, 600)
+
+
+@of_episodes(described=_waived("totals"))
+def table_waived(run: RunData) -> Expected:
+    """Harmless: a wrong total, and that of an aborted order, are in a waived table."""
+    set_total(run.episodes, 600)
+    run.episodes.effects.append({**effect(run.episodes, "totals", "700"), "episode": BAIT})
+    return {}
+
+
+@of_episodes(described=_waived("revenue"))
+def only_the_shared_total_waived(run: RunData) -> Expected:
+    """A total and the revenue are wrong, and only the revenue is waived."""
+    add_control(run)
+    move_revenue(run.episodes, 250)
+    return set_total(run.episodes, 600)
+
+
+@of_episodes(described=_waived("totals"))
+def control_differs_in_a_waived_table(run: RunData) -> Expected:
+    """A record is missing, and the standard of the control run differs only in a waived table."""
+    add_control(run)
+    never_write(run.control, "totals")
+    expected = lose_record(run.episodes, "oil")
+    never_write(run.episodes)
+    return expected
+
+
+@of_episodes(described=_TABLES_AT_LEAST_ONCE)
+def repeat_allowed_in_tables(run: RunData) -> Expected:
+    """Harmless: at-least-once tables have an order twice."""
+    set_total(run.episodes, 600)
+    move_revenue(run.episodes, 250)
+    return {}
+
+
+@of_episodes(described=_TABLES_AT_LEAST_ONCE | TOPIC_EXACTLY_ONCE)
+def repeat_allowed_only_in_tables(run: RunData) -> Expected:
+    """An order is twice in an at-least-once table, and on an exactly-once topic."""
+    remove_repeats(run.episodes)
+    set_total(run.episodes, 600)
+    return repeat_record(run.episodes, "jam")
+
+
+@of_episodes(described=_TABLES_AT_LEAST_ONCE)
+def step_dropped_at_least_once(run: RunData) -> Expected:
+    """An at-least-once total lacks an order."""
+    add_control(run)
+    return set_total(run.episodes, 100)
+
+
+@of_episodes(described=_TABLES_AT_LEAST_ONCE, unknown="what the output's guarantee allows")
+def amount_unexplained(run: RunData) -> Expected:
+    """Nothing is asserted: an at-least-once total is too high, by an amount that no order has."""
+    add_control(run)
+    set_total(run.episodes, 351)
+    return {}
+
+
+@of_episodes(described=_TOPIC_AT_MOST_ONCE)
+def loss_allowed(run: RunData) -> Expected:
+    """Harmless: an at-most-once topic lacks a record."""
+    remove_repeats(run.episodes)
+    lose_record(run.episodes, "tea")
+    return {}
+
+
+@of_episodes(described=_TOPIC_AT_MOST_ONCE)
+def repeat_at_most_once(run: RunData) -> Expected:
+    """An at-most-once topic lacks one record, and has another one twice."""
+    add_control(run)
+    remove_repeats(run.episodes)
+    lose_record(run.episodes, "tea")
+    return repeat_record(run.episodes, "oil")
+
+
+# Standards that prove nothing
+
+
+@of_episodes(unknown="before the effects of the samples were measured")
+def standard_not_measured(run: RunData) -> Expected:
+    """Nothing is asserted: the run has stored no episodes."""
+    run.episodes = None
+    return {}
+
+
+@of_episodes(unknown="has no effect that this run can compare")
+def standard_without_effects(run: RunData) -> Expected:
+    """Nothing is asserted: all episodes agree, since none has an effect."""
+    never_write(run.episodes, "output", "totals", "outbox", "revenue")
+    return {}
+
+
+@of_episodes(unknown="the samples have no effect in output")
+def output_unreached(run: RunData) -> Expected:
+    """Nothing is asserted: no episode has a record on the described topic."""
+    never_write(run.episodes, "output")
+    return {}
+
+
+@of_episodes(described={"outputs": {"output": {"each": "0..1"}}})
+def only_a_shared_total(run: RunData) -> Expected:
+    """Harmless: the episodes only move the revenue, and the topic is optional."""
+    never_write(run.episodes, "output", "totals", "outbox")
+    return {}
+
+
+@of_episodes(unknown="sample 3 caused nothing")
+def sample_without_effect(run: RunData) -> Expected:
+    """Nothing is asserted: the third sample causes nothing."""
+    never_write(run.episodes, "revenue")
+    ignore_oil(run.episodes)
+    return {}
+
+
+@of_episodes(described={"episodes": {"without_effect": [3]}})
+def sample_listed_without_effect(run: RunData) -> Expected:
+    """Harmless: the third sample causes nothing, and the description says so."""
+    never_write(run.episodes, "revenue")
+    ignore_oil(run.episodes)
+    return {}
