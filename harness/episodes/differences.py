@@ -128,8 +128,9 @@ class EpisodeJudge:
         if extra:
             steps = self._steps_writing(extra, length)
             yield Difference(output=output, cls="duplicate", extra=extra, happened="repeated", steps=steps)
-        if not missing and output not in self._tables and output not in self._promises.unordered:
-            yield from _of_order(output, expected, actual)
+        if output not in self._tables and output not in self._promises.unordered:
+            whole = ([effect for effect in effects if effect not in missing] for effects in (expected, actual))
+            yield from _of_order(output, *whole)
 
     def _changed(self, difference: Difference, length: int) -> Difference:
         """Classify a difference with effects that the episode should not have at all."""
@@ -177,6 +178,8 @@ class EpisodeJudge:
             return replace(difference, is_allowed=True)
         if allowed is None or difference.doubt or difference.cls == "reordered":
             return difference
+        if difference.cls == "corrupted" and allowed == "repeated" and difference.fields:
+            return difference  # a repeat adds records, and does not change their text
         if not difference.happened:
             return replace(difference, doubt="guarantee")
         return difference

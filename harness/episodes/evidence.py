@@ -81,7 +81,6 @@ def read_summary(folder: Path) -> Summary:
     return documents.parse(path, raw, _SUMMARY)
 
 
-def read_copies(paths: Iterable[Path], *, numbers: bool = True) -> list[Copy]:
-    """Read files of the table `copies`; the input `numbers` take most of their memory."""
-    columns = [name for name in COPIES.columns if numbers or name != "numbers"]
-    return [Copy(**row) for path in paths for part in tables.parts(path, columns) for row in part.to_pylist()]
+def read_copies(paths: Iterable[Path]) -> list[Copy]:
+    """Read files of the table `copies`."""
+    return [Copy(**row) for path in paths for part in tables.parts(path) for row in part.to_pylist()]

@@ -9,6 +9,7 @@ import zlib
 import pytest
 
 from onceproof.harness.episodes.outcome import is_repeat
+from onceproof.suite.drafting.start import Start
 from tests.simulated import Service, per_record, redelivers
 
 PLAIN_PRODUCER = {"in_transactions": set(), "commits": {"member"}}
@@ -229,3 +230,21 @@ def test_keys_are_still_renamed_when_offsets_are_stored_with_the_results(tmp_pat
     service = Service(tmp_path, SCHEMA, program)
     found = service.draft()
     assert "key" in found["inputs"]["orders"]["rename"]
+
+
+def drops_one_and_swaps(world, batch):
+    world.deliver([record for record in reversed(batch) if record["value"]["cents"] != 100])
+
+
+def changes_a_word(world, batch):
+    world.deliver([{**record, "value": {**record["value"], "kind": "c"}} for record in batch])
+
+
+@pytest.mark.parametrize(
+    ("guarantee", "fault", "found"),
+    [("at-most-once", drops_one_and_swaps, "reordered"), ("at-least-once", changes_a_word, "corrupted")],
+)
+def test_a_weaker_guarantee_excuses_nothing_else(tmp_path, guarantee, fault, found):
+    service = Service(tmp_path, SCHEMA, per_record(lambda world, order: world.produce("out", order["customer"], order)))
+    service.draft(start=Start(command=("sh", "{bootstrap}"), folder=tmp_path, guarantees={"out": guarantee}))
+    assert service.verdict(fault) == {("out", found)}
