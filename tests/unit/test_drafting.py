@@ -45,6 +45,14 @@ def test_a_topic_that_the_samples_do_not_reach_is_still_compared(service):
     assert (found["outputs"]["dlq"], service.questions) == ({"partitions": 8, "each": "0..1"}, {})
 
 
+def test_the_first_output_is_one_that_the_program_writes(tmp_path):
+    def store(world, order):
+        world.sql("INSERT OR IGNORE INTO stored VALUES (?)", order["id"])
+
+    service = Service(tmp_path, "CREATE TABLE stored (id PRIMARY KEY)", per_record(store))
+    assert list(service.draft(given_topics=["orders", "dlq"])["outputs"]) == ["stored", "dlq"]
+
+
 @pytest.mark.parametrize("commits", ["member", "outsider"])
 def test_offsets_outside_the_transaction_stay_a_mistake(service, commits):
     assert "position" not in service.draft(traffic={"commits": {commits}})["app"]

@@ -43,7 +43,8 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path) -> dict[str
 def describe_outputs(seen: Observation, tables: Tables, answers: Answers) -> None:
     """Fill `[outputs]`. A run also compares what is not listed there, but aims faults only at what is."""
     unwritten = [topic for topic in seen.given_topics if topic not in (*seen.inputs, *seen.topics)]
-    names = [name for name in (*seen.topics, *unwritten, *seen.tables) if _NAME.fullmatch(name)][:OUTPUTS_MAX]
+    # A plan that names no output aims at the first, so that must be one which the program writes.
+    names = [name for name in (*seen.topics, *seen.tables, *unwritten) if _NAME.fullmatch(name)][:OUTPUTS_MAX]
     for name in names:
         table = tables.of("outputs", name)
         if name in seen.tables:
