@@ -145,6 +145,18 @@ def test_the_keys_of_a_burst_hash_to_one_partition_and_a_step_on_another_waits_f
     assert [(copy.length, copy.in_order) for copy in finished] == [(4, True), (4, False)]
 
 
+def test_no_burst_of_ten_keys_waits_for_a_commit():
+    topic = Topic("in")
+    steps = [Step(source="in", record={"key": str(key), "value": "v"}) for key in range(10)]
+    script = Script(Renaming(steps, [("in", "key")], FIRST), [topic.source])
+    finished = []
+    sender = Sender(script, {"in": topic}, committed=lambda _: 0, finished=finished.append, timestamp_ms=1)
+    for episode in range(200):
+        sender.begin(Copy(episode=episode, length=10, mode="burst"))
+    sender.advance()
+    assert (len(finished), set(topic.partitions)) == (200, {0, 1, 2, 3})
+
+
 @pytest.mark.parametrize(("lag", "is_awaited"), [(1, False), (2, True)])
 def test_a_lag_of_one_that_stays_is_not_waited_for(monkeypatch, lag, is_awaited):
     profile = ClientProfile()

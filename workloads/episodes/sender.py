@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import pairwise
 from typing import Any, Protocol
 
 from onceproof.harness.episodes.copies import Copy
@@ -19,6 +20,7 @@ from onceproof.workloads.processes.destinations import murmur2
 
 Place = tuple[str, int]  # the name of a source, and a partition of it
 PAUSE_S = 0.3
+_PARTITIONS_TRIED = 4
 _UNPROVEN_WAIT_S = 1.0  # before a step on another partition, if the program commits no offsets
 
 
@@ -41,6 +43,11 @@ class _Open:
     variants: dict[int, int]
     places: list[Place]
     offsets: dict[int, int | None] = field(default_factory=dict)
+
+    @property
+    def changes_of_partition(self) -> int:
+        """How many steps go to the source of the step before them, but to another partition."""
+        return sum(place != following and place[0] == following[0] for place, following in pairwise(self.places))
 
 
 class Sender:
@@ -74,10 +81,19 @@ class Sender:
         return len(self._open)
 
     def begin(self, copy: Copy) -> None:
-        """Add an episode, and choose its keys and partitions."""
-        variants: dict[int, int] = {}
-        places = list(self._place_steps(copy, variants))
-        self._open.append(_Open(copy=copy, variants=variants, places=places))
+        """Add an episode, and choose its keys and partitions.
+
+        A key may have no token for some partition, and each change of partition costs a commit interval. So the next
+        partitions are tried too.
+        """
+        tried = []
+        for shift in range(_PARTITIONS_TRIED):
+            variants: dict[int, int] = {}
+            places = list(self._place_steps(copy, variants, shift))
+            tried.append(_Open(copy=copy, variants=variants, places=places))
+            if copy.mode == "spread" or not tried[-1].changes_of_partition:
+                break
+        self._open.append(min(tried, key=lambda episode: episode.changes_of_partition))
 
     def advance(self, *, pause_s: float = PAUSE_S, patience_s: float = float("inf")) -> None:
         """Send the steps that are due. One that has waited `patience_s` for a commit is sent without it."""
@@ -98,10 +114,10 @@ class Sender:
             copy.length = len(copy.numbers)
             self._finished(copy)
 
-    def _place_steps(self, copy: Copy, variants: dict[int, int]) -> Iterator[Place]:
+    def _place_steps(self, copy: Copy, variants: dict[int, int], shift: int) -> Iterator[Place]:
         """Yield the partition of each step, and note in `variants` the tokens that make its key hash there."""
         dice = random.Random(copy.episode)
-        home = dice.getrandbits(30)
+        home = dice.getrandbits(30) + shift
         for step, slots in zip(self._steps[: copy.length], self._key_slots, strict=False):
             partitions = self._inputs[step.source].source["partitions"]
             is_spread = copy.mode == "spread" and step.record["key"] is not None
