@@ -5,11 +5,14 @@ import sqlite3
 import time
 import uuid
 from contextlib import closing
+from itertools import islice
 
 import pytest
 
 from onceproof import BadInput
 from onceproof.harness.context import database_scan
+from onceproof.harness.episodes import copies
+from onceproof.suite.drafting import feeding
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.start import Start, with_placeholders
@@ -174,3 +177,9 @@ def test_the_addresses_of_the_users_servers_are_replaced(typed, written):
 def test_a_placeholder_of_a_description_is_refused():
     with pytest.raises(BadInput, match="finds out the names by watching your application; allowed: the name itself"):
         with_placeholders(Start(env={"SOURCE": "{topic:input}"}))
+
+
+@pytest.mark.parametrize(("busy_s", "rate"), [(2, 250), (15, 10), (100, 5)])
+def test_a_slow_program_gets_half_of_the_rate_that_it_has_shown(busy_s, rate):
+    load = list(islice(copies.of_load(10, 1, shortens=False, spreads=False), 30))
+    assert feeding.rate(load, changes=range(busy_s + 1)) == rate

@@ -79,7 +79,7 @@ def refusal(tmp_path: Path, old: str, new: str) -> str:
         ("#output", "[client.config]\nlinger.ms = 5", 'dots in quotes: "linger.ms"'),
         ("#app", '[app.files]\napp.properties = "a"', 'dots in quotes: "app.properties"'),
         ("#app", '[app.env]\nspring.datasource.password = "Hunter2"', "write SPRING_DATASOURCE_PASSWORD,"),
-        ("#app", '[app.env]\n"server.port" = "1"', "write SERVER_PORT,"),
+        ("#app", '[app.env]\n"server port" = "1"', "letters, digits, underscores, dots and dashes"),
         ('input = "json: $.number"', 'from_inputs = ["orders"]', "remove from_inputs"),
         (
             "{bootstrap}",

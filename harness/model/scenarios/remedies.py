@@ -48,7 +48,7 @@ def of_first_key(path: Path) -> str:
 def of_value(kind: str, path: Path, given: Any) -> str:
     """Return `; write …` for pydantic's error of this kind; empty if nothing is known."""
     if path[-1:] == ("[key]",):
-        return _variable(str(given)) if path[-3:-2] == ("env",) and re.search(r"[.-]", str(given)) else ""
+        return ""
     if isinstance(given, Mapping) and given and (kind.endswith("_type") and kind not in ("tuple_type", "list_type")):
         return _dotted(path, given)
     if not isinstance(given, str):
@@ -77,4 +77,4 @@ def _dotted(path: Path, given: Any) -> str:
 
 
 def _variable(name: str) -> str:
-    return f"; write {re.sub(r'[^A-Za-z0-9]', '_', name).upper():.100}, since a variable's name has no dots or dashes"
+    return f"; write {re.sub(r'[^A-Za-z0-9]', '_', name).upper():.100}, or put the name with its dots in quotes"

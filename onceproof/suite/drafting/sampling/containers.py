@@ -49,7 +49,7 @@ def _read(path: Path, reading: Reading, notes: list[str]) -> Export:
     if not lines:
         raise BadInput(f"{path}: no records; allowed: at least one")
     kind = "lines" if wants_lines else _kind(lines, suffix)
-    if kind == "table":
+    if kind == "delimited":
         return _of_rows(*reader.rows(path), reading, notes)
     if kind == "json":
         return _of_rows("json", json_rows.of_document(path), reading, notes)
@@ -80,7 +80,7 @@ def _is_one_array(path: Path, suffix: str) -> bool:
 def _kind(lines: Sequence[Line], suffix: str) -> str:
     texts = [line.text for line in lines]
     if suffix in (".csv", ".tsv") and not json_text.is_document(texts[0]):
-        return "lines" if console_lines.has_columns(texts[0].replace("\tnull", "\t{}")) else "table"
+        return "lines" if console_lines.has_columns(texts[0].replace("\tnull", "\t{}")) else "delimited"
     if all(map(json_text.is_json, texts)):
         return "json lines"
     first_end = json_text.document_end(texts[0].lstrip())
