@@ -145,7 +145,8 @@ class EpisodeJudge:
         if self._only_counts_writes(difference):
             return replace(difference, happened="repeated", doubt="differs")
         if fit := self._fit(difference, length):
-            return replace(difference, happened=fit[0], steps=fit[1])
+            fitted = replace(difference, happened=fit[0], steps=fit[1])
+            return fitted if self._records_agree(fitted) else replace(fitted, steps=())
         if self._standard.known.issuperset(difference.extra) and self._is_state(difference.output):
             return replace(difference, happened="dropped", steps=self._steps_writing(difference.missing, length))
         has_new_text = any(not is_amount(text) for effect in difference.extra for _, text in self._unknown(effect))
@@ -238,6 +239,15 @@ class EpisodeJudge:
         if len(fits) > 1:  # a repeated withdrawal and a lost deposit give the same
             return "", ()
         return next(iter(fits.items()), None)
+
+    def _records_agree(self, fitted: Difference) -> bool:
+        """Return whether a topic lacks or repeats the steps' records too. A lost state changes only their amounts."""
+        if self._is_state(fitted.output):
+            return True
+        added = (effect for step in fitted.steps for effect in self._standard.added_by(step))
+        of_steps = sum(effect.output == fitted.output for effect in added)
+        surplus = len(fitted.extra) - len(fitted.missing)
+        return surplus == (of_steps if fitted.happened == "repeated" else -of_steps)
 
     def _of_links(self, expected: Sequence[Effect], actual: Sequence[Effect]) -> Iterator[Difference]:
         """Yield the first difference in where the generated ids are, of an episode that has all of its effects."""

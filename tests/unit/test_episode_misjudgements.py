@@ -5,6 +5,7 @@ import secrets
 import time
 import uuid
 import zlib
+from collections import Counter
 
 import pytest
 
@@ -176,6 +177,31 @@ def test_a_repeated_withdrawal_is_not_called_a_dropped_deposit(tmp_path):
     service.draft(of_one_key("change", [50, 20, -50]))
     found = service.run(repeats_withdrawals).differences
     assert "dropped" not in {difference.happened for difference in found}
+
+
+def test_a_lost_state_is_not_called_a_dropped_input(tmp_path):
+    counts = Counter()
+
+    def count(world, event):
+        counts[event["id"]] += 1
+        world.produce("counts", event["id"], {"kind": event["kind"], "count": counts[event["id"]]})
+
+    def forgets(world, batch):
+        for record in batch:
+            if record["value"]["kind"] == "last":
+                del counts[record["value"]["id"]]
+            world.deliver([record])
+
+    def skips(world, batch):
+        world.deliver([record for record in batch if record["value"]["kind"] != "last"])
+
+    def named_steps(fault):
+        counts.clear()
+        return {difference.steps for difference in service.run(fault).differences}
+
+    service = Service(tmp_path, "", per_record(count))
+    service.draft(of_one_key("kind", ["first", "second", "last"]))
+    assert (named_steps(forgets), named_steps(skips)) == ({()}, {(2,)})
 
 
 # Drafts
