@@ -59,6 +59,7 @@ ROW = {"net": {"grams": 1}, "gross": {"grams": 2}}
         {"avro/events/scan.avsc": SCAN, "avro/common/units.avsc": [WEIGHT]},
         {"scan.json": SCAN, "weight.json": WEIGHT},
         {"all.avsc": [WEIGHT, SCAN]},
+        {"scan.avro": WHOLE},
         {"all.avsc": [SCAN, WEIGHT]},
     ],
 )

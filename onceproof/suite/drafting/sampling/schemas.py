@@ -20,7 +20,7 @@ _ONLY_AVRO = ("record", "error", "enum", "fixed", "map", "int", "long", "float",
 
 
 def codec_of(path: Path, *, part: str, message: str, registry: bool) -> Codec:
-    """Return the codec for `key` or `value`. The content of a .json file decides its format. Raises BadInput."""
+    """Return the codec for `key` or `value`. The content of a JSON file decides its format. Raises BadInput."""
     prefix = "--key-" if part == "key" else "--"
     try:
         return _load(path, message, registry)
@@ -38,11 +38,6 @@ def _load(path: Path, message: str, registry: bool) -> Codec:
     suffix = path.suffix.lower()
     if suffix in _PROTOBUF:
         return schema_files.load("protobuf", path, message, registry)
-    if suffix not in (".avsc", ".json"):
-        raise ValueError(
-            "the schema's format cannot be told from the file's name; allowed: a file whose name ends with .avsc, "
-            f".json, {', '.join(_PROTOBUF)}"
-        )
     document = schema_text.read_document(path)
     declared = schema_text.registry_type(document)
     if declared == "PROTOBUF":
