@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import TypeVar
 
 from onceproof.harness.episodes import shared
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
@@ -12,6 +13,7 @@ from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.episodes.standard import Standard
 
 Damage = tuple[Copy, Difference]
+_Either = TypeVar("_Either", Difference, SharedDifference)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,10 +82,16 @@ def of_run(
         if difference.is_allowed:
             allowed[difference.output] = allowed.get(difference.output, 0) + 1
     return Outcome(
-        damages=[(copy, difference) for copy, difference in damages if not difference.is_allowed],
-        shared=[difference for difference in totals if not difference.is_allowed],
+        damages=[
+            (copy, _in_question(difference, promises)) for copy, difference in damages if not difference.is_allowed
+        ],
+        shared=[_in_question(difference, promises) for difference in totals if not difference.is_allowed],
         allowed=allowed,
     )
+
+
+def _in_question(difference: _Either, promises: Promises) -> _Either:
+    return replace(difference, doubt="question") if promises.is_in_question(difference.output) else difference
 
 
 def _doubt_of_totals(copies: Sequence[Copy], damages: Sequence[Damage], unprocessed: Collection[int]) -> Doubt:

@@ -23,12 +23,17 @@ class Promises:
     unordered: Collection[str] = ()
     latest: Collection[str] = ()
     waivers: Collection[str] = ()
+    questions: Collection[str] = ()
     independent: bool = False
     hides_work: bool = False
 
     def guarantee(self, output: str) -> Guarantee:
         """Return the guarantee of an output."""
         return self.guarantees.get(output, self.default)
+
+    def is_in_question(self, output: str) -> bool:
+        """Return whether one of the description's open `questions` begins with the name of an output."""
+        return any(question.startswith((f"{output}.", f"{output}:")) for question in self.questions)
 
     def waives(self, output: str) -> bool:
         """Return whether a whole output is not compared."""
@@ -47,6 +52,7 @@ def of_scenario(scenario: Scenario) -> Promises:
         unordered=[name for name, output in outputs if output.order == "none" or "share-group" in positions],
         latest=[name for name, output in outputs if output.latest],
         waivers=[*scenario.effects.waive, *(name for name, output in outputs if output.internal)],
+        questions=scenario.effects.questions,
         independent=scenario.episodes.independent,
         hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
     )

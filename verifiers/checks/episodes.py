@@ -18,14 +18,13 @@ one without any effect, without one on a described output, or with a sample that
 """
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes import blind_spots, evidence, outcome, shared, words
 from onceproof.harness.episodes.differences import Difference, Doubt
 from onceproof.harness.episodes.masking import without_drawn_ids
-from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.record.events import FaultBegins
 from onceproof.verifiers.evidence import episode_findings, episodes
@@ -68,7 +67,7 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
 
 def _judge(tables: Tables) -> Judged:
     run = episodes.of_run(tables)
-    found = _with_questions(run.outcome, tables.plan.scenario.effects.questions)
+    found = run.outcome
     decided = [difference for difference in found.differences if not difference.doubt]
     objection = _objection(tables, run) if decided else None
 
@@ -98,22 +97,6 @@ def _judge(tables: Tables) -> Judged:
         reasons=reasons,
         limits=list(_limits(tables, run)),
         heeds_guarantees=True,
-    )
-
-
-def _with_questions(found: Outcome, questions: Sequence[str]) -> Outcome:
-    """Return an outcome in which nothing is decided of the outputs with whose names open questions begin."""
-
-    def doubt(difference: Difference | SharedDifference) -> Doubt:
-        is_asked = any(
-            question.startswith((f"{difference.output}.", f"{difference.output}:")) for question in questions
-        )
-        return "question" if is_asked else difference.doubt
-
-    return replace(
-        found,
-        damages=[(copy, replace(difference, doubt=doubt(difference))) for copy, difference in found.damages],
-        shared=[replace(difference, doubt=doubt(difference)) for difference in found.shared],
     )
 
 

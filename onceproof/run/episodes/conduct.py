@@ -162,7 +162,7 @@ class EpisodeConduct:
         return self._context.plan.scenario.episodes.settle_s + (0 if self._records_progress else UNTRACKED_S)
 
     def _patience_s(self, found: Outcome) -> float:
-        if not found.differences:
+        if all(difference.doubt == "question" for difference in found.differences):
             return self._quiet_s
         if found.may_change:
             least_s = _KEPT_S
