@@ -74,6 +74,7 @@ class World:
         self.topics = {}
         self.memory = {}
         self.copies = []
+        self.draining_s = 0.0
         self.timestamp_ms = common_timestamp_ms()
         self.fault = World.deliver
 
@@ -152,7 +153,6 @@ class Service:
             "protocols": {"consumer"},
             "has_database": False,
             "has_temporary_stores": False,
-            "records_per_s": 250,
         }
         self.said = []
         answers = Answers(yes=yes, no=no)

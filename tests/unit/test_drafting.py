@@ -5,14 +5,17 @@ import sqlite3
 import time
 import uuid
 from contextlib import closing
-from itertools import islice
 
 import pytest
 
 from onceproof import BadInput
 from onceproof.harness.context import database_scan
-from onceproof.harness.episodes import copies
-from onceproof.suite.drafting import feeding
+from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.record.written import Written
+from onceproof.run.episodes.news import News
+from onceproof.suite.drafting.experiment import candidates, pace
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.start import Start, with_placeholders
@@ -179,7 +182,27 @@ def test_a_placeholder_of_a_description_is_refused():
         with_placeholders(Start(env={"SOURCE": "{topic:input}"}))
 
 
-@pytest.mark.parametrize(("busy_s", "rate"), [(2, 250), (15, 10), (100, 5)])
-def test_a_slow_program_gets_half_of_the_rate_that_it_has_shown(busy_s, rate):
-    load = list(islice(copies.of_load(10, 1, shortens=False, spreads=False), 30))
-    assert feeding.rate(load, changes=range(busy_s + 1)) == rate
+@pytest.mark.parametrize(
+    ("small_s", "large_s", "rate"), [(0.1, 1.0, 250), (29.0, 30.0, 250), (0.2, 6.2, 20), (10.0, 250.0, 1)]
+)
+def test_a_program_with_a_backlog_gets_half_of_the_rate_that_it_has_shown(small_s, large_s, rate):
+    assert pace.records_per_s(pace.Work(10, 0, small_s), pace.Work(250, 0, large_s)) == rate
+
+
+def test_a_slow_relay_brings_news_and_a_heartbeat_does_not():
+    step = Step(source="orders", record={"key": "A-1", "value": "paid", "headers": {}})
+    renaming = Renaming([step], [("orders", "key")], 400_000_000)
+    news = News(renaming, [Copy(episode=1, length=1, mode="burst")], began_s=time.time())
+
+    def look(relayed, beats):
+        records = [renaming.copy(step, episode, {}) for episode in range(relayed)]
+        heartbeats = [{"key": None, "value": {"n": beat, "at": int(time.time()) + beat}} for beat in range(beats)]
+        return [Written(name="events", items=records), Written(name="heartbeats", items=heartbeats)]
+
+    assert [news.is_in(look(*counts)) for counts in [(1, 1), (1, 2), (2, 3), (2, 4)]] == [True, False, True, False]
+
+
+def test_a_number_that_names_a_seeded_row_is_known_without_being_its_key():
+    rows = [{"id": "a", "user": 1, "cents": 500}, {"id": "b", "user": 2, "cents": 500}]
+    accounts = Written(name="accounts", items=rows, is_table=True, key=("id",))
+    assert candidates.stored_values([accounts]) == {"a", "b", "1", "2"}

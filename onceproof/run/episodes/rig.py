@@ -14,6 +14,7 @@ from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
+from onceproof.run.episodes.news import News
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script, SpareLoad
 from onceproof.workloads.episodes.sender import Sender
@@ -53,7 +54,10 @@ def common_timestamp_ms() -> int:
 
 
 class Rig:
-    """`sources` are configured as for the generator. `sent` counts their inputs, and `copies` has the episodes."""
+    """`sources` are configured as for the generator. `sent` counts their inputs, and `copies` has the episodes.
+
+    `draining_s` is for how long the outputs kept changing in the last `settle`.
+    """
 
     def __init__(self, program: Program, sources: Sequence[Mapping[str, Any]], ledger: Path, timestamp_ms: int) -> None:
         self._program = program
@@ -65,6 +69,8 @@ class Rig:
         self.timestamp_ms = timestamp_ms
         self.sent: dict[str, int] = {}
         self.copies: list[Copy] = []
+        self.draining_s = 0.0
+        self._news: News | None = None
 
     def can_send(self, renaming: Renaming) -> bool:
         """Return whether the renamed samples fit the formats of their inputs, as a renamed enum does not."""
@@ -104,6 +110,7 @@ class Rig:
         what = "the program to commit the steps that others wait for"
         until_none(what, remaining, deadline_s=_DEADLINE_S, every_s=_SEND_EVERY_S, abort=self._program.check)
         self._producer.flush(_DEADLINE_S)
+        self._news = News(renaming, copies, began_s=self.timestamp_ms / 1000)
         self.sent = {name: stream.sent for name, stream in streams.items()}
         if lacking := sender.sent - (self._ledger.acknowledged - acknowledged):
             raise HarnessError(f"the brokers have not acknowledged {counted(lacking, 'input')} of the episodes")
@@ -123,12 +130,12 @@ class Rig:
         Outputs that `is_complete` accepts need no commits, unless `needs_commits`. Others get `patience_s` more.
         Outputs that change all the time, as with a heartbeat, are taken as they are. Raises DeadlineError.
         """
-        began = changed_at = behind_at = time.monotonic()
+        began = changed_at = behind_at = news_at = time.monotonic()
         look: Look | None = None
         complete = False
 
         def remaining() -> str:
-            nonlocal look, changed_at, behind_at, complete
+            nonlocal look, changed_at, behind_at, news_at, complete
             is_behind = self._program.is_behind()
             latest = self._program.look()
             now = time.monotonic()
@@ -136,12 +143,15 @@ class Rig:
                 look = latest
                 changed_at = now
                 complete = is_complete is not None and is_complete(latest)
+                if self._news is not None and self._news.is_in(latest):
+                    news_at = now
             if is_behind and (needs_commits or not complete):
                 behind_at = now
             needed_s = quiet_s if complete else quiet_s + patience_s
-            is_restless = now - behind_at > 3 * needed_s + 5
+            is_restless = now - max(behind_at, news_at) > 3 * needed_s + 5
             is_quiet = now - changed_at > needed_s and now - behind_at > min(needed_s, _AFTER_COMMIT_S)
             if is_quiet or is_restless or now - began > at_most_s:
+                self.draining_s = (max(behind_at, news_at) if is_restless else changed_at) - began
                 return ""
             written = counted(sum(len(output.items) for output in latest), "row|rows or record|records")
             return f"it has written {written}, and has {'not ' if is_behind else ''}committed its inputs"

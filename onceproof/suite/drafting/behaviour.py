@@ -49,8 +49,10 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     _environment(tables.of("app", "env"), start, seen)
     work = tables.of("workload")
     _instances(work, seen, why_alone)
-    work.set("records", seen.records_per_s * _LOAD_S, "the minimum; the load continues while there are faults")
-    work.set("records_per_s", seen.records_per_s)
+    work.set(
+        "records", seen.experiment.records_per_s * _LOAD_S, "the minimum; the load continues while there are faults"
+    )
+    work.set("records_per_s", seen.experiment.records_per_s)
     work.set("partitions", PARTITIONS)
     if seen.has_database:
         work.set("database", "postgresql", "each run gets an empty one")

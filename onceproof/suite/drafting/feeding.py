@@ -1,4 +1,4 @@
-"""Say which input the samples are of, in which order the inputs are sent, and how fast."""
+"""Say which input the samples are of, and in which order the inputs are sent."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -11,14 +11,11 @@ from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.context.processes import Processes
-from onceproof.harness.episodes.copies import Copy, first_of_load
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.suite.drafting.samples import Samples
 from onceproof.workloads.processes.odd_records import POISON
 
-_PER_S = 250
-_RATE_MIN, _SLOW_S, _LOOKS_MIN = 5, 4.0, 8
 _FLUSH_S = 60
 _OF_FAILURES = re.compile(r"(?i)retry|dl[tq]\b|dead")
 
@@ -41,19 +38,6 @@ def inputs(samples: Sequence[Samples], read: Sequence[str]) -> dict[str, Samples
             )
         found[each.stem if each.stem in left else chosen[0]] = each
     return found
-
-
-def rate(copies: Sequence[Copy], changes: Sequence[float]) -> int:
-    """Return how many inputs a second a run may send: half of what the program did, if it worked on behind its load."""
-    loaded = [copy for copy in copies if copy.episode >= first_of_load(max(copy.length for copy in copies))]
-    if not loaded:
-        return _PER_S
-    ended = max(copy.ended for copy in loaded if copy.mode != "spread")
-    all_ended = max(copy.ended for copy in loaded)
-    late = [at for at in changes if at > ended + _SLOW_S]
-    if len(late) < _LOOKS_MIN or late[-1] < min(all_ended + _SLOW_S, ended + 3 * _SLOW_S):
-        return _PER_S
-    return max(_RATE_MIN, round(sum(copy.length for copy in loaded) / (late[-1] - loaded[0].began) / 2))
 
 
 def in_order(given: Mapping[str, Samples]) -> dict[str, Samples]:

@@ -47,7 +47,6 @@ class Observation:
     protocols: Set[str]
     has_database: bool
     has_temporary_stores: bool
-    records_per_s: int
 
     @property
     def steps(self) -> list[str]:

@@ -335,5 +335,4 @@ class _Trial:
             protocols=set(self._tracker.memberships.protocols.values()),
             has_database=bool(self._database) and not is_sqlite(self._database),
             has_temporary_stores=has_stores,
-            records_per_s=feeding.rate(experiment.load.copies if experiment.load else (), program.changes),
         )

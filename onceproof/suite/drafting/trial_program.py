@@ -28,7 +28,7 @@ class TrialProgram:
     """`database` returns the URL of its database, if it has one, and `pump` takes its requests.
 
     `formats` has the codecs of the key and the value of each topic that it has written, and `table_names` the name of
-    each table as an output. `changes` has the times at which its outputs were seen to change.
+    each table as an output.
     """
 
     def __init__(
@@ -55,7 +55,7 @@ class TrialProgram:
         self.pace = CommitPace(self._tracker.profile)
         self.formats: dict[str, dict[str, Codec]] = {}
         self.table_names: dict[str, str] = {}
-        self.changes: list[float] = []
+        self._has_written = False
 
     def look(self) -> Look:
         """Return all of its topics and tables."""
@@ -67,7 +67,7 @@ class TrialProgram:
         self.table_names = {table.name: outputs.name_of_table(table.name, taken) for table in tables}
         found += outputs.renamed(tables, self.table_names)
         if self._last is not None and found != self._last:
-            self.changes.append(time.monotonic())
+            self._has_written = True
         self._last = found
         return found
 
@@ -80,7 +80,7 @@ class TrialProgram:
         if ends != self._ends:
             self._ends = ends
             self._sent_at = now
-        is_starting = not self.changes and now - self._began < FIRST_COMMIT_S
+        is_starting = not self._has_written and now - self._began < FIRST_COMMIT_S
         return is_starting or now - self._sent_at < UNTRACKED_S + self._tracker.profile.usual_interval_s
 
     def groups(self, source: str) -> Collection[str]:

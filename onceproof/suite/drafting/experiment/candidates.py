@@ -89,9 +89,13 @@ def is_key(field: Field) -> bool:
 
 
 def stored_values(tables: Sequence[Written]) -> set[str]:
-    """Return the keys and the texts in some rows, such as the products that a migration has put there."""
-    cells = ((table, *cell) for table in tables for row in table.items for cell in row.items())
-    return {str(value) for table, column, value in cells if column in table.key or isinstance(value, str)}
+    """Return the texts and the unique numbers in some rows, such as the products that a migration has put there."""
+    found: set[str] = set()
+    for table in tables:
+        for column, values in grouped(cell for row in table.items for cell in row.items()).items():
+            is_unique = column in table.key or 1 < len(values) == len(set(map(str, values)))
+            found.update(str(value) for value in values if is_unique or isinstance(value, str))
+    return found
 
 
 def fits_columns(renaming: Renaming, tables: Sequence[Written]) -> bool:

@@ -16,12 +16,14 @@ from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming, new_first_id
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.run.episodes.rig import Look, Rig
-from onceproof.suite.drafting.experiment import candidates, fit
+from onceproof.suite.drafting.experiment import candidates, fit, pace
 from onceproof.suite.drafting.experiment.candidates import Candidates, Fields
 from onceproof.suite.drafting.experiment.fit import COPIES, Fit, Original
 from onceproof.suite.drafting.experiment.search import Search
 
 _LOAD_EPISODES = 30
+_SLOW_LOAD_EPISODES = 5
+_SLOW_LOAD_S = 30
 _TRIALS_MIN = 4
 _TRIALS_MAX = 20
 _SEARCH_S = 45.0
@@ -75,6 +77,7 @@ class Experiment:
     fit: Fit | None = None
     load: Load | None = None
     refusal: str = ""
+    records_per_s: int = pace.USUAL_PER_S
 
     @property
     def outputs(self) -> set[str]:
@@ -106,6 +109,7 @@ class Experimenter:
         self._waivers = waivers
         self._may_wait_longer = may_wait_longer
         self._stuck_s = _STUCK_S
+        self._records_per_s = pace.USUAL_PER_S
         self._say = say
         self._first_id = new_first_id()
         self._mode: Mode = "burst"
@@ -163,7 +167,8 @@ class Experimenter:
         )
         if best is None:
             return replace(found, refusal=next(iter(self._search.refused.values()), ""))
-        return replace(found, fields=best, fit=self._search.tried[best], load=self._send_load(best, spreads=spreads))
+        load = self._send_load(best, spreads=spreads)
+        return replace(found, fields=best, fit=self._search.tried[best], load=load, records_per_s=self._records_per_s)
 
     def _send_alone(self, step: Step, index: int) -> None:
         self._rig.send(
@@ -228,28 +233,45 @@ class Experimenter:
         renaming = self._new_renaming(fields)
         steps = len(self._steps)
         before = self._last
-        self._say(f"sending {_LOAD_EPISODES} copies side by side, to see whether they all have the same effects")
+        self._say("sending copies side by side, to see whether they all have the same effects")
         self._rig.copies.clear()
-        self._rig.send(renaming, copies.beginnings(steps, self._mode))
-        beginnings = self._rig.settle(self._settle_s)
-        self._rig.send(renaming, [Copy(episode=STANDARD, length=steps, mode=self._mode)])
-        self._last = self._rig.settle(self._settle_s)
+        of_beginnings = self._work(renaming, copies.beginnings(steps, self._mode))
+        beginnings = self._last
+        of_whole = self._work(renaming, [Copy(episode=STANDARD, length=steps, mode=self._mode)])
         self._refuse_late_effects()
         self._earlier_trial = renaming, copies.first_of_load(steps), self._last
         moments = Moments(before=before, beginnings=beginnings, whole=self._last)
-        self._rig.send(
-            renaming, list(islice(copies.of_load(steps, 1, shortens=False, spreads=spreads), _LOAD_EPISODES))
-        )
-        sent = Load(
-            renaming=renaming, began_s=self._original.began_s, moments=moments, copies=list(self._rig.copies), last=[]
-        )
+
+        def load_with(look: Look) -> Load:
+            sent = list(self._rig.copies)
+            return Load(renaming=renaming, began_s=self._original.began_s, moments=moments, copies=sent, last=look)
 
         def is_complete(look: Look) -> bool:
-            return not replace(sent, last=look).judge(Promises(waivers=self._waivers))[1].differences
+            return not load_with(look).judge(Promises(waivers=self._waivers))[1].differences
 
-        self._last = self._rig.settle(_GLANCE_S, is_complete=is_complete, patience_s=self._settle_s + _LOAD_PATIENCE_S)
+        affordable = _SLOW_LOAD_S * pace.records_per_s(of_whole, of_beginnings) // steps
+        size = min(_LOAD_EPISODES, max(_SLOW_LOAD_EPISODES, affordable))
+        planned = list(islice(copies.of_load(steps, 1, shortens=False, spreads=spreads), size))
+        of_load = self._work(renaming, [copy for copy in planned if copy.mode != "spread"], is_complete)
+        self._records_per_s = pace.records_per_s(of_whole, max(of_load, of_beginnings))
+        if spreads:  # these wait for commits, so their time says nothing about the program's rate
+            self._work(renaming, [copy for copy in planned if copy.mode == "spread"], is_complete)
         self._refuse_late_effects()
-        return replace(sent, last=self._last)
+        return load_with(self._last)
+
+    def _work(
+        self, renaming: Renaming, sent: Sequence[Copy], is_complete: Callable[[Look], bool] | None = None
+    ) -> pace.Work:
+        """Send copies, and wait for their effects."""
+        began = time.monotonic()
+        self._rig.send(renaming, sent)
+        sending_s = time.monotonic() - began
+        if is_complete is None:
+            self._last = self._rig.settle(self._settle_s)
+        else:
+            patience_s = self._settle_s + _LOAD_PATIENCE_S
+            self._last = self._rig.settle(_GLANCE_S, is_complete=is_complete, patience_s=patience_s)
+        return pace.Work(sum(copy.length for copy in sent), sending_s, self._rig.draining_s)
 
 
 def _differ(one: Look, other: Look) -> bool:
