@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from onceproof.harness.episodes.effect import CLOSES, GENERATED_ID, OPENS, TIME, is_amount
+from onceproof.harness.episodes.effect import CLOSES, GENERATED_ID, OPENS, TIME, is_amount, unmarked
 from onceproof.harness.episodes.fields import list_fields
 from onceproof.harness.episodes.renaming import TOKEN_DIGITS, Renaming
 
@@ -24,6 +24,7 @@ _SPECIAL = re.compile(
     r"|(?P<digits>\d{10}\.\d+|\d{9,})",
     re.ASCII,
 )
+_MAY_HAVE_TOKEN = re.compile(rf"\d{{{TOKEN_DIGITS}}}")
 _UNITS_PER_S = {10: 1, 13: 10**3, 16: 10**6, 19: 10**9}  # by the digits of a time since 1970
 _HOUR_S = 3_600
 _DAY_S = 86_400
@@ -84,9 +85,18 @@ class Masking:
         if _plain(text) in self._given:
             return text
         if found["id"]:
+            if self._is_renamed_code(text):
+                return self._with_any_tokens(text, traces)
             traces.ids.append(_plain(text))
             return GENERATED_ID
         return self._masked_time(text) or self._with_any_tokens(text, traces)
+
+    def _is_renamed_code(self, text: str) -> bool:
+        """Return whether only its token makes a short hexadecimal id as long as a generated one."""
+        if not _MAY_HAVE_TOKEN.search(text):  # speed
+            return False
+        restored = _plain(unmarked(self._with_any_tokens(text, Traces())))
+        return any(restored in value for value in self._renamed)
 
     def _with_last_token(self, text: str, traces: Traces) -> str:
         """Return a whole renamed value, or a token alone, restored; nothing for any other text."""

@@ -9,7 +9,7 @@ from itertools import combinations
 from types import SimpleNamespace
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from onceproof.harness.episodes.copies import Copy
@@ -67,6 +67,7 @@ def test_a_new_id_has_the_form_of_the_old_one_and_leads_back_to_it(value, rename
 
 
 @given(st.lists(st.integers(0, 10**12) | st.uuids().map(str) | st.text("abf12-/", min_size=1), min_size=2, max_size=6))
+@example([0, "11111a1a", "b/1111aaa2", "abfabfab"])
 def test_equal_values_stay_equal_and_different_ones_different_and_copies_share_none(values):
     renaming = renaming_of(*values)
     first, second = ([str(value) for value in ids_of(renaming, episode)] for episode in (1, 2))
