@@ -1,12 +1,12 @@
 """Flatten a row or a record into the masked text of each field that is not waived."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
 from functools import lru_cache
 from typing import Any
 
-from onceproof.harness.episodes.effect import SHARED, TIME, field_of
+from onceproof.harness.episodes.effect import GENERATED_ID, SHARED, TIME, field_of
 from onceproof.harness.episodes.fields import nested_json
 from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.model.applications.effects import is_waived
@@ -21,15 +21,36 @@ class Item:
     """A row or a record. `key` is its key as it was written, and `ids` has each generated id with its field."""
 
     key: str
+    cells: Mapping[str, str]
+    episodes: frozenset[int]
+    ids: tuple[tuple[str, str], ...]
     place: tuple[int, int] | None = None
-    cells: dict[str, str] = field(default_factory=dict)
-    episodes: set[int] = field(default_factory=set)
-    ids: list[tuple[str, str]] = field(default_factory=list)
 
     @property
     def owner(self) -> int:
         """Its only episode, or `SHARED`."""
         return next(iter(self.episodes)) if len(self.episodes) == 1 else SHARED
+
+    def hide_id(self, path: str, generated: str) -> None:
+        """Take a field for a generated id."""
+        self.cells = _shared_cells(tuple({**self.cells, path: GENERATED_ID}.items()))
+        self.ids += ((field_of(path), generated),)
+
+
+@lru_cache(maxsize=20_000)  # memory: the copies have few different contents
+def _shared_cells(cells: Iterable[tuple[str, str]]) -> Mapping[str, str]:
+    return dict(cells)
+
+
+_shared_episodes = lru_cache(maxsize=1_000)(frozenset[int])
+
+
+@dataclass(slots=True)
+class _Parts:
+    """What has been read of an item so far."""
+
+    cells: dict[str, str] = field(default_factory=dict)
+    ids: list[tuple[str, str]] = field(default_factory=list)
 
 
 class Flattener:
@@ -43,13 +64,18 @@ class Flattener:
 
     def item(self, content: Mapping[str, Any], key_fields: Collection[str]) -> Item:
         """Return the item of a row or a record."""
-        item = Item(key=repr([content.get(name) for name in key_fields]))
-        traces = Traces(item.episodes)
+        parts = _Parts()
+        traces = Traces()
         for name, value in content.items():
-            self._add(item, name, value, traces)
-        return item
+            self._add(parts, name, value, traces)
+        return Item(
+            key=repr([content.get(name) for name in key_fields]),
+            cells=_shared_cells(tuple(parts.cells.items())),
+            episodes=_shared_episodes(tuple(traces.episodes)),
+            ids=tuple(parts.ids),
+        )
 
-    def _add(self, item: Item, path: str, value: Any, traces: Traces) -> None:
+    def _add(self, parts: _Parts, path: str, value: Any, traces: Traces) -> None:
         if self._is_waived(path):
             return
         if isinstance(value, bytes):
@@ -57,20 +83,20 @@ class Flattener:
         if isinstance(value, str):
             value = nested_json(value) or value
         if isinstance(value, dict | list) and self._is_time_in_parts(value):
-            item.cells[path] = TIME
+            parts.cells[path] = TIME
         elif value and isinstance(value, dict):
             for name, member in value.items():
-                self._add(item, f"{path}.{self._masking.mask(str(name), Traces(item.episodes))}", member, traces)
+                self._add(parts, f"{path}.{self._masking.mask(str(name), Traces(traces.episodes))}", member, traces)
         elif value and isinstance(value, list):
             for index, member in enumerate(value):
-                self._add(item, f"{path}[{index}]", member, traces)
+                self._add(parts, f"{path}[{index}]", member, traces)
         else:
             text = self._masking.mask(_text(value), traces)
-            while path in item.cells:  # two names were masked alike
+            while path in parts.cells:  # two names were masked alike
                 path += "[0]"
-            item.cells[path] = text
+            parts.cells[path] = text
             while traces.ids:
-                item.ids.append((field_of(path), traces.ids.pop()))
+                parts.ids.append((field_of(path), traces.ids.pop()))
 
     def _is_time_in_parts(self, value: dict[str, Any] | list[Any]) -> bool:
         """Return whether it is the time of the run as Jackson or Protobuf write it: [2027, 1, 2, …], or two numbers."""

@@ -37,7 +37,7 @@ def follow_ids(items: Items, common: Collection[Column]) -> None:
     while waiting:
         owners = {generated: episode for _, episode, generated in _own_ids(items, common)}
         for item in waiting:
-            item.episodes.update(owners[generated] for _, generated in item.ids if generated in owners)
+            item.episodes = frozenset(owners[generated] for _, generated in item.ids if generated in owners)
         if not any(item.episodes for item in waiting):
             return
         waiting = [item for item in waiting if not item.episodes]

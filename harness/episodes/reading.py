@@ -12,6 +12,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 
 from onceproof.harness.episodes import links
 from onceproof.harness.episodes.cells import Flattener, Item
@@ -121,7 +122,7 @@ class EffectReader:
             codes = {path for name, path in self._codes if name == output.name}
             for item in items[output.name]:
                 if (output.name, item.key) in self._shared_keys:
-                    item.episodes = {SHARED}
+                    item.episodes = frozenset([SHARED])
                     continue
                 if targets:
                     self._hide_numbers(item, targets)
@@ -137,18 +138,22 @@ class EffectReader:
         for path, text in item.cells.items():
             target = targets.get(field_of(path)) if text.isdecimal() else None
             if target and (target in self._references or (target[0], f"[{text}]") not in self._shared_keys):
-                item.cells[path] = GENERATED_ID
-                item.ids.append((field_of(path), f"{target} {text}"))
+                item.hide_id(path, f"{target} {text}")
 
 
 def _key_fields(output: Written) -> tuple[str, ...]:
     return output.key if output.is_table else ("key",)
 
 
-def _effect(output: str, cells: Mapping[str, str], key_fields: Collection[str]) -> Effect:
-    key = {path: text for path, text in cells.items() if path.partition(".")[0].partition("[")[0] in key_fields}
+def _effect(output: str, cells: Mapping[str, str], key_fields: tuple[str, ...]) -> Effect:
+    return _shared_effect(output, tuple(cells.items()), key_fields)
+
+
+@lru_cache(maxsize=20_000)  # speed and memory: the copies have few different effects
+def _shared_effect(output: str, cells: Collection[tuple[str, str]], key_fields: Collection[str]) -> Effect:
+    key = {path: text for path, text in cells if path.partition(".")[0].partition("[")[0] in key_fields}
     names_something = any(text != "null" and GENERATED_ID not in text for text in key.values())
-    return Effect(output, serialize(key) if names_something else "", serialize(cells))
+    return Effect(output, serialize(key) if names_something else "", serialize(dict(cells)))
 
 
 def _id_columns(output: Written) -> set[str]:
@@ -206,5 +211,4 @@ def _drawn_codes(items: Items) -> Iterator[Column]:
 def _hide_codes(item: Item, fields: Collection[str]) -> None:
     for path, text in item.cells.items():
         if field_of(path) in fields and _CODE.fullmatch(text):
-            item.cells[path] = GENERATED_ID
-            item.ids.append((field_of(path), text))
+            item.hide_id(path, text)
