@@ -158,7 +158,7 @@ class Service:
         answers = Answers(yes=yes, no=no)
         self.drafted = draft.write(Observation(**ordinary | seen), self.folder / "chaos", answers, self.said.append)
         self.questions = {question.name: question.line for question in self.drafted.questions}
-        assert not self.drafted.refusal
+        assert not self.drafted.refusal, self.drafted.refusal
         return tomllib.loads(self.drafted.text)
 
     def _experiment(self, steps):

@@ -3,7 +3,7 @@
     {"key": "k1", "value": {"items": [{"sku": 7}]}, "headers": {"id": "e1"}}     key, value.items.sku, headers.id
 
 JSON inside a string counts as nested fields. A value that is plain text, such as a line of CSV, has a field for each
-word: `value.1`, `value.2` and so on.
+word: `value.1`, `value.2` and so on. XML has one for each attribute, and for each element with one word.
 """
 
 import json
@@ -17,6 +17,9 @@ from onceproof.harness.codecs.encoders import json_text
 
 Change = Callable[[str, Any], Any]
 _WORD = re.compile(r"\w+(?:[-.@:]\w+)*")
+_XML_ATTRIBUTE = re.compile(rf"""(?P<before>\s(?!xmlns)(?P<name>[\w:-]+)=["'])(?P<word>{_WORD.pattern})(?=["'])""")
+_XML_ELEMENT = re.compile(rf"(?P<before><(?P<name>[\w:-]+)(?:\s[^<>]*)?>\s*)(?P<word>{_WORD.pattern})(?=\s*</)")
+_XML = re.compile(r"\s*(?:<\?xml[^>]*>\s*)?(?P<root><[A-Za-z!].*>\s*)", re.DOTALL)
 _DECODER = json.JSONDecoder(parse_float=Decimal)
 
 
@@ -65,10 +68,22 @@ def _change(content: Any, path: str, change: Change) -> Any:
     if (document := nested_json(content)) is not None:
         changed = _change(document, path, change)
         return content if changed == document else json_text(changed)
+    if xml := _XML.fullmatch(content):
+        return content[: xml.start("root")] + _change_xml(xml["root"], path, change)
     if path == "value" and not _WORD.fullmatch(content):
         numbers = iter(range(1, len(content) + 1))
         return _WORD.sub(lambda word: change(f"value.{next(numbers)}", word[0]), content)
     return change(path, content)
+
+
+def _change_xml(text: str, path: str, change: Change) -> str:
+    """Change the text in place, since a parser would also rewrite prefixes and quotes."""
+
+    def replacement(found: re.Match[str]) -> str:
+        word: str = change(f"{path}.{found['name']}", found["word"])
+        return found["before"] + word
+
+    return _XML_ELEMENT.sub(replacement, _XML_ATTRIBUTE.sub(replacement, text))
 
 
 def repeats_a_key(steps: Sequence[Step]) -> bool:

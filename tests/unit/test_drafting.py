@@ -5,6 +5,7 @@ import sqlite3
 import time
 import uuid
 from contextlib import closing
+from xml.etree import ElementTree
 
 import pytest
 
@@ -20,7 +21,7 @@ from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.start import Start, with_placeholders
 from onceproof.suite.drafting.text import Tables
-from tests.simulated import ORDERS, Service, per_record
+from tests.simulated import ORDERS, Service, per_record, redelivers
 
 
 def copier(folder, *topics):
@@ -206,3 +207,16 @@ def test_a_number_that_names_a_seeded_row_is_known_without_being_its_key():
     rows = [{"id": "a", "user": 1, "cents": 500}, {"id": "b", "user": 2, "cents": 500}]
     accounts = Written(name="accounts", items=rows, is_table=True, key=("id",))
     assert candidates.stored_values([accounts]) == {"a", "b", "1", "2"}
+
+
+def test_the_ids_of_xml_are_renamed_and_its_markup_is_not(tmp_path):
+    def books(world, text):
+        order = ElementTree.fromstring(text)
+        world.sql("INSERT INTO booked VALUES (?, ?, ?)", order.get("id"), order[0].text, order[1].text)
+
+    xml = '<?xml version="1.0"?><order xmlns="urn:v1" id="{0}"><buyer>c-{0}</buyer><cents>50{0}</cents></order>'
+    service = Service(tmp_path, "CREATE TABLE booked (id, buyer, cents)", per_record(books))
+    drafted = service.draft([{"key": None, "value": xml.format(number)} for number in range(4)])
+    assert drafted["inputs"]["orders"]["rename"] == ["value.buyer", "value.id"]
+    assert service.verdict() == set()
+    assert service.verdict(redelivers) == {("booked", "duplicate")}
