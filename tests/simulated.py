@@ -75,6 +75,7 @@ class World:
         self.memory = {}
         self.copies = []
         self.draining_s = 0.0
+        self.safe_quiet_s = 0
         self.timestamp_ms = common_timestamp_ms()
         self.fault = World.deliver
 

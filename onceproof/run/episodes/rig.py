@@ -1,5 +1,6 @@
 """Send single episodes to a program that is running, and wait for their effects."""
 
+import math
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
@@ -25,6 +26,8 @@ Look = Sequence[Written]
 _DEADLINE_S = 90.0  # without progress; Kafka Connect commits once a minute
 _SEND_EVERY_S = 0.01
 _AFTER_COMMIT_S = 0.4
+_PAUSE_MIN_S = 0.7
+_PAUSE_MARGIN_S = 1.5
 _LOOK_EVERY_S = 0.1
 
 
@@ -56,7 +59,8 @@ def common_timestamp_ms() -> int:
 class Rig:
     """`sources` are configured as for the generator. `sent` counts their inputs, and `copies` has the episodes.
 
-    `draining_s` is for how long the outputs kept changing in the last `settle`.
+    `draining_s` is for how long the outputs kept changing in the last `settle`. `safe_quiet_s` is longer than
+    the pauses that the program has made between effects of committed inputs, as a slow relay does.
     """
 
     def __init__(self, program: Program, sources: Sequence[Mapping[str, Any]], ledger: Path, timestamp_ms: int) -> None:
@@ -70,6 +74,7 @@ class Rig:
         self.sent: dict[str, int] = {}
         self.copies: list[Copy] = []
         self.draining_s = 0.0
+        self.safe_quiet_s = 0
         self._news: News | None = None
 
     def can_send(self, renaming: Renaming) -> bool:
@@ -144,10 +149,12 @@ class Rig:
                 changed_at = now
                 complete = is_complete is not None and is_complete(latest)
                 if self._news is not None and self._news.is_in(latest):
+                    if news_at > behind_at and not is_behind:
+                        self._note_pause(now - news_at)
                     news_at = now
             if is_behind and (needs_commits or not complete):
                 behind_at = now
-            needed_s = quiet_s if complete else quiet_s + patience_s
+            needed_s = quiet_s if complete else max(quiet_s + patience_s, self.safe_quiet_s)
             is_restless = now - max(behind_at, news_at) > 3 * needed_s + 5
             is_quiet = now - changed_at > needed_s and now - behind_at > min(needed_s, _AFTER_COMMIT_S)
             if is_quiet or is_restless or now - began > at_most_s:
@@ -161,6 +168,10 @@ class Rig:
         until_none(what, remaining, deadline_s=deadline_s, every_s=_LOOK_EVERY_S, abort=self._program.check)
         assert look is not None
         return look
+
+    def _note_pause(self, pause_s: float) -> None:
+        if pause_s > _PAUSE_MIN_S:
+            self.safe_quiet_s = max(self.safe_quiet_s, math.ceil(pause_s + _PAUSE_MARGIN_S))
 
     def write_ledger(self) -> None:
         """Add what was sent to the run's ledger."""

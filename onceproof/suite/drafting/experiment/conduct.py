@@ -105,7 +105,7 @@ class Experimenter:
         self._rig = rig
         self._steps = steps
         self._search = search
-        self._settle_s = settle_s
+        self._least_settle_s = settle_s
         self._waivers = waivers
         self._may_wait_longer = may_wait_longer
         self._stuck_s = _STUCK_S
@@ -132,9 +132,10 @@ class Experimenter:
             self._last = self._rig.settle(_GLANCE_S, is_complete=partial(_differ, self._last), at_most_s=at_most_s)
             self._after_steps.append(self._last)
         has_effects = partial(_differ, self._original.before)
-        self._last = self._rig.settle(
-            self._settle_s, is_complete=has_effects, patience_s=_NO_OUTPUT_S, needs_commits=True
-        )
+        settle_s = self._settle_s
+        self._last = self._rig.settle(settle_s, is_complete=has_effects, patience_s=_NO_OUTPUT_S, needs_commits=True)
+        if self._settle_s > settle_s:
+            self._last = self._rig.settle(self._settle_s)
         self._after_steps[-1] = self._last
         self._original = replace(self._original, after=self._last)
         self._stuck_s += time.monotonic() - began
@@ -168,7 +169,12 @@ class Experimenter:
         if best is None:
             return replace(found, refusal=next(iter(self._search.refused.values()), ""))
         load = self._send_load(best, spreads=spreads)
-        return replace(found, fields=best, fit=self._search.tried[best], load=load, records_per_s=self._records_per_s)
+        measured = replace(found, settle_s=self._settle_s, records_per_s=self._records_per_s)
+        return replace(measured, fields=best, fit=self._search.tried[best], load=load)
+
+    @property
+    def _settle_s(self) -> float:
+        return max(self._least_settle_s, self._rig.safe_quiet_s)
 
     def _send_alone(self, step: Step, index: int) -> None:
         self._rig.send(
