@@ -12,6 +12,8 @@ from onceproof.harness.episodes.masking import Masking, Traces
 from onceproof.harness.model.applications.effects import is_waived
 
 _CONSTANTS = {None: "null", True: "true", False: "false"}
+_DIGITS_OF_A_DOUBLE = 12
+_PLACES_MIN = 6
 _UUID_BYTES = 16
 _PLAIN_DIGITS_MAX = 60
 
@@ -115,9 +117,25 @@ def _text(value: Any) -> str:
     if value is None or isinstance(value, bool):
         return _CONSTANTS[value]
     if isinstance(value, float | Decimal) and abs((number := Decimal(str(value))).adjusted()) < _PLAIN_DIGITS_MAX:
-        digits = f"{number:f}"
+        digits = f"{_without_noise(number):f}"
         return digits.rstrip("0").rstrip(".") if "." in digits else digits
     return str(value)
+
+
+def _without_noise(number: Decimal) -> Decimal:
+    """Round a double that uses all of its digits, since their last ones depend on the order of additions.
+
+    Any other number stays exact, and so do the first six decimal places.
+    """
+    is_double = number.is_finite() and Decimal(repr(float(number))) == number
+    if not is_double or len(number.normalize().as_tuple().digits) <= _DIGITS_OF_A_DOUBLE or number == int(number):
+        return number
+    return round(number, compared_places(number)) + 0  # without the sign of a zero
+
+
+def compared_places(double: Decimal) -> int:
+    """Return how many decimal places of a double are compared."""
+    return max(_PLACES_MIN, _DIGITS_OF_A_DOUBLE - 1 - max(0, double.adjusted()))
 
 
 def _text_of_bytes(data: bytes) -> str:

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
 
+from onceproof.harness.episodes.cells import compared_places
 from onceproof.harness.episodes.differences import Class, Doubt
 from onceproof.harness.episodes.effect import Effect
 from onceproof.harness.episodes.promises import Promises
@@ -105,7 +106,7 @@ def differences(
         actual = last.get(total, Decimal())
         # A relay's cursor skips the numbers of a rollback, but a wrong count may equal the highest id too.
         is_cursor = total.path != COUNT and first.get(total) in standard.highest_ids and actual in effects.highest_ids
-        if _is_equal(expected, actual):
+        if _is_equal(expected, actual) or abs(expected - actual) < episodes * _error_of_step(first.get(total)):
             continue
         went_too_far = (actual - expected) * step > 0
         guarantee = promises.guarantee(total.effect.output)
@@ -125,6 +126,13 @@ def differences(
             )
         )
     return found
+
+
+def _error_of_step(total: Decimal | None) -> Decimal:
+    """Return by how much a step may be off, if the total from which it was measured is a rounded double."""
+    if total is None or total == Decimal(f"{total:.4f}"):
+        return Decimal()
+    return Decimal(10) ** -compared_places(total)
 
 
 def _is_equal(expected: Decimal, actual: Decimal) -> bool:
