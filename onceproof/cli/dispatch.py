@@ -8,7 +8,7 @@ import sys
 import traceback
 from collections.abc import Sequence
 
-from onceproof.cli import signals, terminal
+from onceproof.cli import draft_folder, signals, terminal
 from onceproof.cli.commands import BAD_INPUT, FAILED
 from onceproof.cli.parser import parse
 from onceproof.harness.base import foreign
@@ -30,6 +30,7 @@ def dispatch(arguments: Sequence[str] | None) -> int:
             terminal.log_shown(quiet=getattr(options, "quiet", False)),
             consent.given(getattr(options, "allow_writes", False), commands=getattr(options, "allow_commands", False)),
             runtimes.given(getattr(options, "runtime", None)),
+            draft_folder.entered(options),
         ):
             return int(options.command(options))
     except BadInput as error:
