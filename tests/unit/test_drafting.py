@@ -5,11 +5,13 @@ import sqlite3
 import time
 import uuid
 from contextlib import closing
+from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
 
 from onceproof import BadInput
+from onceproof.cli.main import main
 from onceproof.harness.context import database_scan
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.fields import Step
@@ -220,3 +222,45 @@ def test_the_ids_of_xml_are_renamed_and_its_markup_is_not(tmp_path):
     assert drafted["inputs"]["orders"]["rename"] == ["value.buyer", "value.id"]
     assert service.verdict() == set()
     assert service.verdict(redelivers) == {("booked", "duplicate")}
+
+
+def copies_all(world, batch):
+    for record in batch:
+        world.produce("out", record["key"], record["value"])
+
+
+def test_a_program_that_reads_only_partition_0_gets_one_question(tmp_path):
+    service = Service(tmp_path, "", copies_all)
+    service.draft(traffic={"fetched": {"orders": {0}}})
+    assert list(service.questions) == ["orders.partitions"]
+    orders = service.draft(traffic={"fetched": {"orders": {0}}}, yes=["orders.partitions"])["inputs"]["orders"]
+    assert (orders["partitions"], orders["never"]) == (1, ["new-partition"])
+
+
+def test_a_draft_runs_from_the_folder_above_it(tmp_path, monkeypatch, capsys):
+    Service(tmp_path, "", copies_all).draft()
+    monkeypatch.chdir(tmp_path)
+    assert main(["battery", "chaos/app.toml", "--only=kill-worker", "--print"]) == 0
+    assert "kill-worker" in capsys.readouterr().out
+    assert Path.cwd() == tmp_path
+
+
+def test_settings_for_two_databases_are_named():
+    env = {"POSTGRES_HOST": "localhost", "POSTGRES_PORT": "5432", "FILE": "{database_file}"}
+    with pytest.raises(BadInput, match="POSTGRES_PORT: this leads to PostgreSQL, and"):
+        with_placeholders(Start(env=env))
+
+
+@pytest.mark.parametrize("divisor", [10, 7])
+@pytest.mark.parametrize("is_shared", [False, True])
+def test_sums_of_doubles_may_differ_by_rounding_but_not_by_an_input(tmp_path, divisor, is_shared):
+    def adds_batches(world, batch):
+        for record in reversed(batch):
+            key = "all" if is_shared else record["key"]
+            upsert = "INSERT INTO sums VALUES (?, ?) ON CONFLICT DO UPDATE SET n = n + excluded.n"
+            world.sql(upsert, key, record["value"]["cents"] / divisor)
+
+    service = Service(tmp_path, "CREATE TABLE sums (k text PRIMARY KEY, n real)", adds_batches)
+    service.draft()
+    assert (service.questions, service.verdict()) == ({}, set())
+    assert service.verdict(redelivers) == {("sums", "wrong-aggregate")}

@@ -68,7 +68,7 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     if lines := list(learned.lines(seen.experiment, given)):
         say("\n".join(["What each sample caused. Please check it, since every run takes this for right:", *lines, ""]))
     tables = _beginning(seen)
-    named_files = endpoints.describe_inputs(seen, tables, folder)
+    named_files = endpoints.describe_inputs(seen, tables, folder, answers)
     endpoints.describe_outputs(seen, tables, answers)
     if seen.experiment.settle_s != EpisodesSpec().settle_s:
         tables.of("episodes").set("settle_s", seen.experiment.settle_s, "some effects came seconds after their input")

@@ -15,7 +15,7 @@ SAMPLES = "samples"
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
 
 
-def describe_inputs(seen: Observation, tables: Tables, folder: Path) -> dict[str, bytes]:
+def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: Answers) -> dict[str, bytes]:
     """Fill `[inputs]`, and return the files that it names."""
     files = {}
     for topic, samples in seen.inputs.items():
@@ -36,6 +36,8 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path) -> dict[str
                 table.set("never", ["new-partition"], "the other topics that it reads may need the same partitions")
         if seen.partitions.get(topic, PARTITIONS) != PARTITIONS:
             table.set("partitions", seen.partitions[topic], "as the program created it")
+        elif seen.traffic.reads_only_first_partition(topic):
+            answers.decide(_has_one_partition(topic), tables)
         files |= sample_formats.describe(table, samples, stem=f"{SAMPLES}/{topic}", folder=folder)
     return files
 
@@ -80,6 +82,16 @@ def _describe_topic(table: Table, topic: str, seen: Observation) -> None:
     for part, codec in seen.topics.get(topic, {}).items():
         if codec.format not in ("raw", "bytes"):
             table.set(f"{part}_format", decoding.format_key(codec))
+
+
+def _has_one_partition(topic: str) -> Question:
+    return Question(
+        name=f"{topic}.partitions",
+        text=f"It read only partition 0 of {topic}, so the trial sent everything there. Records in other partitions "
+        "would be lost. Does that topic always have one partition?",
+        if_yes=[Setting(("inputs", topic), "partitions", 1), Setting(("inputs", topic), "never", ["new-partition"])],
+        if_no=[Setting(("episodes",), "independent", True)],
+    )
 
 
 def _may_repeat(topic: str) -> Question:

@@ -98,6 +98,7 @@ def with_placeholders(given: Start) -> Start:
     if start.compose:  # its addresses lead nowhere but to the run
         return start
     start = _redirect_values(_redirect_database_families(start))
+    _refuse_two_databases(start)
     _report_other_servers(start)
     return start
 
@@ -157,6 +158,15 @@ def _redirect_values(start: Start) -> Start:
             command.append(redirect("", argument))
     env = {name: redirect(name, value) for name, value in start.env.items()}
     return replace(start, command=tuple(command), env=env, port=port)
+
+
+def _refuse_two_databases(start: Start) -> None:
+    of_postgresql = [_label(name) for name, value in start.settings() if re.search(r"\{database(_port)?\}", value)]
+    if of_postgresql and start.names("database_file"):
+        raise BadInput(
+            f"{', '.join(of_postgresql)}: this leads to PostgreSQL, and {{database_file}} to SQLite, but a run has one "
+            "database; allowed: only the settings of the database that your program uses"
+        )
 
 
 def _report_other_servers(start: Start) -> None:

@@ -47,6 +47,10 @@ class Traffic:
         """Return whether the program has created a topic itself, under a name that stream processors give theirs."""
         return is_of_framework(topic) and topic in self.created
 
+    def reads_only_first_partition(self, topic: str) -> bool:
+        """Return whether the program has fetched only partition 0 of a topic that it has not created."""
+        return self.fetched.get(topic) == {0} and topic not in self.created
+
     def on_asked(self, topics: list[str], at: float) -> list[str]:
         """Take the topics of a request for metadata, and return the new ones."""
         new = [each for each in topics if each not in self.asked]

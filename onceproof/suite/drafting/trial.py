@@ -167,6 +167,7 @@ class _Trial:
         preloaded = {topic: inputs[topic] for topic in inputs.keys() - assigned if assigned & inputs.keys()}
         program = TrialProgram(run.context, self._traffic, inputs, database=lambda: self._database, pump=self._pump)
         partitions = {topic: len(self._admin.partitions(topic)) for topic in inputs}
+        partitions |= dict.fromkeys(filter(self._traffic.reads_only_first_partition, inputs), 1)
         sources = feeding.sources(inputs, partitions, self._instances.processes)
         rig = Rig(program, sources, run.folder / "ledger", common_timestamp_ms())
         experimenter = Experimenter(
