@@ -57,6 +57,7 @@ from onceproof.harness.context.store import Proxied
 from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, KillAimed, Outcome
 
 _AGAIN_DEADLINE_S = 60.0
+_UNAIMED_S = 0.37  # out of step with the usual intervals of a flush
 _IDLE_S = 10.0
 
 
@@ -90,6 +91,10 @@ class KillWorker:
         keys = {"target": "worker-0", "at_s": 5, "lasts_s": 2}
         timed = plan("kill-worker", 101, keys, quick=quick)
         yield from for_services(timed, observed, lambda part: not part.claim.transactional)
+        if observed.pipeline.expectation.episodes:
+            # The aimed kill comes after a flush, and so never takes what a program has only buffered.
+            unaimed = plan("kill-worker@any-time", 231, {**keys, "after_s": _UNAIMED_S}, quick=quick)
+            yield from for_services(unaimed, observed, lambda part: not part.claim.transactional)
         aged = {} if scenario.cluster.aged else {"cluster": {"aged": ["compaction", "retention"]}}
         unfit = "episodes need all records of their topics" if observed.pipeline.expectation.episodes else ""
         yield plan("aged", 230, keys, tables=aged, alone=True, quick=None, skipped=unfit)
