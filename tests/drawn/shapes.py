@@ -60,7 +60,7 @@ def increment(state, each):
 def window(state, each):
     """A window is written once, when the time of its partition has passed it."""
     start, windows = each.timestamp_ms // WINDOW_MS * WINDOW_MS, state.setdefault(each.place, {})
-    closed = [key for key in windows if int(key.partition("@")[2]) < start]
+    closed = [key for key in windows if int(key.rpartition("@")[2]) < start]
     key = f"{each.key}@{start}"
     windows[key] = windows.get(key, 0) + each.value["amount"]
     return [Row(key, {"id": key, "total": windows.pop(key)}) for key in closed]

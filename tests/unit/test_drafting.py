@@ -264,3 +264,23 @@ def test_sums_of_doubles_may_differ_by_rounding_but_not_by_an_input(tmp_path, di
     service.draft()
     assert (service.questions, service.verdict()) == ({}, set())
     assert service.verdict(redelivers) == {("sums", "wrong-aggregate")}
+
+
+def test_an_amount_with_the_name_of_an_id_is_not_renamed(tmp_path):
+    def sums(world, batch):
+        for record in batch:
+            key = record["key"]
+            world.memory[key] = world.memory.get(key, 0) + record["value"]["id"]
+            world.produce("totals", key, {"sum": world.memory[key]})
+
+    service = Service(tmp_path, "", sums)
+    drafted = service.draft([{"key": f"u-{number % 3}", "value": {"id": 500 + 7 * number}} for number in range(6)])
+    assert (drafted["inputs"]["orders"]["rename"], service.questions) == (["key"], {})
+    assert service.verdict() == set()
+
+
+def test_a_program_without_transactions_is_also_killed_at_any_time(tmp_path, capsys):
+    books = per_record(lambda world, order: world.sql("INSERT INTO booked VALUES (?)", order["id"]))
+    Service(tmp_path, "CREATE TABLE booked (id)", books).draft()
+    assert main(["battery", str(tmp_path / "chaos" / "app.toml"), "--print"]) == 0
+    assert "kill-worker-at-any-time" in capsys.readouterr().out

@@ -152,10 +152,13 @@ def _with_own_ids(start: Start, seen: Observation) -> tuple[Start, str]:
 
 
 def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
+    of_shared_id = f"two would share the transactional id {shared_id}; use {{instance}} to make it differ"
+    if len(seen.traffic.transactional_ids) > 1:
+        of_shared_id = f"two may share the transactional id {shared_id}; write 2 if each input partition has its own"
     reasons = {
         f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens,
         "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING,
-        f"two would share the transactional id {shared_id}; use {{instance}} to make it differ": shared_id,
+        of_shared_id: shared_id,
         "two would be the same static member of its group": seen.traffic.static_members
         and not seen.start.names("instance"),
         "two would share its files": kept,

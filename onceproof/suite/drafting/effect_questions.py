@@ -51,9 +51,9 @@ def _without_copies(experiment: Experiment) -> Question:
         "It wrote to no topic and to no table. Check that it can use the samples, in this order. If it writes to "
         "SQLite, run `onceproof init` again, and pass it {database_file} as the path. If it calls an HTTP service, "
         'set service = true in [outputs.output] and give it {service:output}; for a folder, file = "jsonl" and '
-        "{file:output}."
+        "{file:output}. If it writes only when a window closes, episodes cannot test it. "
     )
-    return Question(name="outputs", text=text, if_yes=None, if_no=None)
+    return Question(name="outputs", text=text + _QUERY, if_yes=None, if_no=None)
 
 
 def _of_difference(load: Load, found: Outcome, promises: Promises) -> tuple[Question, Promises]:

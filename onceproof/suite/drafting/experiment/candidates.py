@@ -50,6 +50,10 @@ class Candidates:
         """Return whether the fields have a text that differs in all samples, as a login in a unique column does."""
         return self.is_unique(fields) and not any(value.lstrip("-").isdecimal() for value in self.values(fields))
 
+    def may_be_amount(self, fields: Fields) -> bool:
+        """Return whether the fields have only numbers, and none of them is the key."""
+        return not any(map(is_key, fields)) and all(value.lstrip("-").isdecimal() for value in self.values(fields))
+
     def is_surely_id(self, fields: Fields) -> bool:
         """Return whether more than their digits speaks for it: one of them is the key, or is named as an id."""
         return any(is_key(field) or is_named_id(field[1]) for field in fields)
