@@ -35,7 +35,9 @@ from onceproof.harness.episodes.standard import Standard
 
 Class = Literal["lost", "duplicate", "wrong-aggregate", "corrupted", "reordered"]
 # With `ends-otherwise` and `may-come`, a run waits for the episode. One that just `differs` will stay as it is.
-Doubt = Literal["", "ends-otherwise", "differs", "may-come", "guarantee", "not-processed", "no-order", "question"]
+Doubt = Literal[
+    "", "ends-otherwise", "differs", "deleted", "may-come", "guarantee", "not-processed", "no-order", "question"
+]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]
 _ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}

@@ -127,7 +127,7 @@ def _with_doubts(
         if copy.episode in unprocessed:
             yield copy, in_doubt(difference, "not-processed")
         elif difference.cls == "lost" and difference.output in purged & effects.tables:
-            yield copy, in_doubt(difference, "differs")
+            yield copy, in_doubt(difference, "deleted")
         elif not copy.in_order:
             yield copy, in_doubt(difference, "no-order")
         elif _may_be_behind(difference) and may_hold and not is_passed:

@@ -153,7 +153,9 @@ def _in_short(found: Finding | Reason) -> str:
         said = f"unknown: {found.kind}"
     else:
         inputs = f" from {counted(found.inputs, 'input')}" if found.inputs else ""
-        said = found.affected or f"{found.cls} × {found.size:,}{inputs}"
+        is_of_episodes = any(sample.get("episode", {}).get("steps") for sample in found.samples)
+        size = f"in {counted(found.size, 'episode')}" if is_of_episodes else f"× {found.size:,}"
+        said = found.affected or f"{found.cls} {size}{inputs}"
     return said + (f" ({'in part ' * found.cause.is_partial}{found.cause.name})" if found.cause else "")
 
 

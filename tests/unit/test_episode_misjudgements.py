@@ -121,7 +121,7 @@ def test_sent_rows_that_a_restart_purges_from_an_outbox_are_no_loss(tmp_path):
 
     service = Service(tmp_path, SCHEMA, per_record(handle))
     service.draft()
-    assert status(service, restarts) != "invalid"
+    assert service.verdict(restarts) == {("outbox", "deleted")}
 
 
 def test_a_row_that_waits_for_a_retry_is_no_loss_although_an_earlier_step_has_the_same_flag(tmp_path):

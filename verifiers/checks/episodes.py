@@ -48,6 +48,12 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
         code="other-ending",
         says="a correct program may do that after a fault; if it is intended, add {waivers} to [effects.waive]",
     ),
+    "deleted": Reason(
+        kind="indeterminate",
+        code="other-ending",
+        says="the program has deleted rows that it had stored before any fault, which is a loss unless it is a "
+        "clean-up; only in that case, add {waivers} to [effects.waive]",
+    ),
     "guarantee": Reason(
         kind="indeterminate",
         code="unexplained-amounts",
