@@ -32,7 +32,7 @@ If no such moment comes, the instance is killed anyway, and a verdict that is no
 
 import signal
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Annotated, Any, ClassVar
 
 from onceproof.faults._cases import at, for_services, plan
@@ -51,6 +51,7 @@ from onceproof.harness.context.fault import (
     Observed,
     PlannedFault,
     Scenario,
+    Sink,
     Undo,
 )
 from onceproof.harness.context.store import Proxied
@@ -139,10 +140,17 @@ class KillWorker:
         return None if ends == [-signal.SIGKILL] else f"{target.role} was not ended by SIGKILL; exit codes: {ends}"
 
 
+def aimed_outputs(sinks: Sequence[Sink], written: Collection[str]) -> list[Sink]:
+    """Return the outputs at whose writes a kill can aim. An optional topic counts only once it has been `written`."""
+    mains = [sink for sink in sinks if sink.compared and not sink.instead_of]
+    return [sink for sink in mains if sink.least or not sink.traits.log or sink.location in written] or mains
+
+
 def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     """Kill an instance in the surest way that its outputs allow. Return why that was not aimed; nothing if it was."""
     pipeline = context.names.pipeline.of_worker(worker)
-    mains = [each for each in pipeline.sinks if each.compared and not each.instead_of]
+    tracker = context.workers.tracker
+    mains = aimed_outputs(pipeline.sinks, tracker.usage.written if tracker else ())
     feeds_a_stage = set(pipeline.read_topics) & set(pipeline.topics) - set(pipeline.stage_of(worker).reads)
     if feeds_a_stage or any(each.traits.log for each in mains):
         return _aiming.at_request(context, fault, worker, "Produce")

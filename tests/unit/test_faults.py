@@ -4,9 +4,10 @@ from typing import Any
 
 import pytest
 
+from onceproof.faults.workers.kill_worker import aimed_outputs
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context.fault import Prepared, Witness
+from onceproof.harness.context.fault import Prepared, Sink, Witness
 from onceproof.harness.context.fault import fault as fault_named
 from onceproof.harness.judge.vacuity import vacuous
 from onceproof.harness.model import registry
@@ -338,3 +339,11 @@ def test_an_upgrade_has_its_release_before_the_workload_starts(monkeypatch: pyte
     assert isinstance(upgrade, Prepared)
     upgrade.prepare(upgrade.params(name="upgrade", to="4.3.1", at_s=1))
     assert built == ["4.3.1"]
+
+
+def test_a_kill_does_not_aim_at_an_optional_topic_that_was_never_written():
+    invoices = Sink(name="invoices", location="invoices")
+    rejected = Sink(name="rejected", location="rejected", least=0)
+    assert aimed_outputs([rejected, invoices], written=()) == [invoices]
+    assert aimed_outputs([rejected, invoices], written={"rejected"}) == [rejected, invoices]
+    assert aimed_outputs([rejected], written=()) == [rejected]
