@@ -82,7 +82,7 @@ def test_totals_are_compared_and_not_only_the_ids_that_were_seen(shop):
 )
 def test_totals_in_sqlite(shop, path, fixed, word):
     program = ["python", Path(__file__).with_name("sqlite_totals.py"), path, *filter(None, [fixed])]
-    drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--", *program)
+    drafted = onceproof(shop, "init", "chaos", "--sample", "orders.jsonl", "--waive=offsets", "--", *program)
     assert drafted.returncode == 0, drafted.stdout + drafted.stderr
     found = tomllib.loads((shop / "chaos" / "app.toml").read_text())
     assert (found["app"]["command"][2], "totals" in found["outputs"]) == ("{database_file}", True)

@@ -97,8 +97,8 @@ def _weakenings(load: Load, found: Outcome, output: str, promises: Promises) -> 
         patterns = [name if "*" in output else escape(name) for name in names]
         question = Question(
             name=names[0],
-            text=f"Is that intended, so that {' and '.join(names)} cannot be compared? If it is a window or a total "
-            "across keys, a query could check it.",
+            text=f"Is that intended, so that {' and '.join(names)} cannot be compared? Stored offsets differ in this "
+            "way. If it is a window or a total across keys, a query could check it.",
             if_yes=[waiver(pattern, "It differs between episodes without faults.") for pattern in patterns],
         )
         yield question, replace(promises, waivers=[*promises.waivers, *patterns])
