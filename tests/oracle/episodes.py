@@ -145,7 +145,7 @@ class _Episodes:
         if self._unprocessed.intersection(copy["numbers"]):
             return "not-processed"
         if difference.cls == "lost" and self._is_cleaned_up(difference.output):
-            return "differs"
+            return "deleted"
         if not copy["in_order"]:
             return "no-order"
         if has_other_ending:
