@@ -19,13 +19,25 @@ trap 'rm -rf "$work"' EXIT
 
 present() { docker image inspect "$1" >/dev/null 2>&1; }
 
+# pull_with_retries NAME: a registry that is busy is asked again. One that cannot be reached at all is not, since the
+# image can then be made from packages.
+pull_with_retries() {
+  local pause_s said
+  for pause_s in 0 1 4; do
+    sleep $pause_s
+    if said=$(timeout --foreground 60 docker pull --quiet "$1" 2>&1); then return; fi
+    grep -qiE 'too ?many ?requests|unexpected HTTP status: 5|connection reset|TLS handshake timeout' <<<"$said" || return 1
+  done
+  return 1
+}
+
 # pull NAME TAG: fails if the name is empty or no registry has it. Docker compares an image with its digest.
 pull() {
   local name=$1 digest
   [ -n "$name" ] || return 1
   digest=$(pinned "$name")
   [ -z "$digest" ] || name=${name%:*}@$digest
-  timeout --foreground 60 docker pull --quiet "$name" >/dev/null 2>&1 || return 1
+  pull_with_retries "$name" || return 1
   case $name in *@sha256:*) ;; *) not_pinned "image $name" ;; esac
   docker tag "$name" "$2"
   record image "$name"
@@ -76,8 +88,9 @@ python_image() {
 # redis_image: for the test of applications/compose.
 redis_image() {
   local tag=onceproof/redis
+  may_install || : "${REDIS_PULL=redis:7}"
   if present "$tag" || pull "${REDIS_PULL:-}" "$tag"; then return; fi
-  may_install || missing "image $tag: it was not pulled (REDIS_PULL), and only $installers make it from packages"
+  may_install || missing "image $tag: it was not pulled (REDIS_PULL=$REDIS_PULL), and only $installers make it from packages"
   from_packages "$tag" redis-server
 }
 

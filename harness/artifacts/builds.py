@@ -6,9 +6,10 @@ built(("go", "build", "-o", "{build}/copier", "."), place)    → ~/.cache/oncep
 import hashlib
 import shutil
 from collections.abc import Sequence
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 
+from onceproof.harness.artifacts import package_tools
 from onceproof.harness.base import programs, users_java
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.paths import builds_dir, made
@@ -37,7 +38,8 @@ def built(command: tuple[str, ...], place: Path) -> Path:
         raise BadInput(f"app.build: {program!r:.80}: no such program; allowed: one that is installed")
     target = made(folder(command, place))
     filled = [each.replace("{build}", str(target)) for each in command]
-    done = programs.run(
+    run = partial(
+        programs.run,
         f"app.build: {command[0]}",
         filled,
         deadline_s=_DEADLINE_S,
@@ -45,6 +47,7 @@ def built(command: tuple[str, ...], place: Path) -> Path:
         environment=environment,
         failure=BadInput,
     )
+    done = package_tools.with_retries("app.build", run)
     if done.returncode != 0:
         said = " ".join(Redaction(secrets=secrets_in(command)).text(done.stdout + done.stderr).split())[-_SAID_MAX:]
         raise BadInput(f"app.build: {command[0]} ended with exit status {done.returncode}: {said}")

@@ -18,6 +18,7 @@ import shutil
 import subprocess
 import zipfile
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from xml.sax.saxutils import quoteattr
 
@@ -30,6 +31,7 @@ from onceproof.harness.artifacts import (
     java_options,
     local_builds,
     maven_repository,
+    package_tools,
     pins,
     versions,
 )
@@ -309,7 +311,9 @@ def _resolve(
     arguments += ["-retrieve", work / "libs" / f"[artifact]-[revision]{classifier}.[ext]"]
     with maven_repository.opened() as repository:
         (work / "settings.xml").write_text(_SETTINGS.format(root=quoteattr(repository.root)))
-        done = _run_ivy(name, work, arguments, deadline_s)
+        run = partial(_run_ivy, name, work, arguments, deadline_s)
+        is_direct = maven_repository.ivy_goes_its_own_way()  # otherwise the relay retries
+        done = package_tools.with_retries(f"{name}: Ivy", run) if is_direct else run()
     if repository.failures:  # Ivy may have succeeded without a checksum that it could not get
         raise HarnessError(f"{name}: {maven_repository.title()} did not deliver {repository.failures[0]}")
     if done.returncode != 0:

@@ -26,7 +26,6 @@ from onceproof.harness.base.http_server import Answer, Client, HttpServer, Reque
 VARIABLE = "ONCEPROOF_MAVEN_CENTRAL"
 CENTRAL_HOST = "repo1.maven.org"
 _CENTRAL = f"https://{CENTRAL_HOST}/maven2"
-_ATTEMPTS = 3
 _DOWNLOADS_AT_ONCE = 8
 _PAGE = re.compile(rb"\s*<(!doctype )?html", re.IGNORECASE)
 
@@ -102,11 +101,11 @@ def _relay(origin: transfer.Origin, prefix: str, failures: list[str], request: R
         return
     path = request.target.removeprefix(prefix)
     # After a failure nothing more is asked: hundreds of requests with a wrong password would lock an account.
-    for attempt in range(0 if failures else _ATTEMPTS):
+    for retries in range(0 if failures else len(transfer.PAUSES_S) + 1):
         try:
             client.answer(_fetch(origin, request.method, path))
         except transfer.FAILURES as error:
-            if transfer.is_final(error) or attempt == _ATTEMPTS - 1:
+            if not transfer.pause_before_retry(error, retries):
                 failures.append(f"{path.rpartition('/')[2]}: {transfer.reason(error)}")
                 break
         else:

@@ -14,7 +14,7 @@ import shutil
 from functools import partial
 from pathlib import Path
 
-from onceproof.harness.artifacts import conda_forge, meter, pins, tool_cache
+from onceproof.harness.artifacts import conda_forge, meter, package_tools, pins, tool_cache
 from onceproof.harness.base import programs
 from onceproof.harness.base.errors import HarnessError
 from onceproof.harness.base.redaction import without_credentials
@@ -102,7 +102,8 @@ def _go_of_machine(environment: dict[str, str], scratch: Path) -> str | None:
 
 def _output(command: list[str], environment: dict[str, str], place: Path, deadline_s: float) -> str:
     what = f"Toxiproxy: `go {command[1]}`"
-    done = programs.run(what, command, deadline_s=deadline_s, folder=place, environment=environment)
+    run = partial(programs.run, what, command, deadline_s=deadline_s, folder=place, environment=environment)
+    done = package_tools.with_retries(what, run)
     if done.returncode != 0:
         in_json = re.search(r'"Error": "(.*)"', done.stdout)
         said = without_credentials(" ".join((in_json[1] if in_json else done.stderr).split()))

@@ -19,6 +19,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from email.utils import parsedate_to_datetime
 from pathlib import Path
 from threading import Event
 from urllib.parse import unquote_to_bytes, urlsplit
@@ -27,7 +28,10 @@ FAILURES = (OSError, ValueError, http.client.HTTPException)
 # Debian, Red Hat and SUSE. A Python that is not the distribution's own does not look there.
 _BUNDLES = ("/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem")
 _SILENCE_S, _DEADLINE_S = 60, 1500
-_ATTEMPTS = 3
+PAUSES_S = (1.0, 4.0)  # before the second and the third attempt
+_RETRY_AFTER_MAX_S = 120.0
+_BUSY = (408, 429)
+_WAKE_EVERY_S = 0.2
 _CHUNK_BYTES = 1 << 20
 _HINTS = {
     401: "give its user and password in the mirror's URL or in ~/.netrc",
@@ -113,7 +117,31 @@ def reason(error: BaseException) -> str:
 
 def is_final(error: BaseException) -> bool:
     """Return whether a request would fail in the same way again."""
-    return isinstance(error, ValueError) or 0 < _status(error) < 500
+    cause = error.reason if type(error) is urllib.error.URLError else error
+    if isinstance(cause, (ValueError, FileNotFoundError, str)):  # a refused certificate is a ValueError
+        return True
+    return 0 < _status(error) < 500 and _status(error) not in _BUSY
+
+
+def pause_before_retry(error: BaseException, retries: int, check: Callable[[], None] = lambda: None) -> bool:
+    """Wait and return True, if a request that has had so many retries should get another. `check` may raise."""
+    if is_final(error) or retries >= len(PAUSES_S):
+        return False
+    pause_s = min(_RETRY_AFTER_MAX_S, max(PAUSES_S[retries], _retry_after_s(error)))
+    ends_at = time.monotonic() + pause_s
+    while time.monotonic() < ends_at:
+        check()
+        time.sleep(_WAKE_EVERY_S)
+    return True
+
+
+def _retry_after_s(error: BaseException) -> float:
+    """Return the pause for which the server asks, in seconds or by a date; 0 if it asks for none."""
+    asked = error.headers.get("Retry-After", "").strip() if isinstance(error, urllib.error.HTTPError) else ""
+    try:
+        return float(asked) if asked.isdecimal() else parsedate_to_datetime(asked).timestamp() - time.time()
+    except (TypeError, ValueError, OverflowError):
+        return 0.0
 
 
 def _status(error: BaseException) -> int:
@@ -135,7 +163,7 @@ def download(
     on its server. Many downloads should share one, since each `Origin` reads all certificates.
     """
     deadline = time.monotonic() + _DEADLINE_S
-    for attempt in range(1, _ATTEMPTS + 1):
+    for retries in range(len(PAUSES_S) + 1):
         try:
             origin = via or Origin(url)
             with origin.request(url if via else origin.url) as response:
@@ -144,7 +172,7 @@ def download(
         except FAILURES as error:
             if isinstance(error, urllib.error.HTTPError):
                 error.close()
-            if is_final(error) or attempt == _ATTEMPTS:
+            if not pause_before_retry(error, retries, lambda: advance(0)):
                 raise TransferError(f"{target.name} was not downloaded: {reason(error)}") from None
             if target.exists():
                 advance(-target.stat().st_size)

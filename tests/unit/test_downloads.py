@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from onceproof.cli import commands, main
-from onceproof.harness.artifacts import clients, jars
+from onceproof.harness.artifacts import clients, jars, transfer
 from onceproof.harness.base.errors import BadInput, HarnessError
 
 _UNRESOLVED = """
@@ -102,6 +102,7 @@ def test_a_command_without_a_network_says_so(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, release: str
 ) -> None:
     monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path))
+    monkeypatch.setattr(transfer, "PAUSES_S", ())
     monkeypatch.setattr(jars, "_java", lambda *_, **_options: subprocess.CompletedProcess([], 1, NO_HOST, ""))
     assert main.main(["run", "copy-broker-killed", "--kafka", release, "--dry-run"]) == commands.FAILED
     told = capsys.readouterr().err
