@@ -1,3 +1,4 @@
+# Users push a copy of this repository for its action. So the schedule runs only where ONCEPROOF_NIGHTLY is set.
 name: nightly
 on:
   schedule: [{cron: "17 2 * * *"}]
@@ -8,6 +9,7 @@ permissions:
   contents: read
 jobs:
   shards:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 270
     strategy:
@@ -31,7 +33,7 @@ jobs:
           retention-days: 7
   matrix:
     needs: shards
-    if: always()
+    if: always() && (github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true')
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -50,6 +52,7 @@ jobs:
         if: always()
         with: {name: nightly, path: runs/nightly, overwrite: true}
   hunt:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     env:
@@ -57,13 +60,14 @@ jobs:
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./.github/actions/toolchain
-      - run: curl --fail --location --proto '=https' --max-time 900 --output candidate.tgz --url "$CANDIDATE"
+      - run: curl --fail --retry 3 --location --proto '=https' --max-time 900 --output candidate.tgz --url "$CANDIDATE"
         if: env.CANDIDATE != ''
       - run: ci/hunt ${CANDIDATE:+candidate.tgz}
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: always()
         with: {name: hunt, path: runs/hunt}
   tests:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     strategy:  # all parts together take longer than a job may
@@ -78,6 +82,7 @@ jobs:
         if: failure()
         with: {name: "tests-${{ matrix.shard }}", path: runs}
   frameworks:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 200
     steps:
@@ -88,6 +93,7 @@ jobs:
         if: always()
         with: {name: frameworks, path: "runs/frameworks\ndocs/results/frameworks.md"}
   lakes:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     strategy:
@@ -108,6 +114,7 @@ jobs:
         if: always()
         with: {name: "lakes-${{ strategy.job-index }}", path: "runs/lakes\ndocs/results/lakes.md"}
   clients:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
@@ -120,6 +127,7 @@ jobs:
         if: always()
         with: {name: clients, path: "runs/clients\ndocs/results/clients.md"}
   mutants:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 350
     steps:
@@ -132,6 +140,7 @@ jobs:
         if: always()
         with: {name: mutants, path: build/*.md}
   soak:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 200
     steps:
@@ -143,6 +152,7 @@ jobs:
         if: always()
         with: {name: soak, path: runs/soak}
   large:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
@@ -157,6 +167,7 @@ jobs:
         if: always()
         with: {name: large, path: runs/bench}
   container:
+    if: github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:

@@ -20,3 +20,9 @@ def test_every_job_has_a_pinned_runner_and_the_toolchain_before_its_first_comman
         assert re.fullmatch(r"ubuntu-\d\d\.\d\d", job["runs-on"]), name
         first = next(step for step in job["steps"] if "run" in step or step["uses"] in (_TOOLCHAIN, "./"))
         assert "run" not in first, name
+
+
+def test_no_nightly_job_is_scheduled_in_a_copy_of_the_repository():
+    jobs = yaml.safe_load((_GITHUB / "workflows" / "nightly.yml").read_text())["jobs"]
+    guard = "github.event_name != 'schedule' || vars.ONCEPROOF_NIGHTLY == 'true'"
+    assert {job.get("if") for job in jobs.values()} == {guard, f"always() && ({guard})"}
