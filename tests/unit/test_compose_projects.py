@@ -192,6 +192,13 @@ def test_nothing_of_the_users_can_be_written_and_no_data_of_theirs_is_read(tmp_p
         assert mounted(source, target) == ("volume", False)
 
 
+@pytest.mark.parametrize("label", ["z", "Z"])
+def test_a_mount_keeps_its_selinux_label(tmp_path, label):
+    (tmp_path / "init.sql").write_text("SELECT 1")
+    [mount] = planned(bind(tmp_path / "init.sql", "/init.sql", bind={"selinux": label})).services["app"]["volumes"]
+    assert (mount["bind"]["selinux"], mount["read_only"]) == (label, True)
+
+
 def test_the_copy_shares_no_name_and_no_port_with_the_users_project():
     theirs = {
         "image": "theirs:latest",

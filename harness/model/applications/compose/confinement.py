@@ -93,7 +93,10 @@ def _mount(name: str, service: Service, mount: Mapping[str, Any]) -> dict[str, A
     is_data = _DATA.match(target) or roles.is_data_folder(service, target)
     if not source.is_file() and (_is_empty(source) or (is_data and not mount.get("read_only"))):
         return {"type": "volume", "source": "bind-" + re.sub(r"[^A-Za-z0-9_.-]", "-", str(source)), "target": target}
-    return {"type": "bind", "source": mount["source"], "target": target, "read_only": True}
+    confined = {"type": "bind", "source": mount["source"], "target": target, "read_only": True}
+    if label := mount.get("bind", {}).get("selinux"):
+        confined["bind"] = {"selinux": label, "create_host_path": True}  # as Compose writes the short form
+    return confined
 
 
 def check_path(key: str, path: Path) -> None:
