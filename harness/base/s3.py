@@ -33,6 +33,7 @@ class S3Access:
     secret_key: str = field(default="", repr=False)
     session_token: str = field(default="", repr=False)
     proxy_url: str = field(default="", repr=False)
+    addressing_style: str = "auto"  # with "virtual", the bucket is in the host name of an endpoint too
 
     @property
     def url(self) -> str:
@@ -56,6 +57,7 @@ class S3Access:
                     region=self.region,
                     endpoint_override=self.endpoint.rstrip("/") or None,
                     scheme="http" if self.endpoint.startswith("http:") else "https",
+                    force_virtual_addressing=self.addressing_style == "virtual",
                     proxy_options=self.proxy_url or None,
                     allow_bucket_creation=makes_buckets,
                     connect_timeout=_CONNECT_S,

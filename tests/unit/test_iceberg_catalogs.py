@@ -6,6 +6,7 @@ import socket
 import sys
 import time
 from contextlib import closing
+from dataclasses import replace
 from urllib.parse import parse_qsl, urlsplit
 
 import pyarrow as pa
@@ -261,3 +262,37 @@ def test_spark_gets_the_rows_of_a_real_catalog_with_the_keys_that_come_with_them
         keys = {"s3.access-key-id": s3.access_key, "s3.secret-access-key": s3.secret_key}
         lake.told = lambda: {"storage-credentials": [{"prefix": "s3://", "config": keys}]}
         assert [each.value for each in stores.read(opened(lake, **OAUTH))] == [b'{"n":7}']
+
+
+@pytest.mark.parametrize(
+    ("keys", "sent"), [({}, ("catalog", None)), ({"scope": "", "audience": "lake"}, (None, "lake"))]
+)
+def test_a_token_may_have_an_audience_and_no_scope(lake, keys, sent):
+    assert numbers(lake, **OAUTH, **keys) == [0, 1]
+    forms = [dict(parse_qsl(request.body.decode(), True)) for request in lake.requests if request.body]
+    assert {(form.get("scope"), form.get("audience")) for form in forms} == {sent}
+
+
+def test_headers_are_sent_and_never_quoted(lake, monkeypatch):
+    monkeypatch.setenv("REALM", "Hunter-realm")
+    headers = {"Polaris-Realm": "{env:REALM}"}
+    assert numbers(lake, **OAUTH, headers=headers) == [0, 1]
+    assert {request.header("polaris-realm") for request in lake.requests if "/v1/" in request.target} == {
+        "Hunter-realm"
+    }
+    with catalogs.serving(lambda request: Answer(status=400, body=request.header("polaris-realm").encode())) as url:
+        assert "400" in refusal(lake, catalog=url, headers=headers)
+
+
+@pytest.mark.parametrize(("told", "in_host"), [("false", True), ("true", False)])
+def test_the_catalog_says_whether_the_bucket_is_in_the_host_name(lake, monkeypatch, told, in_host):
+    used = set()
+    filesystem = S3Access.filesystem
+
+    def noted(access):
+        used.add(access.addressing_style == "virtual")
+        return filesystem(replace(access, addressing_style="auto"))  # an address on loopback has no subdomains
+
+    monkeypatch.setattr(S3Access, "filesystem", noted)
+    lake.told = lambda: {"config": lake.vend() | {"s3.path-style-access": told}}
+    assert (numbers(lake, **OAUTH), used) == ([0, 1], {in_host})

@@ -32,6 +32,8 @@ _ATTEMPTS, _PAUSE_S = 3, 1.0
 _BUSY = (429, 502, 503, 504)
 _EXPIRED = (401, 403, 419)  # catalogs differ in what they answer to an old token
 _DELEGATION = "X-Iceberg-Access-Delegation"
+_HEADER = "header."
+_NO_SCOPE = "onceproof.no-scope"
 _SECRETS = ("token", "credential", "client.secret-access-key", "client.session-token")
 
 
@@ -54,7 +56,11 @@ def load(params: IcebergSpec) -> Loaded:
         "credential": _secret(params.credential),
         "oauth2-server-uri": url_of(params.oauth_server) or f"{uri}/v1/{Endpoints.get_token}",
         "scope": databases.address(params.scope),
+        "audience": databases.address(params.audience),
+        **{_HEADER + name: _secret(value) for name, value in params.headers.items()},
     }
+    if "scope" in params.model_fields_set and not params.scope:
+        given[_NO_SCOPE] = "true"
     if params.signing_name:
         given |= {
             "rest.sigv4-enabled": "true",
@@ -142,6 +148,7 @@ class _Login:
     def _line(self, response: requests.Response) -> str:
         """Return a refusal. A server may quote the request, so all that may be a secret in that is hidden."""
         request, given = response.request, [self._given.get(each, "") for each in _SECRETS]
+        given += [value for key, value in self._given.items() if key.startswith(_HEADER)]
         sent = (str(request.headers.get(each, "")) for each in ("Authorization", "Original-Authorization"))
         secrets = {*given, self._given.get("credential", "").partition(":")[2], *(it.partition(" ")[2] for it in sent)}
         hidden = Redaction(secrets=[form for each in secrets if each for form in (each, quote_plus(each))])
@@ -193,6 +200,13 @@ class _Client(RestCatalog):
             session.headers.pop(_DELEGATION, None)
         session.trust_env = False
         vars(session)["request"] = partial(_request, session)
+
+    def _extract_optional_oauth_params(self) -> dict[str, str]:
+        """Leave the scope out if the user's is empty. The client would send its default."""
+        form = super()._extract_optional_oauth_params()
+        if _NO_SCOPE in self._given:
+            del form["scope"]
+        return form
 
     def _init_sigv4(self, session: requests.Session) -> None:
         """The catalog's settings may ask for signatures too, but only the user's keys are ever used."""

@@ -11,7 +11,17 @@ from onceproof.harness.model.stores import databases
 from onceproof.harness.model.stores.store_servers import Secret, Url, is_url
 
 REST = "rest"
-_OF_CATALOGS = ("warehouse", "token", "credential", "oauth_server", "scope", "signing_name", "table")
+_OF_CATALOGS = (
+    "warehouse",
+    "token",
+    "credential",
+    "oauth_server",
+    "scope",
+    "audience",
+    "headers",
+    "signing_name",
+    "table",
+)
 _Text = Annotated[str, Field(max_length=1_000)]
 
 
@@ -30,7 +40,10 @@ class IcebergSpec(TableSpec):
     - `credential`: OAuth client credentials in the form `CLIENT_ID:SECRET`, given as `{env:NAME}`. Use this key instead
       of `token`.
     - `oauth_server`: the URL that issues tokens for `credential` (default: `/v1/oauth/tokens` of the catalog).
-    - `scope`: the OAuth scope of those tokens (default: `catalog`).
+    - `scope`: the OAuth scope of those tokens (default: `catalog`). With `scope = ""`, no scope is sent.
+    - `audience`: the OAuth audience of those tokens, if their server asks for one.
+    - `headers`: for `reconcile`, further HTTP headers for the catalog and `oauth_server`, by name. Give each value as
+      `{env:NAME}`, since it may be a secret.
     - `signing_name`: for `reconcile`, the AWS service name with which requests to the catalog are signed (SigV4), such
       as `glue` or `s3tables`. The signature uses `region`, `access_key` and `secret_key`.
     - `accept_newest_metadata`: whether to treat the newest metadata file in the folder as committed, although no
@@ -45,6 +58,8 @@ class IcebergSpec(TableSpec):
     credential: Secret = ""
     oauth_server: Url = ""
     scope: _Text = ""
+    audience: _Text = ""
+    headers: dict[Annotated[str, Field(pattern=r"^[A-Za-z0-9_-]{1,100}$")], Secret] = Field(default_factory=dict)
     signing_name: Annotated[str, Field(pattern=r"^[a-z0-9-]{0,40}$")] = ""
     accept_newest_metadata: bool = False
 
@@ -71,6 +86,7 @@ class IcebergSpec(TableSpec):
     def _wrong_login(self) -> str:
         if self.token and self.credential:
             return "token: cannot be combined with credential"
-        if not self.credential and (self.oauth_server or self.scope):
-            return f"{'oauth_server' if self.oauth_server else 'scope'}: allowed only with credential"
+        of_oauth = [key for key in ("oauth_server", "scope", "audience") if getattr(self, key)]
+        if of_oauth and not self.credential:
+            return f"{of_oauth[0]}: allowed only with credential"
         return "signing_name: allowed only with access_key" if self.signing_name and not self.access_key else ""

@@ -73,6 +73,8 @@ class Vended:
         access = replace(own, endpoint=own.endpoint or told.get("s3.endpoint", ""), region=region or own.region)
         if access.endpoint and not is_url(access.endpoint):
             raise UnreadableStore(f"the s3.endpoint of the catalog of {NOUN} is not a URL; allowed: the key endpoint")
+        if not own.endpoint and str(told.get("s3.path-style-access")).lower() == "false":
+            access = replace(access, addressing_style="virtual")
         vended = next((each for each in (credential, settings) if each.get(_KEYS["access_key"])), None)
         if vended and (params.signing_name or not own.access_key):  # with SigV4, the user's keys are for the catalog
             access = replace(access, **{name: vended.get(key, "") for name, key in _KEYS.items()})
