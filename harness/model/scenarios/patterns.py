@@ -48,6 +48,7 @@ _WORDS = {
     r"^(jdbc:postgresql:.+|\{env:\w+\}|\{database\})?$": "a jdbc:postgresql: URL, {env:NAME} or {database}",
     r"^(sqlite|postgresql|jdbc:postgresql:.+)$": "sqlite, postgresql or a jdbc:postgresql: URL",
     r"^[A-Z]{1,20}$": "an HTTP method in capitals, such as POST",
+    r"^[A-Za-z0-9_-]{1,100}$": "a header name of up to 100 letters, digits, underscores and dashes",
     r"^(key|value)([.\[].{1,400})?$": "key, value, or a path below them, such as value.created_at",
     r"^([a-z0-9-]{1,40}|\{env:\w+\})$": "a region such as us-east-1, or {env:NAME}",
     r"^[A-Za-z0-9_.$]*$": "the name of a Java class",
