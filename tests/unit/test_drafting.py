@@ -18,7 +18,7 @@ from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
-from onceproof.suite.drafting.experiment import candidates, pace
+from onceproof.suite.drafting.experiment import candidates, fit, pace
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.start import Start, with_placeholders
@@ -284,3 +284,12 @@ def test_a_program_without_transactions_is_also_killed_at_any_time(tmp_path, cap
     Service(tmp_path, "CREATE TABLE booked (id)", books).draft()
     assert main(["battery", str(tmp_path / "chaos" / "app.toml"), "--print"]) == 0
     assert "kill-worker-at-any-time" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("relayed", "is_late"), [(1, True), (2, False)])
+def test_an_effect_of_the_samples_that_comes_among_those_of_the_copies_is_late(relayed, is_late):
+    steps = [Step(source="orders", record=record) for record in ORDERS[:2]]
+    renaming = Renaming(steps, [("orders", "value.id")], 400_000_000)
+    original = fit.Original(before=[], after=[Written(name="events", items=ORDERS[:relayed])], began_s=time.time())
+    records = [*ORDERS[:2], *(renaming.copy(step, 0, {}) for step in steps)]
+    assert fit.has_late_original(original, renaming, [Written(name="events", items=records)]) == is_late

@@ -217,8 +217,12 @@ class Experimenter:
             deadline_s=self._stuck_s,
         )
         self._refuse_late_effects()
+        found = measure(self._last)
+        may_be_cut_off = self._earlier_trial is None and self._may_wait_longer and not found.is_right
+        if may_be_cut_off and fit.has_late_original(self._original, renaming, self._last):
+            raise EffectsCameLate("it wrote some effects of the samples late")
         self._earlier_trial = renaming, COPIES, self._last
-        return measure(self._last)
+        return found
 
     def _refuse_late_effects(self) -> None:
         if self._earlier_trial is None or not self._may_wait_longer:

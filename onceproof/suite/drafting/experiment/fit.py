@@ -16,6 +16,7 @@ from onceproof.harness.episodes.shared import COUNT, Total
 from onceproof.run.episodes.rig import Look
 
 COPIES = 2
+_ID_LENGTH_MIN = 3  # a shorter one may equal the number of a partition
 _ROUNDING = Decimal("1e-6")
 
 
@@ -61,6 +62,15 @@ def of_copies(original: Original, renaming: Renaming, before: Look, after: Look,
     keyed = [output.name for output in after if not output.is_table and _repeats_keys(output.items)]
     of_latest = _measure(original, renaming, before, after, replace(promises, latest=keyed)) if keyed else found
     return of_latest if of_latest.distance[:2] < found.distance[:2] else found
+
+
+def has_late_original(original: Original, renaming: Renaming, after: Look) -> bool:
+    """Return whether effects with the samples' own ids have appeared while the first copies were sent."""
+    reader = EffectReader(renaming, original.before, Promises(), began_s=original.began_s)
+    known = {effect.without_amounts() for effect in reader.read(original.after, COPIES).shared}
+    new = {effect.without_amounts() for effect in reader.read(after, COPIES).shared} - known
+    ids = {value for value in renaming.values if len(value) >= _ID_LENGTH_MIN}
+    return any(not ids.isdisjoint(effect.cells.values()) for effect in new)
 
 
 def _repeats_keys(records: Collection[Mapping[str, object]]) -> bool:
