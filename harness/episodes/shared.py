@@ -20,6 +20,7 @@ from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.standard import Standard
 
 COUNT = ""  # in place of the path of an amount
+_SHARE_OF_A_STEP = Decimal("1e-4")  # the most that the rounding of the step itself may excuse
 _ROUNDING = Decimal("1e-10")  # of a sum of doubles
 
 
@@ -106,7 +107,8 @@ def differences(
         actual = last.get(total, Decimal())
         # A relay's cursor skips the numbers of a rollback, but a wrong count may equal the highest id too.
         is_cursor = total.path != COUNT and first.get(total) in standard.highest_ids and actual in effects.highest_ids
-        if _is_equal(expected, actual) or abs(expected - actual) < episodes * _error_of_step(first.get(total)):
+        rounding = min(episodes * _error_of_step(first.get(total)), abs(step) * _SHARE_OF_A_STEP)
+        if _is_equal(expected, actual) or abs(expected - actual) < rounding:
             continue
         went_too_far = (actual - expected) * step > 0
         guarantee = promises.guarantee(total.effect.output)
