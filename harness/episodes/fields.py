@@ -19,7 +19,7 @@ Change = Callable[[str, Any], Any]
 _WORD = re.compile(r"\w+(?:[-.@:]\w+)*")
 _XML_ATTRIBUTE = re.compile(rf"""(?P<before>\s(?!xmlns)(?P<name>[\w:-]+)=["'])(?P<word>{_WORD.pattern})(?=["'])""")
 _XML_ELEMENT = re.compile(rf"(?P<before><(?P<name>[\w:-]+)(?:\s[^<>]*)?>\s*)(?P<word>{_WORD.pattern})(?=\s*</)")
-_XML = re.compile(r"\s*(?:<\?xml[^>]*>\s*)?(?P<root><[A-Za-z!].*>\s*)", re.DOTALL)
+_XML = re.compile(r"\s*(?:<\?xml[^>]*>\s*)?(?P<root><[A-Za-z!].*(?:</[\w:.-]+\s*|/)>\s*)", re.DOTALL)
 _DECODER = json.JSONDecoder(parse_float=Decimal)
 
 

@@ -14,7 +14,7 @@ from onceproof import BadInput
 from onceproof.cli.main import main
 from onceproof.harness.context import database_scan
 from onceproof.harness.episodes.copies import Copy
-from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
@@ -293,3 +293,7 @@ def test_an_effect_of_the_samples_that_comes_among_those_of_the_copies_is_late(r
     original = fit.Original(before=[], after=[Written(name="events", items=ORDERS[:relayed])], began_s=time.time())
     records = [*ORDERS[:2], *(renaming.copy(step, 0, {}) for step in steps)]
     assert fit.has_late_original(original, renaming, [Written(name="events", items=records)]) == is_late
+
+
+def test_an_id_in_angle_brackets_is_no_xml():
+    assert list_fields({"key": "<m17@example.com>"}) == [("key", "<m17@example.com>")]
