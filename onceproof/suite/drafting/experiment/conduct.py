@@ -109,7 +109,6 @@ class Experimenter:
         self._waivers = waivers
         self._may_wait_longer = may_wait_longer
         self._stuck_s = _STUCK_S
-        self._records_per_s = pace.USUAL_PER_S
         self._say = say
         self._first_id = new_first_id()
         self._mode: Mode = "burst"
@@ -168,8 +167,8 @@ class Experimenter:
         )
         if best is None:
             return replace(found, refusal=next(iter(self._search.refused.values()), ""))
-        load = self._send_load(best, spreads=spreads)
-        measured = replace(found, settle_s=self._settle_s, records_per_s=self._records_per_s)
+        load, records_per_s = self._send_load(best, spreads=spreads)
+        measured = replace(found, settle_s=self._settle_s, records_per_s=records_per_s)
         return replace(measured, fields=best, fit=self._search.tried[best], load=load)
 
     @property
@@ -239,7 +238,8 @@ class Experimenter:
         ):
             raise EffectsCameLate("it writes some effects late")
 
-    def _send_load(self, fields: Fields, *, spreads: bool) -> Load:
+    def _send_load(self, fields: Fields, *, spreads: bool) -> tuple[Load, int]:
+        """Return the load, and how many inputs a second a run may send."""
         renaming = self._new_renaming(fields)
         steps = len(self._steps)
         before = self._last
@@ -263,11 +263,10 @@ class Experimenter:
         size = min(_LOAD_EPISODES, max(_SLOW_LOAD_EPISODES, affordable))
         planned = list(islice(copies.of_load(steps, 1, shortens=False, spreads=spreads), size))
         of_load = self._work(renaming, [copy for copy in planned if copy.mode != "spread"], is_complete)
-        self._records_per_s = pace.records_per_s(of_whole, max(of_load, of_beginnings))
         if spreads:  # these wait for commits, so their time says nothing about the program's rate
             self._work(renaming, [copy for copy in planned if copy.mode == "spread"], is_complete)
         self._refuse_late_effects()
-        return load_with(self._last)
+        return load_with(self._last), pace.records_per_s(of_whole, max(of_load, of_beginnings))
 
     def _work(
         self, renaming: Renaming, sent: Sequence[Copy], is_complete: Callable[[Look], bool] | None = None
