@@ -15,8 +15,16 @@ if find_spec("hypothesis"):  # `pytest -m chaos` also works after `make chaos`, 
     settings.load_profile("onceproof")
 
 _CHAOS = Path(__file__).resolve().parent / "chaos"
+_MUTANTS = _CHAOS.parent / "mutants" / "test_mutants.py"
 _QUICK = _CHAOS / "test_scenarios.py"
 _LEFT_OUT = pytest.StashKey[bool]()
+# The time limit of a test, by whether it needs a cluster and whether it is long. A first run also downloads.
+_LIMITS_S = {(False, False): 300, (False, True): 900, (True, False): 900, (True, True): 3_600}
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--no-skips", action="store_true", help="fail a test that cannot run")
+    parser.addoption("--renew", action="store_true", help="run tests that have recordings live, and record them")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -41,6 +49,14 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if other and _only_quick(config) else None
 
 
+def _by_pack(items: list[pytest.Item]) -> None:
+    """Put the tests of each pack of mutants together, so that it is judged once."""
+    places = [index for index, item in enumerate(items) if item.path == _MUTANTS and "judged" in item.fixturenames]
+    ordered = sorted((items[index] for index in places), key=lambda item: item.callspec.params["judged"])
+    for index, item in zip(places, ordered, strict=True):
+        items[index] = item
+
+
 def _group(items: list[pytest.Item]) -> None:
     """Give each file to one worker of xdist, and all files that need Spark to the same one.
 
@@ -56,6 +72,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     if getattr(config.option, "loadgroup", False):
         _group(items)
     yield
+    _by_pack(items)
+    for item in items:
+        kind = (bool(item.get_closest_marker("chaos")), bool(item.get_closest_marker("long")))
+        if not item.get_closest_marker("timeout"):
+            item.add_marker(pytest.mark.timeout(_LIMITS_S[kind]))
     if _only_quick(config):
         others = [item for item in items if not item.get_closest_marker("quick")]
         items[:] = [item for item in items if item.get_closest_marker("quick")]
@@ -90,6 +111,15 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         with runtimes.given(item.config.getoption("--chaos-runtime")):
             if (choice := runtimes.of(ClusterSpec())).name != "docker":
                 pytest.skip(f"it needs containers; {choice.line}")
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item):
+    report = yield
+    if report.skipped and item.config.option.no_skips and not hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+        report.longrepr = f"--no-skips: this test cannot run here: {report.longrepr[-1]}"
+    return report
 
 
 @pytest.fixture(scope="session")

@@ -67,6 +67,7 @@ class Found:
     reasons: list[str] = field(default_factory=list, compare=False)
     incomplete: set[tuple[str, int]] = field(default_factory=set)
     idle: bool = field(default=False, compare=False)
+    checks: set[str] = field(default_factory=set, compare=False)  # those that have a finding or a reason
 
 
 def pack(runs: Sequence[RunData]) -> RunData:
@@ -149,8 +150,10 @@ def judge_each(folder: Path, spark: SparkSession, cases: int, checks: Sequence[C
 def together(each: Mapping[str, Sequence[Found]], cases: int) -> list[Found]:
     """What several checks found, case by case."""
     whole = [Found() for _ in range(cases)]
-    for found in each.values():
+    for name, found in each.items():
         for case, one in zip(whole, found, strict=True):
+            if one.findings or any(" × " not in reason for reason in found[0].reasons):
+                case.checks.add(name)
             for cls, places in one.findings.items():
                 case.findings.setdefault(cls, set()).update(places)
             case.incomplete |= one.incomplete

@@ -6,7 +6,7 @@ python -m tests.mutants.run [FILE]        the table, also into a Markdown file
 import re
 import sys
 import tempfile
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby
 from pathlib import Path
 
@@ -111,13 +111,8 @@ class Packs:
     ) -> None:
         self._change = change
         self.made: list[tuple[Path, list[tuple[Mutant, Expected]]]] = []
-        for _, group in groupby(
-            sorted((MUTANTS[name] for name in names), key=lambda each: (*_pack(each), each.name)), key=_pack
-        ):
-            for alike in _told_apart(list(group)):
-                parts = -(-len(alike) // most)
-                for part in range(parts):
-                    self._make(alike[part::parts], work / str(len(self.made)))  # of each kind some: names say the kind
+        for mutants in divided(names, most):
+            self._make(mutants, work / str(len(self.made)))
 
     def _make(self, mutants: Sequence[Mutant], folder: Path) -> None:
         made = [(each, *each.make()) for each in mutants]
@@ -131,6 +126,16 @@ class Packs:
         folder, expected = self.made[pack]
         found = judge(folder, spark, len(expected))
         return [(*mutant, each) for mutant, each in zip(expected, found, strict=True)]
+
+
+def divided(names: Iterable[str] = MUTANTS, most: int = sys.maxsize) -> Iterator[list[Mutant]]:
+    """Yield lists of at most so many mutants that can share a folder."""
+    ordered = sorted((MUTANTS[name] for name in names), key=lambda each: (*_pack(each), each.name))
+    for _, group in groupby(ordered, key=_pack):
+        for alike in _told_apart(list(group)):
+            parts = -(-len(alike) // most)
+            for part in range(parts):
+                yield alike[part::parts]  # of each kind some: names say the kind
 
 
 def _pack(mutant: Mutant) -> tuple[str, str, bool, bool]:

@@ -4,16 +4,19 @@ Each mutant is a test: `pytest tests/mutants -k balance-invented`. Those that ar
 few folders as possible, since a folder takes about as long as a single mutant.
 """
 
-from functools import cache
+import multiprocessing
+import os
+from concurrent.futures import ProcessPoolExecutor
 from typing import get_args
 
 import pytest
 
 from onceproof.harness.model.scenarios.scenario import FindingClass
-from tests import gate
+from onceproof.verifiers.spark import session, shortcuts
+from tests import packing
 from tests.mutants import damage
 from tests.mutants.catalogue import MUTANTS
-from tests.mutants.run import MODULES, Packs, survivors
+from tests.mutants.run import MODULES, Packs, divided, survivors
 
 # For `make test`: every class and family, both modes, and changes that are harmless or leave something unknown.
 COVERING = (
@@ -34,28 +37,60 @@ COVERING = (
 )
 
 
+# The mutants that can share a folder, by the name of the first.
+PACKS = {mutants[0].name: [each.name for each in mutants] for mutants in divided()}
+
+
 @pytest.fixture(scope="module")
 def judged(request, spark, tmp_path_factory):
-    """Returns what is expected of a selected mutant, and what was found if that is something else."""
-    selected = [
-        item.callspec.params["name"]
-        for item in request.session.items
-        if "judged" in item.fixturenames and item.module is request.module
-    ]
-    packs = Packs(tmp_path_factory.mktemp("packs"), names=selected)
-    places = {each.name: (pack, expected) for pack in packs.each() for each, expected in packs.made[pack][1]}
-
-    @cache
-    def survived(pack):
-        return {each.name: found for each, _, found in survivors(packs.judge(spark, pack))}
-
-    return lambda name: (places[name][1], survived(places[name][0]).get(name))
+    """The folder of the selected mutants of one pack, and each with what is expected and what is found."""
+    calls = (item.callspec.params for item in request.session.items if hasattr(item, "callspec"))
+    selected = {each.get("name") for each in calls if each.get("judged") == request.param}
+    packs = Packs(tmp_path_factory.mktemp("pack"), names=PACKS[request.param] if None in selected else selected)
+    [(folder, _)] = packs.made
+    return folder, packs.judge(spark, 0)
 
 
-@pytest.mark.parametrize("name", gate.only(COVERING, sorted(MUTANTS)))
-def test_mutant(judged, name):
-    mutant, (expected, wrong) = MUTANTS[name], judged(name)
-    assert wrong is None, f"expected {expected} {mutant.unknown}; found {wrong.findings} {wrong.reasons}"
+@pytest.fixture(scope="module")
+def plain_process():
+    """A process has one way into Spark, so the plain path needs another process."""
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        yield process
+        process.submit(session.stop).result(timeout=60)
+
+
+def judged_on_the_plain_path(folder, cases):
+    os.environ[shortcuts.VARIABLE] = "off"
+    assert not session.has_shortcuts(session.session())
+    return packing.judge(folder, session.session(), cases)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("judged", PACKS, indirect=True)
+def test_the_plain_path_finds_the_same_as_the_shortcuts_into_spark(spark, plain_process, judged):
+    folder, mutants = judged
+    assert session.has_shortcuts(spark)
+    plain = plain_process.submit(judged_on_the_plain_path, folder, len(mutants)).result()
+    assert [(each, sorted(each.reasons)) for each in plain] == [(each, sorted(each.reasons)) for _, _, each in mutants]
+
+
+@pytest.mark.parametrize(
+    ("judged", "name"),
+    [
+        pytest.param(pack, name, id=name, marks=() if name in COVERING else pytest.mark.long)
+        for pack, names in PACKS.items()
+        for name in names
+    ],
+    indirect=["judged"],
+    scope="module",
+)
+def test_mutant(judged, name, record_property):
+    _, mutants = judged
+    [(mutant, expected, found)] = (each for each in mutants if each[0].name == name)
+    for check in found.checks:  # `make test-changed` begins with the mutants of a check that has changed
+        record_property("subject", f"onceproof.verifiers.checks.{check.replace('-', '_')}")
+    survived = [each.name for each, _, _ in survivors(mutants)]
+    assert name not in survived, f"expected {expected} {mutant.unknown}; found {found.findings} {found.reasons}"
     said = mutant.about.lower().removeprefix("ledger mode, ")  # what its text says is what is expected of it
     assert mutant.harmless == (not expected and not mutant.unknown)
     assert bool(mutant.unknown) == said.startswith("nothing is asserted")
