@@ -1,0 +1,83 @@
+"""Decide whether something that a test used has changed since it ran."""
+
+from collections import defaultdict
+from dataclasses import dataclass
+from enum import IntEnum
+from functools import cached_property
+
+from tests.changed.tree import GROUPS, folders_of
+
+
+class Why(IntEnum):
+    """Why a test is affected. Those of an earlier kind are likelier to fail."""
+
+    FAILED = 1
+    AIMED = 2  # it executes what has changed, and that file is its subject
+    EXECUTES = 3
+    DEPENDS = 4  # through an import, a child process or a group of files
+    NO_RECORD = 5
+
+
+@dataclass
+class Difference:
+    files: set
+    direct: set
+    indirect: set
+
+
+class Changes:
+    def __init__(self, records):
+        self._records = records
+        self._differences = {}
+
+    def why(self, result, variant=""):
+        """Return why a test with this last result must run, or None if its pass holds."""
+        if not result or result["outcome"] == "skipped" or result["variant"] != variant:
+            return Why.NO_RECORD
+        if result["outcome"] == "failed":
+            return Why.FAILED
+        difference = self.since(result["state"])
+        if not difference.direct.isdisjoint(result["uses"]):
+            return Why.EXECUTES if difference.files.isdisjoint(result["subjects"]) else Why.AIMED
+        return None if difference.indirect.isdisjoint(result["uses"]) else Why.DEPENDS
+
+    def since(self, state):
+        if state not in self._differences:
+            self._differences[state] = self._compare(self._records.states.get(state), self._records.tree.digests)
+        return self._differences[state]
+
+    def _compare(self, before, now):
+        files = {path for path in before.keys() | now if before.get(path) != now.get(path)}
+        direct = {folder for path in before.keys() ^ now.keys() for folder in folders_of(path)}
+        for path in files:
+            direct |= self._changed_units(path, before.get(path), now.get(path)) if path.endswith(".py") else {path}
+        groups = {name for name, has in GROUPS.items() if any(map(has, files))}
+        return Difference(files, direct, self._with_dependants(direct | files | groups))
+
+    def _changed_units(self, path, before, now):
+        old, new = ({name: unit["digest"] for name, unit in self._records.units(it).items()} for it in (before, now))
+        names = old.keys() | new
+        if old.get("") == new.get(""):  # otherwise, any function may read a constant that has changed
+            names = {name for name in names if old.get(name) != new.get(name)}
+        return {f"{path}::{name}" for name in names}
+
+    def _with_dependants(self, keys):
+        waiting = list(keys)
+        while waiting:
+            new = self._dependants[waiting.pop()] - keys
+            keys |= new
+            waiting += new
+        return keys
+
+    @cached_property
+    def _dependants(self):
+        """For each key, the units that import it, or whose import used it."""
+        tree = self._records.tree
+        found = defaultdict(set)
+        for path in (each for each in tree.digests if each.endswith(".py")):
+            for key in self._records.imports.get(path) or ():
+                found[key].add(f"{path}::")
+            for name, unit in self._records.units(tree.digests[path]).items():
+                for module in (path, *filter(None, map(tree.module, unit["imports"]))):
+                    found[f"{module}::"].add(f"{path}::{name}")
+        return found

@@ -1,0 +1,213 @@
+"""A pytest plugin that records what each test uses, and leaves out the tests whose pass still holds.
+
+pytest -p tests.changed.plugin tests/unit
+"""
+
+import json
+import linecache
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.changed.changes import Changes
+from tests.changed.records import Records
+from tests.changed.tracing import Tracer, arc
+from tests.changed.tree import ALWAYS, PROGRAMS, folders_of
+
+_SPARK = "verifiers/spark/session.py"
+_CHOOSE_CASES = ("ONCEPROOF_RUNTIME", "ONCEPROOF_SEEDS", "ONCEPROOF_DRAWN", "ONCEPROOF_DRAWN_SEED")
+
+
+def pytest_addoption(parser):
+    parser.addoption("--untraced", action="store_true", help="trace no lines, for tests whose timing matters")
+    parser.addoption("--chosen", type=Path, help="a JSON list of the tests to run, in their order")
+    parser.addoption("--until", type=float, default=float("inf"), help="the Unix time after which no test starts")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_configure(config):
+    config.pluginmanager.register(Recorder(config))
+
+
+def variant(seed=None):
+    """Return the settings outside of files under which a pass with a cluster holds."""
+    settings = {"seed": seed} | {name: os.environ.get(name) for name in _CHOOSE_CASES}
+    return " ".join(f"{name}={value}" for name, value in settings.items() if value not in (None, ""))
+
+
+def name_of(item):
+    """Return the id of a test without the group that xdist adds."""
+    return f"{item.parent.nodeid}::{item.name}"
+
+
+class Recorder:
+    def __init__(self, config):
+        self._options = config.option
+        seeds = [each for each in config.invocation_params.args if str(each).startswith("--chaos-seed=")]
+        self._variant = variant(seeds[0].partition("=")[2] if seeds else None)
+        self._records = Records(config.rootpath)
+        self._tree = self._records.tree
+        self._tracer = Tracer(self._tree, by_line=not config.option.untraced)
+        self._fixtures = {}  # for those that outlive a test: the last instance's label, uses and seconds
+        self._shared_s = 0.0
+        self._outcomes = set()
+        self._lines = {}
+        self._subjects = {}
+        self._listed = {}
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_make_collect_report(self, collector):
+        if not isinstance(collector, pytest.Module):
+            return (yield)
+        with self._tracer.step() as uses:
+            report = yield
+        self._tracer.imports[collector.nodeid] = uses
+        if report.passed:
+            self._listed[collector.nodeid] = {}
+        return report
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_collection_modifyitems(self, config, items):
+        if not any("::" in each for each in config.args):
+            self._keep_listings(items)
+        self._keep_imports()
+        yield
+        by_name = {name_of(item): item for item in items}
+        if self._options.chosen:
+            names = [name for name in json.loads(self._options.chosen.read_text()) if name in by_name]
+        else:
+            changes = Changes(self._records)
+            results = self._records.results
+            names = [name for name, item in by_name.items() if changes.why(results.get(name), self._variant_of(item))]
+        items[:] = [by_name.pop(name) for name in names]
+        config.hook.pytest_deselected(items=list(by_name.values()))
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, fixturedef, request):
+        if fixturedef.scope == "function":
+            return (yield)
+        began = time.perf_counter()
+        with self._tracer.step() as uses:
+            value = yield
+        uses.keys |= self._tracer.children.reported()[0]
+        seconds = time.perf_counter() - began
+        label = f"{request.node.nodeid} {fixturedef.argname} {getattr(request, 'param', '')}"
+        self._fixtures[fixturedef] = (label, uses, seconds)
+        self._shared_s += seconds
+        return value
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self, item):
+        if time.time() > self._options.until:
+            pytest.exit("the time is used up", returncode=1 if item.session.testsfailed else 0)
+        self._outcomes = set()
+        self._shared_s = 0.0
+        request = item._request  # pytest forgets it after the test
+        linecache.clearcache()  # a test that inspects source must read it itself
+        began = time.perf_counter()
+        with self._tracer.step() as uses:
+            handled = yield
+        seconds = time.perf_counter() - began - self._shared_s
+        fixtures = [self._fixtures[each] for each in request._fixture_defs.values() if each in self._fixtures]
+        self._keep_result(item, uses, fixtures, seconds)
+        self._keep_imports()
+        return handled
+
+    def pytest_runtest_logreport(self, report):
+        self._outcomes.add(report.outcome)
+
+    def pytest_sessionfinish(self, session, exitstatus):
+        if exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:  # all have passed before
+            session.exitstatus = pytest.ExitCode.OK
+
+    def pytest_unconfigure(self):
+        self._tracer.close()
+        self._records.close()
+
+    def _variant_of(self, item):
+        return self._variant if item.get_closest_marker("chaos") else ""
+
+    def _keep_listings(self, items):
+        for item in items:
+            limit = item.get_closest_marker("timeout")
+            self._listed[item.getparent(pytest.Module).nodeid][name_of(item)] = {
+                "needs_cluster": bool(item.get_closest_marker("chaos")),
+                "needs_spark": "spark" in item.fixturenames,
+                "is_long": bool(item.get_closest_marker("long")),
+                "limit_s": limit and limit.args[0],
+            }
+        for file, tests in self._listed.items():
+            self._records.listings.put(file, {"state": self._records.now, "tests": tests})
+
+    def _keep_imports(self):
+        while self._tracer.imports:
+            path, uses = self._tracer.imports.popitem()
+            if self._options.untraced:
+                uses.keys = {key for key in uses.keys if not key.endswith(".py")}
+            # An import does less if another one has filled a cache, so what is known is kept.
+            known = set(self._records.imports.get(path) or ())
+            if not (keys := self._keys(uses) - {path}) <= known:
+                self._records.imports.put(path, known | keys)
+            self._keep_branches(path, uses, only=path)
+
+    def _keep_result(self, item, uses, fixtures, seconds):
+        for _, shared, _ in fixtures:
+            uses.add(shared)
+        file = item.getparent(pytest.Module).nodeid
+        ended, living = self._tracer.children.reported()
+        keys = self._keys(uses) | ended | {ALWAYS, f"{file}::", f"{file}::{item.originalname}"}
+        keys.update(f"{folder.removeprefix('./')}conftest.py::" for folder in folders_of(file))
+        needs_spark = not keys.isdisjoint({_SPARK, f"{_SPARK}::session"})
+        if needs_spark or PROGRAMS in keys:
+            keys |= living | {PROGRAMS}
+        named = [self._tree.module(value) for name, value in item.user_properties if name == "subject"]
+        result = {
+            "outcome": next((each for each in ("failed", "skipped") if each in self._outcomes), "passed"),
+            "state": self._records.now,
+            "variant": self._variant_of(item),
+            "seconds": max(seconds, 0.0),
+            "shared": {label: shared_s for label, _, shared_s in fixtures},
+            "needs_spark": needs_spark,
+            "subjects": [*self._subjects_of(file), *named],
+            "uses": sorted(keys),
+        }
+        self._records.results.put(name_of(item), result)
+        self._keep_branches(name_of(item), uses)
+
+    def _keep_branches(self, name, uses, only=None):
+        arcs = {self._tree.key(file): each for file, each in uses.arcs.items()}
+        kept = {path: each for path, each in arcs.items() if path and only in (None, path)}
+        if kept := {path: each for path, each in kept.items() if not path.startswith("tests/")}:
+            self._records.branches.put(name, {"state": self._records.now, "arcs": kept})
+
+    def _subjects_of(self, file):
+        """Return a file of tests and the modules that it imports itself."""
+        if file not in self._subjects:
+            units = self._records.units(self._tree.digests.get(file)).values()
+            modules = {self._tree.module(name) for unit in units for name in unit["imports"]}
+            self._subjects[file] = [file, *filter(None, modules)]
+        return self._subjects[file]
+
+    def _keys(self, uses):
+        keys = set(uses.keys)
+        for file, arcs in uses.arcs.items():
+            if path := self._tree.key(file):
+                if path not in self._lines:
+                    self._lines[path] = _UnitOfArc(path, self._records.units(self._tree.digests[path]))
+                keys.update(map(self._lines[path].__getitem__, arcs))
+        return keys - {None}
+
+
+class _UnitOfArc(dict):
+    """For each packed jump in a file, the key of the unit in which it ends."""
+
+    def __init__(self, path, units):
+        self._path = path
+        self._names = {line: name for name, unit in units.items() for line in range(*unit["lines"])}
+
+    def __missing__(self, packed):
+        line = arc(packed)[1]
+        self[packed] = f"{self._path}::{self._names.get(line, '')}" if line > 0 else None
+        return self[packed]
