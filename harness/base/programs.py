@@ -58,6 +58,11 @@ def output(
 ) -> str:
     """Return what a program prints. Raises HarnessError as `run` does, and with the end of its stderr when it fails."""
     done = run(what, command, deadline_s=deadline_s, stdin=stdin, folder=folder, environment=environment)
+    return printed(what, done)
+
+
+def printed(what: str, done: subprocess.CompletedProcess[str]) -> str:
+    """Return what a program has printed. Raises HarnessError with the end of its stderr if it has failed."""
     if done.returncode:
         said = " ".join(done.stderr.split())[-_SAID_MAX:] or "(nothing on stderr)"
         raise HarnessError(f"{what} ended with exit status {done.returncode}: {said}")

@@ -6,8 +6,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from onceproof.harness.artifacts import jars
-from onceproof.harness.base import files, programs
+from onceproof.harness.artifacts import jars, package_tools
+from onceproof.harness.base import files
 from onceproof.harness.base.errors import HarnessError
 
 _DEADLINE_S = 600
@@ -67,4 +67,4 @@ def _found(pattern: str, text: str) -> str:
 
 
 def _output(command: Sequence[str], folder: Path, stdin: str = "") -> str:
-    return programs.output(" ".join(command), command, deadline_s=_DEADLINE_S, stdin=stdin, folder=folder)
+    return package_tools.output(command, deadline_s=_DEADLINE_S, stdin=stdin, folder=folder)

@@ -20,12 +20,12 @@ from onceproof.harness.artifacts import (
     iceberg_catalog,
     jars,
     java,
+    package_tools,
     pins,
     spark_modules,
     toxiproxy,
     versions,
 )
-from onceproof.harness.base import programs
 from onceproof.harness.base.errors import HarnessError, Unavailable
 from onceproof.harness.base.paths import jars_dir
 from onceproof.harness.model.scenarios import ageing
@@ -91,7 +91,7 @@ def paths(sets: Sequence[Path]) -> Iterator[tuple[str, list[str]]]:
 
 
 def _output(*command: str, given: str = "") -> str:
-    return programs.output(" ".join(command), command, deadline_s=_DEADLINE_S, stdin=given)
+    return package_tools.output(command, deadline_s=_DEADLINE_S, stdin=given)
 
 
 def _wheels() -> Iterator[tuple[str, list[str]]]:

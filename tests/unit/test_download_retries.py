@@ -3,11 +3,15 @@
 import subprocess
 import time
 from email.utils import formatdate
+from unittest.mock import Mock
 
+import docker
 import pytest
 
 from onceproof.harness.artifacts import package_tools, transfer
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.http_server import Answer
+from onceproof.harness.cluster.docker import app_container
 from tests.catalogs import serving
 
 
@@ -53,3 +57,14 @@ def test_a_download_gives_up(tmp_path, status, attempts):
 def test_a_tool_runs_again_only_after_a_failure_of_the_network(said, failures, status):
     results = [subprocess.CompletedProcess([], 0, "", ""), *[subprocess.CompletedProcess([], 1, "", said)] * failures]
     assert package_tools.with_retries("go", results.pop).returncode == status
+
+
+@pytest.mark.parametrize(("said", "attempts"), [("toomanyrequests: rate limit", 3), ("pull access denied", 1)])
+def test_an_image_is_pulled_again_only_after_a_failure_of_the_network(monkeypatch, said, attempts):
+    engine = Mock()
+    engine.images.get.side_effect = docker.errors.ImageNotFound("")
+    engine.images.pull.side_effect = docker.errors.APIError("", explanation=said)
+    monkeypatch.setattr(app_container, "engine", lambda: engine)
+    with pytest.raises(BadInput, match=said):
+        app_container.ready("shop:1")
+    assert engine.images.pull.call_count == attempts

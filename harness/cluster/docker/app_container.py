@@ -12,6 +12,7 @@ from typing import Any, BinaryIO
 
 import docker
 
+from onceproof.harness.artifacts import package_tools, transfer
 from onceproof.harness.base import host, paths
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.cluster.docker.containers import HOME_LABEL, LABEL, already, engine, remove_container
@@ -30,12 +31,23 @@ def ready(image: str, *, key: str = "app.image") -> None:
         try:
             images.get(image)
         except docker.errors.ImageNotFound:
-            images.pull(image)
+            _pull(image)
     except docker.errors.APIError as error:
         says = " ".join(str(error.explanation or error).split())[:200]
         raise BadInput(f"{key}: {image}: not on this machine, and it cannot be pulled: {says}") from None
     except docker.errors.DockerException as error:
         raise HarnessError(f"the Docker engine does not answer: {error}") from None
+
+
+def _pull(image: str) -> None:
+    for pause_s in (*transfer.PAUSES_S, None):
+        try:
+            engine().images.pull(image)
+        except docker.errors.APIError as error:
+            if pause_s is None or not package_tools.pause_after(f"pulling {image}", str(error.explanation), pause_s):
+                raise
+        else:
+            return
 
 
 def labels(cluster: str, run: str) -> dict[str, str]:
