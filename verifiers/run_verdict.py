@@ -39,7 +39,7 @@ from onceproof.verifiers import description_hints, levels, lints, run_summary, s
 from onceproof.verifiers.causes.attribution import Attribution
 from onceproof.verifiers.causes.catalogue import ADVICE, installed
 from onceproof.verifiers.collect import summaries
-from onceproof.verifiers.evidence import sql_guard
+from onceproof.verifiers.evidence import bug_path, sql_guard
 from onceproof.verifiers.evidence.check import Check, Judged, Need
 from onceproof.verifiers.evidence.tables import Tables, work
 from onceproof.verifiers.spark import master as masters
@@ -70,6 +70,7 @@ class RunVerdict:
         self._pipeline: Pipeline | None = None
         self._classes: list[dict[str, str]] = []
         self._lints: dict[str, list[Lint]] = {}
+        self._unreached: list[str] | None = None
         self._retold: list[object] = []  # the samples of findings that stay in their checks: others tell their events
 
     def check(self, checks: Sequence[Check], run: RunChecks) -> list[CheckResult]:
@@ -111,6 +112,10 @@ class RunVerdict:
                     # What is kept is known by the folder's files, which a migrated workload or a view is none of.
                     checked[tables] = run(checks, tables, limit_s=limit, resumable=tables.folder == folder.resolve())
                 [counted] = run([_COUNTS], whole, limit_s=limit)
+                if scenario.bug and scenario.bug.reached:
+                    [reached] = run([bug_path.check_of(scenario.bug)], whole, limit_s=limit)
+                    self._unreached = bug_path.unseen(reached)
+                    self._reasons += reached.reasons
                 explained = {it.pipeline.service_name: self._explained(it, checked[it]) for it in parts}
             finally:
                 with suppress(Exception):  # the session may have died, and then the checks have reported it
@@ -162,7 +167,9 @@ class RunVerdict:
         told = (finding for check in checked for finding in check.findings if finding.samples not in self._retold)
         findings = [replace(each, cause=each.cause or kept.get(each.line)) for each in told]
         word = decide(findings, reasons)
-        came = RunOutcome(word=word, findings=findings, reasons=reasons, events=events, versions=versions)
+        came = RunOutcome(
+            word=word, findings=findings, reasons=reasons, events=events, versions=versions, unreached=self._unreached
+        )
         met, bug = expectation.judge(planned.scenario, came), planned.scenario.bug
         return Results(
             name=planned.scenario.name,

@@ -14,7 +14,7 @@ from onceproof.harness.record.results import Finding, Reason, Verdict, is_limit
 class Met:
     """Whether the expectation was met, with the reason in words.
 
-    `result` is `proved` or `refuted` for a scenario about a bug, and empty if it is neither or there is no bug.
+    `result` is `proved`, `refuted` or `not seen` for a scenario about a bug, and otherwise empty.
     """
 
     met: bool
@@ -26,7 +26,8 @@ class Met:
 class RunOutcome:
     """The result of a run: its verdict, findings, reasons for `unknown`, history and versions.
 
-    `versions` has the keys `kafka`, `client` and `transaction.version` if the scenario is about a bug.
+    `versions` has the keys `kafka`, `client` and `transaction.version` if the scenario is about a bug. `unreached` has
+    the steps of that bug's path for which the run has no evidence, and is None if none was sought.
     """
 
     word: Verdict
@@ -34,6 +35,7 @@ class RunOutcome:
     reasons: Sequence[Reason]
     events: Events
     versions: Mapping[str, str]
+    unreached: Sequence[str] | None = None
 
 
 def judge(scenario: Scenario, came: RunOutcome) -> Met:
@@ -47,16 +49,23 @@ def judge(scenario: Scenario, came: RunOutcome) -> Met:
         return _met(Expect(verdict="invalid"), came)
     if bug is None:
         return wanted
-    refuted = _refuted(scenario.expect, came)
-    result: Result = "refuted" if refuted.met else "proved" if wanted.met else ""  # both, if no symptom is expected
+    absent = _absent(scenario.expect, came)
     affected = bug.affects(
         kafka=came.versions["kafka"],
         client=came.versions["client"],
         transaction_version=int(came.versions["transaction.version"]),
     )
     where = f"{bug.issue} is {'not fixed' if affected else 'fixed'} in these versions"
-    chosen = wanted if affected else refuted
-    return Met(met=chosen.met, says=f"{where}; {chosen.says}", result=result)
+    chosen = wanted if affected else absent
+    says = f"{where}; {chosen.says}"
+    if not absent.met:
+        return Met(met=chosen.met, says=says, result="proved" if wanted.met else "")
+    if came.unreached is None:
+        says += "; without [[bug.reached]], nothing shows that its path was reached"
+        return Met(met=chosen.met, says=says, result="not seen")
+    if came.unreached:
+        return Met(met=False, says=f"{where}; the run missed its path: nothing shows that {came.unreached[0]}")
+    return Met(met=chosen.met, says=says, result="refuted")
 
 
 _WEAK = ("vacuous", "unplanned-failure", "workload-error", "harness-error")
@@ -88,7 +97,7 @@ def _stalled(outcome: RunOutcome) -> bool:
     return outcome.events.first(FaultNotDone) is None and any(each.kind == "stalled" for each in outcome.reasons)
 
 
-def _refuted(expect: Expect, outcome: RunOutcome) -> Met:
+def _absent(expect: Expect, outcome: RunOutcome) -> Met:
     """Return whether the run is valid and shows no sign of the bug."""
     valid = _met(Expect(verdict="valid"), outcome)
     if valid.met and expect.client_error is not None and expect.client_error.seen(outcome.events):

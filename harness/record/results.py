@@ -302,7 +302,8 @@ class Results:
     - `classes`: how far each class of finding was judged. It is empty if the run ended early.
     - `lints`: what is unsafe in the clients' requests, or null if the requests were not recorded.
     - `issue`: the bug that the scenario reproduces, such as KAFKA-17754. It is empty if there is none.
-    - `result`: whether that bug was `proved` or `refuted`. It is empty if the run did neither, or if there is no bug.
+    - `result`: whether that bug was `proved`, `refuted` or `not seen`. It is empty if the run says nothing about it,
+      or if there is no bug.
     - `guarantee`: what the pipeline promises: exactly-once, at-least-once or at-most-once.
     - `reference`: whether the expected outputs were learnt from runs of the application without faults (reference
       runs), instead of being given as a query.

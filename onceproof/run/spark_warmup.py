@@ -30,7 +30,7 @@ def start_spark(master: str = "local[*]", scenario: Scenario | None = None) -> C
     accept it, and HarnessError when there is no answer within three minutes.
     """
     answer: Future[BadInput | None] = Future()
-    own = scenario if scenario is not None and scenario.own_sql else None
+    own = scenario if scenario is not None and scenario.needs_analysis else None
     records = 0 if scenario is None else 2 * scenario.workload.records  # inputs and their outputs
     thread = threading.Thread(target=_start, args=(master, own, records, answer), name="starts Spark", daemon=True)
     _threads.append(thread)

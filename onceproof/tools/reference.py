@@ -43,7 +43,7 @@ from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
 from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.harness.model.scenarios import patterns
-from onceproof.harness.model.scenarios.bug import BugSpec, ClientErrorSpec, FixedSpec
+from onceproof.harness.model.scenarios.bug import BugSpec, ClientErrorSpec, FixedSpec, ReachedSpec
 from onceproof.harness.model.scenarios.lints import LintsSpec
 from onceproof.harness.model.scenarios.scenario import CollectSpec, Expect, Scenario
 from onceproof.harness.model.spec import ClusterSpec, CommandsSpec, FaultSpec, MixSpec, RandomSpec, When, WorkloadSpec
@@ -104,6 +104,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "expect.client_error": ClientErrorSpec,
     "[bug]": BugSpec,
     "[[bug.fixed]]": FixedSpec,
+    "[[bug.reached]]": ReachedSpec,
 }
 _DOCUMENTS: Mapping[str, type] = {
     "`run` (a list) and `verify`": documents.JudgedRun,

@@ -1,11 +1,13 @@
 """Where a bug is expected, what a run then says of it, and which cells of a matrix make sense."""
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from onceproof.harness.artifacts import clients
+from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.paths import scenarios_dir
 from onceproof.harness.judge import expectation
 from onceproof.harness.judge.expectation import RunOutcome
@@ -14,8 +16,9 @@ from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.record.events import Died, FaultMissed
 from onceproof.harness.record.history import Events
 from onceproof.harness.record.results import Finding, Reason
-from onceproof.suite.campaigns.matrix import baseline
+from onceproof.suite.campaigns.matrix import baseline, page
 from onceproof.suite.campaigns.matrix import strategy as matrix
+from onceproof.verifiers.evidence import sql_analysis
 
 
 def bug(name: str) -> Scenario:
@@ -26,6 +29,7 @@ def came(*found: str, client: str = "librdkafka", kafka: str = "4.3.1", version:
     findings = [Finding(cls=each, count=1, says="") for each in found]
     versions = {"kafka": kafka, "client": client, "transaction.version": str(version)}
     given: dict[str, Any] = {"word": "invalid" if found else "valid", "reasons": (), "events": Events(), **more}
+    given.setdefault("unreached", [])
     return RunOutcome(findings=findings, versions=versions, **given)
 
 
@@ -112,6 +116,14 @@ def test_a_release_is_compared_with_the_one_before_it_of_its_line() -> None:
     assert baseline.changes(before, before[:1]) == ["changed: s  4.2.x  java  classic: valid (4.2.1) → not there"]
 
 
+def test_a_bug_that_was_not_seen_is_no_change_and_counts_for_its_rate():
+    assert baseline.changes([cell("4.3.0", "refuted")], [cell("4.3.1", "not seen")]) == []
+    assert baseline.changes([cell("4.3.0", "not seen")], [cell("4.3.1", "proved")]) != []
+    cells = [replace(cell("4.3.1", each), as_expected=True) for each in ("proved", "not seen", "not seen")]
+    assert "proved in 1 of 3 runs" in page.bounds(cells)[0]
+    assert "not seen in 2 runs" in page.bounds(cells[1:])[0]
+
+
 def test_what_a_cell_runs_is_what_it_says(tmp_path: Path) -> None:
     axes = matrix.Axes(kafka=["4.0.2"], clients=["java"], features={"transaction.version": [1]}, protocols=["consumer"])
     [(cell, made)] = matrix.cells([bug("late-end-txn")], axes)
@@ -140,4 +152,35 @@ def test_a_stall_proves_a_bug_only_after_all_of_its_faults(kinds, more, result):
 
 
 def test_a_valid_run_without_a_symptom_proves_nothing():
-    assert expectation.judge(bug("group-log-compacted"), came(kafka="4.1.0")).result == "refuted"
+    assert expectation.judge(bug("group-log-compacted"), came(kafka="4.1.0", unreached=None)).result == "not seen"
+
+
+@pytest.mark.parametrize(
+    ("unreached", "version", "met", "says"),
+    [
+        (["the commit came late"], 2, False, "the run missed its path: nothing shows that the commit came late"),
+        (["the commit came late"], 1, False, "the run missed its path"),
+        (None, 2, True, "without [[bug.reached]]"),
+        (None, 1, False, "without [[bug.reached]]"),
+    ],
+)
+def test_a_valid_run_refutes_nothing_without_evidence_of_the_path(unreached, version, met, says):
+    judged = expectation.judge(bug("late-end-txn"), came(client="java", version=version, unreached=unreached))
+    assert (judged.result, judged.met) == ("" if unreached else "not seen", met)
+    assert says in judged.says
+
+
+def test_the_symptom_proves_a_bug_whatever_the_evidence_of_its_path():
+    assert expectation.judge(bug("late-end-txn"), came("aborted-read", unreached=["a step"])).result == "proved"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("sql", "says"),
+    [("SELECT evnt FROM history", "`evnt` cannot be resolved"), ("DROP VIEW history", "not a query")],
+)
+def test_evidence_that_spark_cannot_look_for_is_refused_before_the_run(spark, sql, says):
+    raw = scenario.tables(scenarios_dir() / "bugs" / "late-end-txn.toml")
+    raw["bug"]["reached"][0]["sql"] = sql
+    with pytest.raises(BadInput, match=rf"bug.reached\[0\].sql: .*{says}"):
+        sql_analysis.analyse(spark, scenario.parse(raw, where="test"))

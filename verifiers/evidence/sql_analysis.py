@@ -17,7 +17,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.pipelines.pipeline import Pipeline
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.verifiers.collect import model_query, selection
-from onceproof.verifiers.evidence import contents, model_rows
+from onceproof.verifiers.evidence import bug_path, contents, model_rows
 from onceproof.verifiers.spark import value_paths, values
 
 _BY_FORMAT = "a value_format with a schema, and `json: $.PATH` for its fields"
@@ -41,6 +41,8 @@ _EXPECTED = {
 def analyse(spark: SparkSession, scenario: Scenario) -> None:
     """Raise BadInput with the part of a scenario's workload that Spark does not accept, and the reason."""
     apart = spark.newSession()  # with views of its own
+    for number, step in enumerate(scenario.bug.reached if scenario.bug else ()):
+        _analysed(f"bug.reached[{number}].", "sql", partial(bug_path.query, apart, step.sql, {}))
     if scenario.outputs:
         values.register(apart)
         _analyse_application(apart, scenario.pipeline, bool(scenario.inputs))

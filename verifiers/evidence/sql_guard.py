@@ -62,12 +62,16 @@ def require_queries(spark: SparkSession, pipeline: Pipeline, folder: Path) -> No
         if name.rpartition(".")[2] in _CALL_JAVA:
             state.functionRegistry().dropFunction(functions.apply(index))
     for key, sql in _queries(pipeline).items():
-        try:
-            problem = _problem(state.sqlParser().parsePlan(sql))
-        except (PySparkException, Py4JError) as error:
-            problem = " ".join(str(error).split())[:300]
-        if problem:
+        if problem := problem_of(spark, sql):
             raise BadInput(f"{pipeline_file.path(folder)}: {key}: not a query on the inputs: {problem}")
+
+
+def problem_of(spark: SparkSession, sql: str) -> str:
+    """Return why SQL is not a mere query; empty if it is one. Call `require_queries` before you execute it."""
+    try:
+        return _problem(spark._jsparkSession.sessionState().sqlParser().parsePlan(sql))
+    except (PySparkException, Py4JError) as error:
+        return " ".join(str(error).split())[:300]
 
 
 def _queries(pipeline: Pipeline) -> Mapping[str, str]:

@@ -6,11 +6,16 @@
     [[bug.fixed]]                    # the bug is fixed if all keys of one such table match
     transaction_version = [2]        # the version in force, the lower of the client's and the brokers'
 
+    [[bug.reached]]                  # evidence that the run has reached the bug's path
+    says = "the coordinator answered the late commit"
+    sql = "SELECT * FROM history WHERE event = 'request-answered'"
+
     [expect]
     findings = ["aborted-read"]      # expected where the bug is not fixed; or client_error = { … }, for liveness
 
-The result of a run is `proved` if the expectation is met, `refuted` if the faults took effect and the run is valid, and
-neither otherwise. The run is as expected if its result agrees with `fixed` for its client, brokers and versions.
+The result of a run is `proved` if the expectation is met, `refuted` if the run is valid although it reached the bug's
+path, and `not seen` if it is valid and the scenario names no evidence of that path. Otherwise it has no result.
+It is as expected if it agrees with `fixed` for its client, brokers and versions.
 """
 
 from typing import Annotated, Literal
@@ -23,7 +28,7 @@ from onceproof.harness.model.spec import Strict
 from onceproof.harness.record.events import ClientError
 from onceproof.harness.record.history import Events
 
-Result = Literal["proved", "refuted", ""]
+Result = Literal["proved", "refuted", "not seen", ""]
 TransactionVersion = Annotated[int, Field(ge=0, le=2)]
 
 
@@ -71,6 +76,18 @@ class FixedSpec(Strict):
         )
 
 
+class ReachedSpec(Strict):
+    """A table `[[bug.reached]]`: one step on the path to a bug, which the releases with its fix take too.
+
+    - `says`: what must have happened, such as `the coordinator answered the late commit`.
+    - `sql`: a query in Spark SQL that has a row only if it happened. It can read the tables `requests` and `states`,
+      and `history` with the columns `at`, `event`, `source`, `fault`, `transaction`, and `json` for the whole event.
+    """
+
+    says: Annotated[str, Field(min_length=1)]
+    sql: Annotated[str, Field(min_length=1)]
+
+
 class BugSpec(Strict):
     """The table `[bug]` of a scenario: the bug that it reproduces.
 
@@ -78,11 +95,13 @@ class BugSpec(Strict):
     - `transaction_version`: the values of `transaction.version` under which the scenario's faults can take effect. A
       matrix skips other combinations. An empty list means all values.
     - `fixed`: the versions in which the bug is fixed. It counts as fixed if any one of these tables matches.
+    - `reached`: the steps that a run must show before it can refute the bug. Without any, a valid run says `not seen`.
     """
 
     issue: Annotated[str, Field(min_length=1)]
     transaction_version: Annotated[tuple[TransactionVersion, ...], Field(strict=False)] = ()
     fixed: Annotated[tuple[FixedSpec, ...], Field(strict=False)] = ()
+    reached: Annotated[tuple[ReachedSpec, ...], Field(strict=False)] = ()
 
     def affects(self, *, kafka: str, client: str, transaction_version: int) -> bool:
         """Return whether the bug is not fixed in these versions, which are those of `FixedSpec.holds`."""

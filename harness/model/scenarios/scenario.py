@@ -227,6 +227,11 @@ class Scenario(Extended):
         return max([self.cluster.release, *traits.upgrades(self.faults)], key=versions.order)
 
     @property
+    def needs_analysis(self) -> bool:
+        """Whether Spark must accept its SQL before a run begins."""
+        return self.own_sql or bool(self.bug and self.bug.reached)
+
+    @property
     def own_sql(self) -> bool:
         """Whether the workload has SQL that no test of the package that registers it has executed."""
         if not self.outputs:

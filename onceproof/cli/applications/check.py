@@ -112,7 +112,7 @@ def _run_once(options: argparse.Namespace) -> int:
 
 def _analyse(each: Scenario, file: Path, master: str) -> None:
     """Let Spark analyse the SQL of a workload that is not registered. Raises BadInput when it does not accept it."""
-    if not each.own_sql:
+    if not each.needs_analysis:
         return
     from onceproof.verifiers.evidence.sql_analysis import analyse
     from onceproof.verifiers.spark.session import session

@@ -51,7 +51,7 @@ class Comparison:
         found, kinds = [], _by_kind(self.now)
         for kind in {**self._earlier, **kinds}:
             earlier, cells = self._earlier.get(kind, ()), kinds.get(kind, ())
-            was, now = _results(earlier), _results(cells)
+            was, now = _compared(earlier), _compared(cells)
             if self.before is None or (earlier and not was):
                 changed, before = any(cell.as_expected is False for cell in cells), "no result"
             else:
@@ -138,6 +138,11 @@ def _kind(cell: Cell) -> Kind:
 
 def _by_kind(cells: Sequence[Cell]) -> dict[Kind, list[Cell]]:
     return grouped((_kind(cell), cell) for cell in cells)
+
+
+def _compared(cells: Sequence[Cell]) -> dict[str, Cell]:
+    """As `_results`. Whether a bug is `refuted` or `not seen` depends on its scenario, and is no change of Kafka."""
+    return {"refuted" if result == "not seen" else result: cell for result, cell in _results(cells).items()}
 
 
 def _results(cells: Sequence[Cell]) -> dict[str, Cell]:

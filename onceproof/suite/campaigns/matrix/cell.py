@@ -28,8 +28,8 @@ class Cell:
     - `features`: the levels of the brokers' features, by name.
     - `group_protocol`: the protocol of the consumer group.
     - `effective`: the `transaction.version` that was in force, or null if the case was not run.
-    - `result`: `proved`, `refuted` or the verdict. If the case could not be run, this is the reason. It is empty if the
-      matrix did not get to the case.
+    - `result`: `proved`, `refuted`, `not seen` or the verdict. If the case could not be run, this is the reason. It is
+      empty if the matrix did not get to the case.
     - `as_expected`: whether the result is the expected one, or null if the case was not run.
     - `seed`: the seed of the run, or null if the case was not run.
     - `expectation`: how the result compares with the scenario's expectation, in words.

@@ -81,14 +81,14 @@ def bounds(table: Sequence[Cell]) -> list[str]:
     kinds = grouped((columns(cell)[:5], cell.result) for cell in table if cell.as_expected is not None)
     lines = []
     for kind, results in kinds.items():
-        proved, judged = results.count("proved"), sum(each in ("proved", "refuted") for each in results)
+        proved = results.count("proved")
+        judged = proved + results.count("refuted") + results.count("not seen")
         if judged < 2:
             continue
-        rate = f"proved in {rates.said(proved, judged)}"
-        says = (
-            rate
-            if proved
-            else (f"refuted in {judged} runs: the rate is below {rates.upper_bound(judged):.0%} with 95% confidence")
-        )
+        if proved:
+            says = f"proved in {rates.said(proved, judged)}"
+        else:
+            word = "not seen" if "not seen" in results else "refuted"
+            says = f"{word} in {judged} runs: the rate is below {rates.upper_bound(judged):.0%} with 95% confidence"
         lines.append(f"{'  '.join(filter(None, kind))}: {says}")
     return lines
