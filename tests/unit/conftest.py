@@ -1,10 +1,31 @@
-"""A good run's folder to break."""
+"""Folders of runs to break, and a fixed set of faults for the tests of campaigns."""
 
 import shutil
+from contextlib import nullcontext
 
 import pytest
 
+from tests import fixed_faults
 from tests.unit.good_run import GoodRun
+
+_OF_CAMPAIGNS = ("battery", "campaign", "cases", "explore", "hunt_draws", "shared_battery", "soak")
+
+
+def _faults_of(path):
+    is_of_campaigns = path.stem.removeprefix("test_").startswith(_OF_CAMPAIGNS)
+    return fixed_faults.only_these() if is_of_campaigns else nullcontext()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector):
+    with _faults_of(collector.path):
+        return (yield)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _faults(request):
+    with _faults_of(request.path):
+        yield
 
 
 @pytest.fixture

@@ -26,12 +26,14 @@ from onceproof.suite.campaigns.shared_runs import suspects, trials
 from onceproof.suite.campaigns.shared_runs.trials import CellOutcome, CellRunner
 from onceproof.suite.execution.finished_run import FinishedRun
 from onceproof.suite.execution.runner import Runner
+from tests import fixed_faults
 from tests.plans import OF_BROKERS, OF_LINKS, text_of
 from tests.unit.paper_runs import PaperTrial, results
 from tests.unit.test_explore_cells import request
 
 APP = paths.applications_dir() / "confluent-kafka" / "app.toml"
-EVERY = battery_plans.suited(scenario.load(APP))
+with fixed_faults.only_these():  # other files of tests import this one
+    EVERY = battery_plans.suited(scenario.load(APP))
 LOST = Finding(cls="lost", count=1, says="an input is lost", cause=Cause(name="no-rewind", says="It did not seek."))
 FIRST = ["kill-after@first-commit", "kill-before@first-commit", "lose-answer@first-commit"]
 ODD = {"tombstones", "null-keys", "poison"}
