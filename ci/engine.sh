@@ -10,7 +10,7 @@ compose_v2() { docker compose version --short 2>/dev/null | grep -qE '^v?([2-9]|
 
 start_engine() {
   local pid='' deadline=$((SECONDS + 60))
-  if [ -d /run/systemd/system ]; then
+  if [ -d /run/systemd/system ] && systemctl cat docker >/dev/null 2>&1; then
     systemctl start docker 2>/dev/null || missing "the Docker engine did not start (see journalctl -u docker)"
   else
     mkdir -p "$home"

@@ -1,17 +1,22 @@
 #!/usr/bin/env bash
-# MariaDB and rsyslog, for the long tests of outputs. Without them, these tests are skipped.
+# MariaDB, rsyslog and other programs that long tests need. Without them, these tests are skipped.
 # shellcheck source=lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+packages=()
 # The packages -core have the programs without a service, and without a database of the machine.
-packages=(mariadb-server-core mariadb-client-core rsyslog rsyslog-kafka rsyslog-elasticsearch)
-if [ -x /usr/sbin/mariadbd ] && command -v mariadb >/dev/null && compgen -G '/usr/lib/*/rsyslog/omelasticsearch.so' >/dev/null; then
-  there "MariaDB and rsyslog"
+{ [ -x /usr/sbin/mariadbd ] && command -v mariadb >/dev/null; } || packages+=(mariadb-server-core mariadb-client-core)
+compgen -G '/usr/lib/*/rsyslog/omelasticsearch.so' >/dev/null || packages+=(rsyslog rsyslog-kafka rsyslog-elasticsearch)
+command -v mvn >/dev/null || packages+=(maven)
+command -v node >/dev/null || packages+=(nodejs)
+[ -e /usr/share/i18n/locales/tr_TR ] || packages+=(locales)
+if [ ${#packages[@]} = 0 ]; then
+  there "the programs of the long tests"
   exit 0
 fi
 if ! may_install; then
-  say "missing: MariaDB and rsyslog, so their tests are skipped (Debian: apt-get install ${packages[*]})"
+  say "missing: programs of the long tests, which are therefore skipped (Debian: apt-get install ${packages[*]})"
   exit 0
 fi
-would "install MariaDB and rsyslog by apt-get" && exit 0
+would "install ${packages[*]} by apt-get" && exit 0
 apt_install "${packages[@]}"

@@ -77,7 +77,8 @@ jobs:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./.github/actions/toolchain
         with: {node: "22"}
-      - run: make test-all SHARD=${{ matrix.shard }}/${{ strategy.job-total }}
+      # As root, because tests mount file systems, and their servers come from apt.
+      - run: sudo --preserve-env env "PATH=$PATH" make test-all NO_SKIPS=1 SHARD=${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02  # v4.6.2
         if: failure()
         with: {name: "tests-${{ matrix.shard }}", path: runs}

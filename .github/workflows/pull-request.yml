@@ -1,7 +1,6 @@
 name: pull-request
 on:
   pull_request:
-    types: [opened, synchronize, reopened, labeled]
 permissions:
   contents: read
 concurrency:
@@ -24,7 +23,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        python: ["3.11", "3.12", "3.13"]
+        python: ["3.11", "3.12"]  # the job `gate` has 3.13
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./.github/actions/toolchain
@@ -49,10 +48,9 @@ jobs:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./
         with: {working-directory: applications/confluent-kafka, runtime: local}
-  chaos:
-    if: contains(github.event.pull_request.labels.*.name, 'chaos')
+  gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 40
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262  # v4.4.0
       - uses: ./.github/actions/toolchain

@@ -37,7 +37,7 @@ _COMMON = [
 ]
 _LOCAL = ["build Toxiproxy 2.12.0 from its Go module", "make the archive of Kafka's classes"]
 _NOT_ALLOWED = "only `make setup` and `onceproof setup` as root on Debian or Ubuntu"
-without_systemd = pytest.mark.skipif(Path("/run/systemd/system").is_dir(), reason="systemd would start the engine")
+_SYSTEMCTL = f'[ "$1" != cat ] || exit 1; {_LOGGED}'  # it has no unit for Docker, whatever this machine has
 
 
 @dataclass
@@ -78,7 +78,7 @@ class Machine:
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]) -> Machine:
     machine = Machine(tmp_path, capfd)
     user = '[ -e "$(dirname "$0")/../root" ] && echo 0 || echo 1000'
-    programs = {"docker": _DOCKER, "dockerd": _DOCKERD, "id": user, "apt-get": _LOGGED, "systemctl": _LOGGED}
+    programs = {"docker": _DOCKER, "dockerd": _DOCKERD, "id": user, "apt-get": _LOGGED, "systemctl": _SYSTEMCTL}
     monkeypatch.setenv("PATH", stubs(tmp_path / "bin", **programs))
     monkeypatch.setenv("ONCEPROOF_HOME", str(tmp_path / "home"))
     for name in (runtimes.VARIABLE, "ONCEPROOF_NO_PACKAGES", "DOCKER_HOST", "BASE_IMAGE", "TOXIPROXY_PULL"):
@@ -222,7 +222,6 @@ def test_a_build_that_fails_is_one_line(machine: Machine, monkeypatch: pytest.Mo
     assert (status, errors, machine.made) == (3, "onceproof: Toxiproxy: `go build` failed\n", [])
 
 
-@without_systemd
 def test_root_starts_an_engine(machine: Machine) -> None:
     machine.has("root", "starts", "registry")
     status, lines, _ = machine.setup()
@@ -231,7 +230,6 @@ def test_root_starts_an_engine(machine: Machine) -> None:
     assert (machine.folder / "home" / "installed").read_text().startswith("engine ")
 
 
-@without_systemd
 def test_an_engine_that_ends_at_its_start_is_not_waited_for(machine: Machine) -> None:
     machine.has("root")
     started = time.monotonic()
