@@ -1,5 +1,5 @@
 # `make chaos` runs the main scenario and prints its verdict and the path of its report. `make test` is the gate for each
-# change, and `make test-all` has the `long` tests too. They begin with `make setup`, which installs what is missing:
+# change, `make test-changed` runs what an edit affects, and `make test-all` every test. They install what is missing:
 # as root, a Docker engine too. `make chaos` writes only to the checkout, the cache and an engine that answers.
 # RUNTIME=local or RUNTIME=docker chooses the runtime.
 
@@ -19,7 +19,7 @@ WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VEN
 unexport PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
 
-.PHONY: chaos test browser test-programs test-all release-check workflows frameworks lakes score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
+.PHONY: chaos test test-changed coverage recordings browser test-programs test-all release-check workflows frameworks lakes score clients contracts mutants conditions check format unit docs setup tools lock hashes package clean
 
 chaos: export ONCEPROOF_NO_PACKAGES := 1
 chaos:
@@ -34,6 +34,19 @@ test:
 	$(WITHOUT_CLUSTER) -m "not long"
 	$(WITH_CLUSTER) -m "not long"
 
+# No test starts after MINUTES, by default one. CLUSTER=1 takes the tests with a cluster, and LIST=1 only names the tests.
+test-changed: $(if $(CLUSTER),test-programs,tools)
+	@$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.changed $(if $(MINUTES),--minutes $(MINUTES)) $(if $(CLUSTER),--cluster) $(if $(LIST),--list)
+
+# The branches of the checks, or of the folders in OF, that no recorded test takes.
+coverage: tools
+	@$(VENV)/python -m tests.changed.branches $(OF)
+
+# Renews the recordings of the replayed tests and of the mutants. ONLY is an expression for pytest's -k.
+recordings: test-programs
+	$(WITH_CLUSTER) -m replayed --renew $(if $(ONLY),-k "$(ONLY)")
+	$(if $(ONLY),,$(WITH_JAVA) $(VENV)/python -m tests.mutants.record)
+
 browser:
 	@bash $(CI)/browser.sh
 
@@ -41,10 +54,11 @@ test-programs: setup browser
 	@bash $(CI)/stores.sh
 	@bash $(CI)/promtool.sh
 
-# Skips the parts that have passed on this commit. No part starts after MINUTES; PARTS has words of the parts' names.
+# Skips the tests whose pass still holds. No part starts after MINUTES; PARTS has words of the parts' names.
 # SHARD=K/N runs the share of the Kth of N machines. RECORD=1 keeps the times by which these shares are cut.
+# With NO_SKIPS=1, a test that cannot run here fails.
 test-all: test-programs
-	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RECORD),--record) $(SEED_OPTION)
+	$(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m tests.parts $(PARTS) $(if $(SHARD),--shard $(SHARD)) $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RECORD),--record) $(if $(NO_SKIPS),--no-skips) $(SEED_OPTION)
 
 # The commit HEAD, in a work tree of its own. It is resumed as test-all is, and takes PARTS and MINUTES too.
 release-check:

@@ -1,10 +1,10 @@
 """Run all tests in parts, and keep the result of each part by commit (`make test-all`, `make release-check`).
 
-    python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N] [--record] [--release FOLDER]
+    python -m tests.parts [WORD ...] [--shard K/N] [--minutes N] [--seed N] [--no-skips] [--record] [--release FOLDER]
 
-A part that has passed on this code is not run again, nor is a test that has passed in a part that failed or was
-interrupted. Changes that are not committed count as other code. The exit status is 0 if all chosen parts have passed, 1
-if one has failed, 3 if some are left, and 130 after Ctrl-C.
+A part that has passed on this very code is not started again. Within a part, a test is left out if nothing that it used
+has changed since it passed (`tests/changed`). The exit status is 0 if all chosen parts have passed, 1 if one has
+failed, 3 if some are left, and 130 after Ctrl-C.
 """
 
 import argparse
@@ -20,13 +20,15 @@ from pathlib import Path
 from onceproof.cli import values
 from onceproof.report.table import Table
 from tests import interrupts, live_runs
+from tests.changed import plugin
 
 ROOT = Path(__file__).parents[1]
-PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.passed_before")
+PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.changed.plugin")
 # Seconds on two cores, by which shards are cut. A part that is not listed counts as an average one.
 DURATIONS = ROOT / "tests" / "durations.json"
 _IN_TWO = ("-n2", "--dist=loadgroup", "--max-worker-restart=0")  # after a restart, xdist may wait for ever
-_WITHOUT_CLUSTER = ("check", "unit", "releases", "mutants")
+_WITHOUT_CLUSTER = ("check", "unit", "releases", "mutants", "replays")
+_LIVE = (*PYTEST, "--untraced", "-m", "not replayed")
 
 
 def all_parts(seed=None):
@@ -34,18 +36,24 @@ def all_parts(seed=None):
     seeded = [] if seed is None else [f"--chaos-seed={seed}"]
     return {
         "check": ["make", "check"],
-        **{each: [*PYTEST, *_IN_TWO, f"tests/{each}"] for each in _WITHOUT_CLUSTER[1:]},
-        **{f"chaos-{each.stem.removeprefix('test_')}": [*PYTEST, str(each), *seeded] for each in chaos},
+        **{each: [*PYTEST, *_IN_TWO, f"tests/{each}"] for each in ("unit", "releases", "mutants")},
+        "replays": [*PYTEST, "-m", "replayed", "tests/chaos"],
+        **{f"chaos-{each.stem.removeprefix('test_')}": [*_LIVE, str(each), *seeded] for each in chaos},
         **{f"ranges-{each}": ["bash", "ci/ranges.sh", each] for each in ("lowest", "highest")},
     }
 
 
 def release_parts(seed=None):
-    live = [*PYTEST, "--no-skips", *([] if seed is None else [f"--chaos-seed={seed}"])]
+    live = [*_LIVE, "--no-skips", *([] if seed is None else [f"--chaos-seed={seed}"])]
     return {
         **{name: all_parts()[name] for name in _WITHOUT_CLUSTER},
         **{name: [*live, *tests] for name, tests in live_runs.by_part().items()},
     }
+
+
+def _with(command, option):
+    """Return a part's command with one more option, if that command is pytest."""
+    return [*command, option] if PYTEST[-1] in command else command
 
 
 def durations(parts):
@@ -91,14 +99,12 @@ def run(parts, folder, minutes=None, *, due=(), record=False):
         if result == "passed" or (minutes is not None and start - began >= minutes * 60):
             continue
         sys.stderr.write(f"{folder.parent.name}: {name}\n")
-        environment = os.environ | {"PASSED_BEFORE": str(folder / f"{name}.txt")}
-        is_whole = not Path(environment["PASSED_BEFORE"]).exists()
-        status = interrupts.status_of(parts[name], cwd=ROOT, env=environment)
+        status = interrupts.status_of(_with(parts[name], "--again") if record else parts[name], cwd=ROOT)
         results[name] = ("failed" if status else "passed", round(before_s + time.monotonic() - start))
         file.with_suffix(".new").write_text(json.dumps(results, indent=1))
         file.with_suffix(".new").replace(file)
-        if record and is_whole and not status:
-            known = json.loads(DURATIONS.read_text()) | {name: results[name][1]}
+        if record and not status:
+            known = json.loads(DURATIONS.read_text()) | {name: results[name][1] - before_s}
             DURATIONS.write_text(json.dumps(known, indent=1, sort_keys=True) + "\n")
     rows = [(name, *map(str, results.get(name, ("not run", "")))) for name in due or parts]
     rows.append(("together", "", str(sum(int(seconds or 0) for _, _, seconds in rows))))
@@ -113,6 +119,7 @@ def main():
     parser.add_argument("--shard", default="1/1", metavar="K/N", help="run the share of the Kth of N machines")
     parser.add_argument("--minutes", type=values.between(0, 10_000), help="start no part after so long")
     parser.add_argument("--seed", type=values.seed, help="of the chaos tests")
+    parser.add_argument("--no-skips", action="store_true", help="fail a test that cannot run on this machine")
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--record", action="store_true", help=f"write the time of each part to {DURATIONS.name}")
     kind.add_argument("--release", type=Path, metavar="FOLDER", help="run a release's parts, with their results here")
@@ -122,6 +129,8 @@ def main():
         if not any(word in name for name in parts):
             parser.exit(2, f"PARTS: {word}; allowed: a word of {', '.join(parts)}\n")
     chosen = {name: parts[name] for name in parts if any(word in name for word in options.words or [""])}
+    if options.no_skips:
+        chosen = {name: _with(command, "--no-skips") for name, command in chosen.items()}
     try:
         chosen = shard(chosen, options.shard)
     except ValueError as error:
@@ -130,7 +139,10 @@ def main():
         code = code_name(ROOT)
     except (OSError, subprocess.CalledProcessError):  # a source distribution, whose results are not used again
         code = time.strftime("%Y%m%dT%H%M%S")
-    name = "-".join(str(each) for each in (code, os.getenv("ONCEPROOF_RUNTIME"), options.seed) if each is not None)
+    name = "-".join(
+        str(each) for each in (code, plugin.variant(with_cluster=True) or None, options.seed) if each is not None
+    )
+    name += "-no-skips" * options.no_skips
     if options.release:
         return run(chosen, options.release / name, options.minutes, due=parts)
     return run(chosen, ROOT / "build" / "test-all" / name, options.minutes, record=options.record)

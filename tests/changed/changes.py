@@ -4,8 +4,9 @@ from collections import defaultdict
 from dataclasses import dataclass
 from enum import IntEnum
 from functools import cached_property
+from itertools import pairwise
 
-from tests.changed.tree import GROUPS, folders_of
+from tests.changed.tree import GROUPS, folders_of, may_define
 
 
 class Why(IntEnum):
@@ -23,6 +24,11 @@ class Difference:
     files: set
     direct: set
     indirect: set
+
+
+def _entries(paths):
+    """Return each folder with each file or folder that lies directly in it."""
+    return {entry for path in paths for entry in pairwise([*folders_of(path), path])}
 
 
 class Changes:
@@ -48,7 +54,7 @@ class Changes:
 
     def _compare(self, before, now):
         files = {path for path in before.keys() | now if before.get(path) != now.get(path)}
-        direct = {folder for path in before.keys() ^ now.keys() for folder in folders_of(path)}
+        direct = {folder for folder, _ in _entries(before) ^ _entries(now)} if before.keys() != now.keys() else set()
         for path in files:
             direct |= self._changed_units(path, before.get(path), now.get(path)) if path.endswith(".py") else {path}
         groups = {name for name, has in GROUPS.items() if any(map(has, files))}
@@ -78,6 +84,6 @@ class Changes:
             for key in self._records.imports.get(path) or ():
                 found[key].add(f"{path}::")
             for name, unit in self._records.units(tree.digests[path]).items():
-                for module in (path, *filter(None, map(tree.module, unit["imports"]))):
+                for module in {path}.union(*map(may_define, unit["imports"])):
                     found[f"{module}::"].add(f"{path}::{name}")
         return found

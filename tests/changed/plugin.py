@@ -17,23 +17,36 @@ from tests.changed.tracing import Tracer, arc
 from tests.changed.tree import ALWAYS, PROGRAMS, folders_of
 
 _SPARK = "verifiers/spark/session.py"
-_CHOOSE_CASES = ("ONCEPROOF_RUNTIME", "ONCEPROOF_SEEDS", "ONCEPROOF_DRAWN", "ONCEPROOF_DRAWN_SEED")
+# The variables and options that change what a test does.
+_OF_ALL = ("ONCEPROOF_CASES", "ONCEPROOF_SPARK_SHORTCUTS")
+_OF_CLUSTERS = (
+    "ONCEPROOF_RUNTIME",
+    "ONCEPROOF_SEEDS",
+    "ONCEPROOF_DRAWN",
+    "ONCEPROOF_DRAWN_SEED",
+    "chaos_seed",
+    "chaos_kafka",
+    "chaos_runtime",
+)
 
 
 def pytest_addoption(parser):
     parser.addoption("--untraced", action="store_true", help="trace no lines, for tests whose timing matters")
+    parser.addoption("--again", action="store_true", help="run also the tests whose pass still holds")
     parser.addoption("--chosen", type=Path, help="a JSON list of the tests to run, in their order")
     parser.addoption("--until", type=float, default=float("inf"), help="the Unix time after which no test starts")
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_configure(config):
-    config.pluginmanager.register(Recorder(config))
+def pytest_load_initial_conftests(early_config):
+    """Begin before the files conftest.py import the product."""
+    early_config.pluginmanager.register(Recorder(early_config))
 
 
-def variant(seed=None):
-    """Return the settings outside of files under which a pass with a cluster holds."""
-    settings = {"seed": seed} | {name: os.environ.get(name) for name in _CHOOSE_CASES}
+def variant(*, with_cluster, options=None):
+    """Return the settings outside of files under which a pass holds."""
+    names = (*_OF_ALL, *_OF_CLUSTERS) if with_cluster else _OF_ALL
+    settings = {name: getattr(options, name, None) if name.islower() else os.environ.get(name) for name in names}
     return " ".join(f"{name}={value}" for name, value in settings.items() if value not in (None, ""))
 
 
@@ -42,20 +55,25 @@ def name_of(item):
     return f"{item.parent.nodeid}::{item.name}"
 
 
+def needs_cluster(item):
+    return bool(item.get_closest_marker("chaos")) and not item.get_closest_marker("replayed")
+
+
 class Recorder:
     def __init__(self, config):
-        self._options = config.option
-        seeds = [each for each in config.invocation_params.args if str(each).startswith("--chaos-seed=")]
-        self._variant = variant(seeds[0].partition("=")[2] if seeds else None)
+        given = config.known_args_namespace  # without the seed that a session draws
+        self._variants = {each: variant(with_cluster=each, options=given) for each in (False, True)}
         self._records = Records(config.rootpath)
         self._tree = self._records.tree
-        self._tracer = Tracer(self._tree, by_line=not config.option.untraced)
+        self._tracer = Tracer(self._tree, by_line=not given.untraced)
         self._fixtures = {}  # for those that outlive a test: the last instance's label, uses and seconds
         self._shared_s = 0.0
         self._outcomes = set()
         self._lines = {}
-        self._subjects = {}
         self._listed = {}
+
+    def pytest_configure(self, config):
+        self._options = config.option
 
     @pytest.hookimpl(wrapper=True)
     def pytest_make_collect_report(self, collector):
@@ -64,7 +82,7 @@ class Recorder:
         with self._tracer.step() as uses:
             report = yield
         self._tracer.imports[collector.nodeid] = uses
-        if report.passed:
+        if not report.failed:
             self._listed[collector.nodeid] = {}
         return report
 
@@ -75,6 +93,8 @@ class Recorder:
         self._keep_imports()
         yield
         by_name = {name_of(item): item for item in items}
+        if self._options.collectonly or self._options.again:
+            return
         if self._options.chosen:
             names = [name for name in json.loads(self._options.chosen.read_text()) if name in by_name]
         else:
@@ -127,14 +147,14 @@ class Recorder:
         self._records.close()
 
     def _variant_of(self, item):
-        return self._variant if item.get_closest_marker("chaos") else ""
+        return self._variants[needs_cluster(item)]
 
     def _keep_listings(self, items):
         for item in items:
             limit = item.get_closest_marker("timeout")
             self._listed[item.getparent(pytest.Module).nodeid][name_of(item)] = {
-                "needs_cluster": bool(item.get_closest_marker("chaos")),
-                "needs_spark": "spark" in item.fixturenames,
+                "needs_cluster": needs_cluster(item),
+                "needs_spark": "spark" in item.fixturenames or bool(item.get_closest_marker("replayed")),
                 "is_long": bool(item.get_closest_marker("long")),
                 "limit_s": limit and limit.args[0],
             }
@@ -170,7 +190,7 @@ class Recorder:
             "seconds": max(seconds, 0.0),
             "shared": {label: shared_s for label, _, shared_s in fixtures},
             "needs_spark": needs_spark,
-            "subjects": [*self._subjects_of(file), *named],
+            "subjects": [*self._records.subjects(file), *named],
             "uses": sorted(keys),
         }
         self._records.results.put(name_of(item), result)
@@ -181,14 +201,6 @@ class Recorder:
         kept = {path: each for path, each in arcs.items() if path and only in (None, path)}
         if kept := {path: each for path, each in kept.items() if not path.startswith("tests/")}:
             self._records.branches.put(name, {"state": self._records.now, "arcs": kept})
-
-    def _subjects_of(self, file):
-        """Return a file of tests and the modules that it imports itself."""
-        if file not in self._subjects:
-            units = self._records.units(self._tree.digests.get(file)).values()
-            modules = {self._tree.module(name) for unit in units for name in unit["imports"]}
-            self._subjects[file] = [file, *filter(None, modules)]
-        return self._subjects[file]
 
     def _keys(self, uses):
         keys = set(uses.keys)

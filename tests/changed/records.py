@@ -67,5 +67,11 @@ class Records:
         """Return the units of a version of a Python file."""
         return self._outlines.get(digest) or {}
 
+    def subjects(self, file):
+        """Return a file of tests and the modules that it imports itself."""
+        units = self.units(self.tree.digests.get(file)).values()
+        modules = {self.tree.module(name) for unit in units for name in unit["imports"]}
+        return [file, *filter(None, modules)]
+
     def close(self):
         self._connection.close()

@@ -13,20 +13,21 @@ import weakref
 from collections import defaultdict
 from contextlib import contextmanager, suppress
 from importlib.machinery import SourceFileLoader
+from pathlib import Path
 
 from coverage import Coverage
 
 from tests.changed.children import Children
 
 _READS = frozenset({"open", "os.scandir", "os.listdir"})
-_LINE = 0xFFFFF
+_LINE = 0xFFFFFFF
 
 
 def arc(packed):
     """Return the two lines of a jump, which coverage.py packs into one number. A negative one is an entry or exit."""
     start = packed & _LINE
-    end = packed >> 20 & _LINE
-    return -start if packed >> 40 & 1 else start, -end if packed >> 41 & 1 else end
+    end = packed >> 28 & _LINE
+    return -start if packed >> 56 & 1 else start, -end if packed >> 57 & 1 else end
 
 
 class Uses:
@@ -58,6 +59,8 @@ class Tracer:
         sys.addaudithook(self._audit)
         self._watch_caches()
         self._watch_imports()
+        for name in ("exists", "is_file", "is_dir"):
+            setattr(Path, name, self._as_a_listing(getattr(Path, name)))
         if by_line:
             self._coverage = Coverage(data_file=None, config_file=False, branch=True, include=[f"{self._root}/*"])
             self._coverage.set_option("run:omit", ["*/site-packages/*", "*/tests/changed/*"])
@@ -120,6 +123,16 @@ class Tracer:
             path = os.path.abspath(named)  # noqa: PTH100  this runs for each file that is opened
             if self._is_ours(path) and (key := self._tree.key(path)):
                 self._read.add(key)
+
+    def _as_a_listing(self, ask):
+        """Whether a file exists depends on the names in its folder. Python has no audit event for this question."""
+
+        def watched(path, **options):
+            if self._is_ours(sys._getframe(1).f_code.co_filename):  # pytest asks for each file of tests
+                self._note_file(path.parent)
+            return ask(path, **options)
+
+        return watched
 
     def _is_ours(self, path):
         return path.startswith(self._root) and "site-packages" not in path

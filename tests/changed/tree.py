@@ -46,12 +46,20 @@ class Tree:
     def module(self, name):
         """Return the file that defines a dotted name, or None."""
         if name and name not in self._modules:
-            stem = name.replace(".", "/")
-            stems = (stem, stem.removeprefix("onceproof/"))  # the package has links to the folders at the top
-            paths = (each + ending for each in stems for ending in (".py", "/__init__.py"))
-            found = next((path for path in paths if path in self.digests), None)
+            found = next((path for path in _files_of(name) if path in self.digests), None)
             self._modules[name] = found or self.module(name.rpartition(".")[0])
         return self._modules.get(name)
+
+
+def _files_of(name):
+    stem = name.replace(".", "/")
+    stems = (stem, stem.removeprefix("onceproof/"))  # the package has links to the folders at the top
+    return [each + ending for each in stems for ending in (".py", "/__init__.py")]
+
+
+def may_define(name):
+    """Return the files from which `from A import B` could take a name, whether they exist or not."""
+    return {*_files_of(name), *_files_of(name.rpartition(".")[0])}
 
 
 def folders_of(path):

@@ -15,7 +15,7 @@ from tests.chaos.test_scenarios import ALL
 
 TESTS = """
 from pathlib import Path
-HERE = Path(__file__).parent
+HERE = Path(__file__).parent / "build"  # whose files are no change
 
 def test_once():
     (HERE / "ran").touch(exist_ok=False)
@@ -29,11 +29,11 @@ def test_mended():
 def test_only_what_has_not_passed_is_run_again(tmp_path, capsys):
     (tmp_path / "test_a.py").write_text(TESTS)
     two = {"a": [*parts.PYTEST, "-c", "/dev/null", "--rootdir", tmp_path, tmp_path], "b": ["mkdir", tmp_path / "b"]}
-    assert parts.run(two, tmp_path / "kept", minutes=0) == 3
-    assert parts.run(two, tmp_path / "kept") == 1
+    assert parts.run(two, tmp_path / "build/kept", minutes=0) == 3
+    assert parts.run(two, tmp_path / "build/kept") == 1
     assert "| b | passed |" in capsys.readouterr().out
-    (tmp_path / "mended").touch()
-    assert parts.run(two, tmp_path / "kept") == 0
+    (tmp_path / "build/mended").touch()
+    assert parts.run(two, tmp_path / "build/kept") == 0
 
 
 @pytest.mark.parametrize(("clean_up_s", "is_clean"), [(60, True), (0, False)])
@@ -79,11 +79,11 @@ def test_a_shard_without_parts_is_refused(which):
 def test_a_release_has_a_live_run_of_each_fault_store_and_command():
     loaded = (scenario.load(ALL[name]) for name in (*live_runs.CONTROLS, *live_runs.SCENARIOS))
     faults = {fault.name for each in loaded for fault in each.faults}
-    assert faults | live_runs.OTHER_FAULTS.keys() == set(registry.names("fault"))
+    assert faults | live_runs.OTHER_FAULTS.keys() == set(registry.names("fault")), "add it to tests/live_runs.py"
     assert live_runs.STORES.keys() == set(registry.names("store"))
     assert live_runs.COMMANDS.keys() == set(re.findall(r"^  ([a-z]+)  ", parser().format_help(), re.MULTILINE))
     tests = [each for part in live_runs.by_part().values() for each in part]
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-q", *tests]
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-m", "not replayed", "-q", *tests]
     collected = subprocess.check_output(command, cwd=parts.ROOT, text=True).splitlines()
     selected = {each: sum(line.startswith(each) for line in collected) for each in tests}
     assert selected.pop(live_runs.node_id("wire:")) > 1  # the only name that stands for several tests
@@ -94,10 +94,12 @@ def test_a_release_has_a_live_run_of_each_fault_store_and_command():
 def test_a_release_fails_with_a_live_test_that_is_skipped_or_a_part_that_is_left(tmp_path):
     skipping = TESTS.replace('assert (HERE / "mended").exists()', '(HERE / "mended").exists() or pytest.skip()')
     (tmp_path / "test_a.py").write_text(f"import pytest{skipping}")
-    one = {"a": [*parts.PYTEST, "--no-skips", "-c", "/dev/null", "--rootdir", tmp_path, tmp_path]}
-    assert parts.run(one, tmp_path / "kept") == 1
-    (tmp_path / "mended").touch()
-    assert [parts.run(one, tmp_path / "kept", due=each) for each in ("ab", "a")] == [3, 0]
+    one = {
+        "a": [*parts.PYTEST, "-p", "tests.conftest", "--no-skips", "-c", "/dev/null", "--rootdir", tmp_path, tmp_path]
+    }
+    assert parts.run(one, tmp_path / "build/kept") == 1
+    (tmp_path / "build/mended").touch()
+    assert [parts.run(one, tmp_path / "build/kept", due=each) for each in ("ab", "a")] == [3, 0]
 
 
 def test_a_release_is_checked_as_it_was_committed(tmp_path):
