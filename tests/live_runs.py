@@ -40,7 +40,7 @@ _DELAYS = "hunt:random_transactions_are_valid_under_harmless_delays_on_each_path
 WHEEL = "wheel:"
 OTHER_FAULTS = {
     "deploy": "deployed:a_deploy_that_keeps_its_group",
-    "fail-output": "causes:the_cause_is_the_mistake[retry-after-lost-answer]",
+    "fail-output": "causes:a_mistake_is_explained_on_a_cluster[retry-after-lost-answer]",
     "first-commit": _ICEBERG,
     "hold-outputs": _FILES,
     "interrupt": WHEEL,

@@ -1,16 +1,45 @@
 """Every test here has the marker `chaos`. One that needs root, or containers, is skipped where it cannot have them."""
 
 import os
+from collections import defaultdict
 
 import pytest
 
 from onceproof import Unavailable
+
+_RENEWED = defaultdict(dict)  # by archive and name
 
 
 @pytest.hookimpl(tryfirst=True)  # the plugin looks for the marker in this hook
 def pytest_itemcollected(item):
     if not item.get_closest_marker("chaos"):
         item.add_marker(pytest.mark.chaos)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    if item.get_closest_marker("replayed") and "recording" not in item.fixturenames:
+        item.fixturenames = [*item.fixturenames, "recording"]  # the live cases of a test share that list
+
+
+@pytest.fixture
+def recording(request, tmp_path, spark):
+    """The recording of a test with the marker `replayed` (`tests/recordings`)."""
+    from tests.recordings.recording import Recording
+
+    made = Recording(request.node, tmp_path)
+    if "chaos" in request.fixturenames:
+        made.take_over(request.getfixturevalue("chaos"))
+    yield made
+    if made.is_live and made.files:
+        _RENEWED[made.archive][made.name] = made.files
+
+
+def pytest_sessionfinish():
+    for name, recordings in _RENEWED.items():
+        from tests.recordings import archives
+
+        archives.replace(name, recordings)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -3,7 +3,7 @@
 import json
 import time
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from itertools import count
 from pathlib import Path
 from types import SimpleNamespace
@@ -14,6 +14,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 
 from onceproof.cli import main
 from onceproof.harness.base.deadlines import until
+from onceproof.harness.record import examination
+from onceproof.verifiers.judge import judge
 from onceproof.verifiers.reconcile.explain import rows
 from onceproof.verifiers.reconcile.explain.explanations import Rank
 from onceproof.verifiers.reconcile.increments import standstill
@@ -259,6 +261,12 @@ class Past:
         found = Found(json.loads(path.read_text()))
         assert status == (found.verdict != "valid")
         return found
+
+
+def judged_again(folder):
+    """Return today's verdict on the folder of a reconciliation."""
+    results = asdict(judge(folder))
+    return Found(asdict(examination.read(folder)) | {"folder": folder, "results": results})
 
 
 def _behind(records):

@@ -307,18 +307,19 @@ def test_a_place_that_is_not_found_again_loses_inputs(chaos: Chaos, monkeypatch:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("name", "result"), [("kafka-20685", "proved"), ("kafka-20685-fixed", "refuted")])
-def test_a_bug_of_kafka_streams(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, name: str, result: str) -> None:
-    assert chaos.run(described("kafka-streams", f"{name}.toml", monkeypatch)).result == result
+@pytest.mark.parametrize("bug", [*BUGS, "kafka-streams/kafka-20685"])
+def test_a_bug_of_a_framework(chaos, monkeypatch, bug):
+    folder, name = bug.split("/")
+    results = chaos.run(described(folder, f"{name}.toml", monkeypatch))
+    assert (results.result, results.as_expected) == ("proved", True)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("twin", "result"), [("", "proved"), ("-fixed", "refuted")])
-@pytest.mark.parametrize("bug", BUGS)
-def test_a_bug_of_a_framework(chaos, monkeypatch, bug, twin, result):
-    folder, name = bug.split("/")
-    results = chaos.run(described(folder, f"{name}{twin}.toml", monkeypatch))
-    assert (results.result, results.as_expected) == (result, True)
+@pytest.mark.parametrize(("folder", "name"), [("flink", "flink-35749"), ("kafka-streams", "kafka-20685")])
+def test_a_fix_whose_path_cannot_be_seen_is_valid_and_refutes_nothing(chaos, monkeypatch, folder, name):
+    """`test_refutations.py` has the other fixes."""
+    results = chaos.run(described(folder, f"{name}-fixed.toml", monkeypatch))
+    assert (results.verdict, results.result, results.as_expected) == ("valid", "not seen", True)
 
 
 @pytest.mark.long
@@ -330,9 +331,8 @@ def test_an_application_in_go(chaos: Chaos, monkeypatch: pytest.MonkeyPatch) -> 
 
 @pytest.mark.long
 @go_programs.needs_go
-@pytest.mark.parametrize(("name", "result"), [("franz-go-1217", "proved"), ("franz-go-1217-fixed", "refuted")])
-def test_a_bug_of_franz_go(chaos: Chaos, monkeypatch: pytest.MonkeyPatch, name: str, result: str) -> None:
-    assert chaos.run(described("franz-go", f"{name}.toml", monkeypatch)).result == result
+def test_a_bug_of_franz_go(chaos: Chaos, monkeypatch: pytest.MonkeyPatch) -> None:
+    assert chaos.run(described("franz-go", "franz-go-1217.toml", monkeypatch)).result == "proved"
 
 
 @pytest.mark.long

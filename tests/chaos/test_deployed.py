@@ -49,6 +49,7 @@ def test_a_careful_member_of_a_share_group(chaos):
 
 
 @pytest.mark.long
+@pytest.mark.replayed
 def test_a_rejected_input_is_a_limit(chaos):
     results = chaos.run(member("archived-without-output", KILLED).model_copy(update={"name": "rejects"}))
     assert_valid(results)
@@ -78,12 +79,14 @@ def test_windows_that_are_written_when_they_close(chaos, window):
 
 
 @pytest.mark.long
+@pytest.mark.replayed
 def test_a_grace_that_covers_the_late_inputs(chaos):
     assert_valid(chaos.run(late("long-grace", 40)))
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("once", [True, False])
+@pytest.mark.replayed
 def test_a_window_that_is_written_twice(chaos, once):
     results = chaos.run(counter("twice", env=FINAL | {"FINAL": "twice"}, model={"once": once}))
     assert [each.cls for each in results.findings] == ["duplicate"] * once
@@ -91,6 +94,7 @@ def test_a_window_that_is_written_twice(chaos, once):
 
 
 @pytest.mark.long
+@pytest.mark.replayed
 def test_inputs_that_an_outage_has_exhausted_are_not_valid_unless_that_is_allowed(chaos):
     results = chaos.run(member("no-pause", REFUSED | {"lasts_s": 4}))
     assert (results.findings, [each.code for each in results.reasons]) == ([], ["exhausted-inputs"])
@@ -106,6 +110,7 @@ def test_a_kill_after_a_commit_comes_before_the_accept(chaos):
 
 
 @pytest.mark.long
+@pytest.mark.replayed
 def test_a_deploy_that_moves_its_checkpoint(chaos):
     [found] = chaos.run(checkpointer("moved", DEPLOY)).findings
     assert (found.cls, found.cause.name) == ("duplicate", "position-left-behind")

@@ -10,6 +10,7 @@ from onceproof.harness.base import paths
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record import history
 from onceproof.harness.record.events import OddRecordsSent, RowsCommittedLate
+from tests.recordings import all_but
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 HERE = Path(__file__).parent
@@ -81,7 +82,7 @@ RIGHT = {
 }
 
 
-@pytest.mark.parametrize("name", RIGHT)
+@pytest.mark.parametrize("name", all_but(["dead-letters", "table"], RIGHT))
 def test_a_right_program_is_valid(chaos, name):
     program = RIGHT[name]()
     results, events = judged(chaos, program)
@@ -105,7 +106,7 @@ WRONG = {
 }
 
 
-@pytest.mark.parametrize("name", WRONG)
+@pytest.mark.parametrize("name", all_but(["skips-the-batch"], WRONG))
 def test_a_mistake_is_found(chaos, name):
     cls, make = WRONG[name]
     results, _ = judged(chaos, make())

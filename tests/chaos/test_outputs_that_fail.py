@@ -6,6 +6,7 @@ from onceproof.harness.record import history
 from onceproof.harness.record.events import ClusterSample
 from tests.chaos.consumers import consumer, failing, held
 from tests.chaos.mistakes import named
+from tests.recordings import replayed
 
 pytestmark = [pytest.mark.chaos, pytest.mark.long]
 MODES = {
@@ -36,16 +37,17 @@ def test_a_right_consumer_is_valid(chaos, kind):
         ("outputs-without-transaction", "sqlite", {"name": "kill-worker", "target": "worker-0"}, "duplicate"),
     ],
 )
+@pytest.mark.replayed
 def test_a_mistake_is_found_with_its_cause(chaos, mistake, kind, fault, cls):
     assert named(chaos.run(consumer(mistake, kind, fault))) == {mistake: {cls}}
 
 
-@pytest.mark.parametrize("kind", ["service", "postgresql"])
+@pytest.mark.parametrize("kind", ["service", replayed("postgresql")])
 def test_a_pool_that_commits_past_an_unfinished_write(chaos, kind):
     assert named(chaos.run(consumer("pool", kind, held()))) == {"write-not-awaited": {"lost"}}
 
 
-@pytest.mark.parametrize("kind", ["topic", "postgresql"])
+@pytest.mark.parametrize("kind", ["topic", replayed("postgresql")])
 def test_a_loop_that_leaves_its_batch_at_a_shutdown(chaos, kind):
     guarantee = "at-least-once" if kind == "topic" else "exactly-once"  # it may be killed after a part of its batch
     results = chaos.run(consumer("leaves-batch", kind, held("SIGTERM"), guarantee=guarantee))

@@ -14,7 +14,7 @@ import pyarrow.parquet as pq
 
 from onceproof.harness.record import share_states
 from onceproof.suite.hunt import known
-from tests.unit.mistaken_runs import DOCUMENTS, content
+from tests.recordings.archives import DOCUMENTS, content
 
 ARCHIVE = Path(__file__).with_suffix(".tar.xz")
 BATCH = ["topic", "partition", "first", "last", "producer_id", "producer_epoch", "records", "timestamp_ms"]

@@ -17,7 +17,7 @@ from tests.unit.analysed import analysis, in_order, rewrite, rewrite_scenario, s
 
 @pytest.fixture(scope="module")
 def mistakes(tmp_path_factory):
-    folder = unpacked("unit/mistaken_runs", tmp_path_factory.mktemp("mistakes"))
+    folder = unpacked("recordings/causes", tmp_path_factory.mktemp("mistakes"))
     return folder, analysis(folder)
 
 

@@ -30,7 +30,7 @@ FAULTS = [
 
 @pytest.fixture(scope="module")
 def recorded(tmp_path_factory):
-    return unpacked("unit/mistaken_runs", tmp_path_factory.mktemp("mistakes")) / "commit-ahead-of-outputs"
+    return unpacked("recordings/causes", tmp_path_factory.mktemp("mistakes")) / "commit-ahead-of-outputs"
 
 
 def shared(recorded, folder, faults=FAULTS):

@@ -91,7 +91,7 @@ def test_an_instance_that_ends_by_itself_is_not_said_to_have_crashed():
 
 def test_only_a_pipeline_with_transactions_is_said_to_have_any(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(manifest, "check_results", lambda _: None)  # the archive has no manifests
-    runs = [StoredRun(each.parent) for each in sorted(unpacked("unit/mistaken_runs", tmp_path).rglob("results.json"))]
+    runs = [StoredRun(each.parent) for each in sorted(unpacked("recordings/causes", tmp_path).rglob("results.json"))]
     by_claim = {run.pipeline.claim.transactional: run for run in runs}
     for transactional in (True, False):
         run = by_claim[transactional]

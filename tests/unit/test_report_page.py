@@ -252,7 +252,7 @@ def test_the_dark_mode_and_a_phone(browser: Chrome, tmp_path: Path) -> None:
 
 @in_a_browser
 def test_the_commits_of_a_store_are_drawn_beside_the_transactions(browser, tmp_path):
-    folder = unpacked("unit/mistaken_runs", tmp_path) / "zombie-commit"
+    folder = unpacked("recordings/causes", tmp_path) / "zombie-commit"
     manifest.seal_results(folder)
     opened(browser, folder)
     script = """const {lanes, data} = report, [first, second] = data.stores;

@@ -12,7 +12,7 @@ from tests.unit.analysed import unpacked
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory):
-    return unpacked("unit/mistaken_runs", tmp_path_factory.mktemp("mistakes")) / "services-in-one-group"
+    return unpacked("recordings/causes", tmp_path_factory.mktemp("mistakes")) / "services-in-one-group"
 
 
 @pytest.mark.parametrize(("worker", "output"), [(0, "invoices"), (1, "parcels")])
