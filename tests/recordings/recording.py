@@ -31,7 +31,7 @@ def _changes(recorded, wanted, where):
     if isinstance(recorded, dict) and isinstance(wanted, dict):
         for key in sorted(recorded.keys() | wanted):
             yield from _changes(recorded.get(key), wanted.get(key), f"{where}.{key}")
-    elif recorded != wanted:
+    elif recorded != wanted and (recorded, wanted) != ({}, None):  # a plan spells out an empty table
         yield f"{where} was {recorded}, and is {wanted}"
 
 
