@@ -23,7 +23,7 @@ def pytest_runtest_setup(item):
 
 
 @pytest.fixture
-def recording(request, tmp_path, spark):
+def recording(request, tmp_path):
     """The recording of a test with the marker `replayed` (`tests/recordings`)."""
     from tests.recordings.recording import Recording
 

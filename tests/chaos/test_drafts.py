@@ -1,5 +1,6 @@
 """What `init` drafts from recorded trials. `test_init.py` has the trials themselves."""
 
+import os
 import shutil
 import sys
 import tomllib
@@ -20,6 +21,8 @@ SEED = 20270102
 @pytest.fixture
 def observed(recording, chaos_clusters, tmp_path):
     def observe(start, given):
+        for path in start.folder.iterdir():
+            os.utime(path, (0, 0))  # a file that is newer than the trial counts as the program's state
         if recording.is_live:
             runner = Runner(folder=tmp_path / "trial", shared_clusters=chaos_clusters)
             recording.keep(draft.observe(runner, start, list(given), tmp_path))

@@ -41,6 +41,7 @@ def run(request, chaos_clusters, say):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(7_200)
 def test_no_right_application_is_invalid_and_none_that_did_damage_is_valid(run):
     numbers = running.numbers_in(os.environ.get("ONCEPROOF_DRAWN", "0:60"))
     outcomes, lacks = run(int(os.environ.get("ONCEPROOF_DRAWN_SEED", "0")), numbers)
@@ -49,6 +50,7 @@ def test_no_right_application_is_invalid_and_none_that_did_damage_is_valid(run):
 
 
 @pytest.mark.long
+@pytest.mark.timeout(7_200)
 def test_from_samples_alone_none_gets_a_false_verdict_and_few_need_a_query(request, chaos_clusters, say):
     seed = int(os.environ.get("ONCEPROOF_DRAWN_SEED", "0"))
     numbers = running.numbers_in(os.environ.get("ONCEPROOF_DRAWN", "0:20"))

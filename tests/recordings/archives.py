@@ -4,6 +4,7 @@ import io
 import json
 import lzma
 import pickle
+import re
 import sys
 import tarfile
 from collections.abc import KeysView
@@ -14,6 +15,7 @@ import pyarrow.parquet as pq
 
 FOLDER = Path(__file__).parent
 DOCUMENTS = ("plan.json", "pipeline.json", "history.jsonl", "results.json", "tables/collect.json")
+_OF_PYTEST = re.compile(r"/[\w/.-]*pytest-of-[^/]+/pytest-\d+/[^/]+")
 _EVIDENCE = (*DOCUMENTS, "tables/**/*.parquet", "tables/**/*.json", "ledger/**/*.parquet")
 
 
@@ -22,7 +24,7 @@ def portable(text, runs):
     places = {sys.executable: "python", runs.absolute(): "runs", FOLDER.parents[1]: ".", f"{Path.home()}/": "~/"}
     for place, short in places.items():
         text = text.replace(str(place), short)
-    return text
+    return _OF_PYTEST.sub(".", text)
 
 
 def content(path, runs):

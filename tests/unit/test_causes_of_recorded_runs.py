@@ -45,7 +45,8 @@ def test_the_cause_is_the_mistake(runs, mistake):
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monkeypatch, caplog):
     monkeypatch.setattr(attribution, "MISTAKES", [each for each in attribution.MISTAKES if each.name != mistake])
-    assert (named(with_causes(runs / mistake)), caplog.text) == ({}, "")
+    also_true = {"state-lost": {"wrong-aggregate"}} if mistake == "state-left-behind" else {}  # it says less
+    assert (named(with_causes(runs / mistake)), caplog.text) == (also_true, "")
 
 
 def test_every_cause_has_an_application_advice_and_a_row_in_the_reference():

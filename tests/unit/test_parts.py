@@ -56,6 +56,11 @@ def test_each_change_is_other_code(tmp_path):
     assert (len(set(names)), names[-1]) == (5, names[3])
 
 
+def test_all_recordings_together_stay_small():
+    recorded = [*parts.ROOT.glob("tests/**/*.tar.xz"), *parts.ROOT.glob("tests/mutants/runs/**/*.*")]
+    assert 0 < sum(each.stat().st_size for each in recorded) < 15_000_000
+
+
 def test_each_file_of_tests_is_in_a_part():
     named = {parts.ROOT / word for command in parts.all_parts().values() for word in command if "tests/" in word}
     assert [each for each in parts.ROOT.glob("tests/**/test_*.py") if named.isdisjoint((each, *each.parents))] == []
