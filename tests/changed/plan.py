@@ -8,7 +8,8 @@ from tests.changed.plugin import variant
 
 # What a test without a record is taken to cost.
 _SHORT_S = 0.1
-_LONG_S = 10.0
+_WITH_SPARK_S = 1.0
+_LONG_S = 4.0
 _WITH_CLUSTER_S = 60.0
 _IMPORT_S = 0.1  # of a file of tests
 _SPARK_START_S = 15.0  # with the first queries, which are slow
@@ -99,7 +100,9 @@ def _guessed_s(listed):
         return listed["limit_s"] / 3
     if listed["needs_cluster"]:
         return _WITH_CLUSTER_S
-    return _LONG_S if listed["is_long"] or listed["needs_spark"] else _SHORT_S
+    if listed["is_long"]:
+        return _LONG_S
+    return _WITH_SPARK_S if listed["needs_spark"] else _SHORT_S
 
 
 def lanes(tests, limit_s, count=2):
