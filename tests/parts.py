@@ -23,12 +23,13 @@ from tests import interrupts, live_runs
 from tests.changed import plugin
 
 ROOT = Path(__file__).parents[1]
-PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.changed.plugin")
+_PLUGIN = "tests.changed.plugin"
+PYTEST = (sys.executable, "-m", "pytest", "-p", _PLUGIN, "--untraced")  # tracing lines would double the time
 # Seconds on two cores, by which shards are cut. A part that is not listed counts as an average one.
 DURATIONS = ROOT / "tests" / "durations.json"
 _IN_TWO = ("-n2", "--dist=loadgroup", "--max-worker-restart=0")  # after a restart, xdist may wait for ever
 _WITHOUT_CLUSTER = ("check", "unit", "releases", "mutants", "replays")
-_LIVE = (*PYTEST, "--untraced", "-m", "not replayed")
+_LIVE = (*PYTEST, "-m", "not replayed")
 
 
 def all_parts(seed=None):
@@ -53,7 +54,7 @@ def release_parts(seed=None):
 
 def _with(command, option):
     """Return a part's command with one more option, if that command is pytest."""
-    return [*command, option] if PYTEST[-1] in command else command
+    return [*command, option] if _PLUGIN in command else command
 
 
 def durations(parts):

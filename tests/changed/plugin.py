@@ -31,7 +31,7 @@ _OF_CLUSTERS = (
 
 
 def pytest_addoption(parser):
-    parser.addoption("--untraced", action="store_true", help="trace no lines, for tests whose timing matters")
+    parser.addoption("--untraced", action="store_true", help="trace no lines, and count each loaded module as a whole")
     parser.addoption("--again", action="store_true", help="run also the tests whose pass still holds")
     parser.addoption("--chosen", type=Path, help="a JSON list of the tests to run, in their order")
     parser.addoption("--until", type=float, default=float("inf"), help="the Unix time after which no test starts")
@@ -57,6 +57,10 @@ def name_of(item):
 
 def needs_cluster(item):
     return bool(item.get_closest_marker("chaos")) and not item.get_closest_marker("replayed")
+
+
+def _asks_for_spark(item):
+    return "spark" in item.fixturenames or bool(item.get_closest_marker("replayed"))
 
 
 class Recorder:
@@ -154,7 +158,7 @@ class Recorder:
             limit = item.get_closest_marker("timeout")
             self._listed[item.getparent(pytest.Module).nodeid][name_of(item)] = {
                 "needs_cluster": needs_cluster(item),
-                "needs_spark": "spark" in item.fixturenames or bool(item.get_closest_marker("replayed")),
+                "needs_spark": _asks_for_spark(item),
                 "is_long": bool(item.get_closest_marker("long")),
                 "limit_s": limit and limit.args[0],
             }
@@ -179,9 +183,11 @@ class Recorder:
         ended, living = self._tracer.children.reported()
         keys = self._keys(uses) | ended | {ALWAYS, f"{file}::", f"{file}::{item.originalname}"}
         keys.update(f"{folder.removeprefix('./')}conftest.py::" for folder in folders_of(file))
-        needs_spark = not keys.isdisjoint({_SPARK, f"{_SPARK}::session"})
-        if needs_spark or PROGRAMS in keys:
+        needs_spark = _asks_for_spark(item) or f"{_SPARK}::session" in keys or _SPARK in ended
+        if needs_spark or keys & {PROGRAMS, _SPARK}:
             keys |= living | {PROGRAMS}
+        if self._options.untraced and (earlier := self._records.results.get(name_of(item))):
+            keys.update(earlier["uses"])  # its functions still tell how likely a change is to concern it
         named = [self._tree.module(value) for name, value in item.user_properties if name == "subject"]
         result = {
             "outcome": next((each for each in ("failed", "skipped") if each in self._outcomes), "passed"),

@@ -90,6 +90,7 @@ def _many_rows() -> Iterator[None]:
 
 
 @pytest.mark.long
+@pytest.mark.timeout(2_400)
 def test_the_second_oracle_judges_every_mutant_as_expected() -> None:
     by_run = sorted(MUTANTS.values(), key=lambda each: each.run)
     wrong = []
