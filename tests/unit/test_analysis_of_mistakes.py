@@ -10,6 +10,8 @@ import pytest
 from onceproof.harness.model.applications.app import PACKAGES
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record import history
+from onceproof.harness.record.events import Outcome
 from onceproof.verifiers.causes.catalogue import ADVICE
 from tests.chaos.deployed import OF_THE_WHOLE_RUN
 from tests.unit.analysed import analysis, in_order, rewrite, rewrite_scenario, section, steps, unpacked
@@ -46,7 +48,12 @@ def test_the_diagram_is_that_of_the_report(mistakes):
 
 def test_a_loss_is_told_up_to_the_commit_that_passed_it(mistakes):
     told = "\n".join(says for _, says in steps(finding(mistakes[1], "no-rewind-after-abort")))
-    in_order(told, "the fault refuse-writes begins", "transaction 8 of worker-0 is aborted", "with offset 503 of")
+    outcomes = history.read(mistakes[0] / "no-rewind-after-abort" / "history.jsonl").of(Outcome)
+    aborted = next(each for each in outcomes if each.type == "fail")
+    passing = next(each for each in outcomes if each.type == "ok" and each.at > aborted.at)
+    _, offset = passing.sources[min(passing.sources)]
+    abort = f"transaction {aborted.transaction} of worker-0 is aborted"
+    in_order(told, "the fault refuse-writes begins", abort, f"with offset {offset} of")
 
 
 def test_an_application_is_not_said_to_know_what_only_the_broker_knew(mistakes):

@@ -2,6 +2,7 @@
 
 import re
 import tarfile
+from dataclasses import replace
 
 import pytest
 
@@ -14,6 +15,9 @@ from onceproof.verifiers.causes import attribution, catalogue
 from tests.chaos.deployed import OF_THE_WHOLE_RUN
 from tests.chaos.mistakes import MISTAKES, check, named
 from tests.unit.mistaken_runs import ARCHIVE, with_causes
+
+# A cause that can be true of a mistake's run too, but says less.
+VAGUER = {"state-left-behind": "state-lost", "transaction-spans-revocation": "offsets-of-some-partitions"}
 
 
 @pytest.fixture(scope="module")
@@ -45,8 +49,7 @@ def test_the_cause_is_the_mistake(runs, mistake):
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monkeypatch, caplog):
     monkeypatch.setattr(attribution, "MISTAKES", [each for each in attribution.MISTAKES if each.name != mistake])
-    also_true = {"state-lost": {"wrong-aggregate"}} if mistake == "state-left-behind" else {}  # it says less
-    assert (named(with_causes(runs / mistake)), caplog.text) == (also_true, "")
+    assert (named(with_causes(runs / mistake)).keys() - {VAGUER.get(mistake)}, caplog.text) == (set(), "")
 
 
 def test_every_cause_has_an_application_advice_and_a_row_in_the_reference():
@@ -64,7 +67,8 @@ def test_no_two_mistakes_have_one_precedence():
 
 def test_results_of_a_release_without_advice_get_todays(runs):
     stored = read(runs / "commit-redone" / "results.json")
-    [told] = explained.of(stored, [], [], 0.0)
+    findings = [replace(each, cause=replace(each.cause, advice="")) for each in stored.findings]
+    [told] = explained.of(replace(stored, findings=findings), [], [], 0.0)
     assert (told.finding.cause.advice, told.anomaly.try_next) == ("", catalogue.ADVICE["commit-redone"])
 
 
