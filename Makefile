@@ -13,8 +13,8 @@ RUNTIME ?=
 RUNTIME_OPTION := $(if $(RUNTIME),--runtime $(RUNTIME))
 BASE ?= HEAD
 WITH_JAVA := bash $(CI)/java.sh
-WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/python -m pytest -n 2 --dist loadgroup --max-worker-restart 0 tests/mutants tests/unit tests/releases
-WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/python -m pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
+WITHOUT_CLUSTER := $(WITH_JAVA) $(VENV)/pytest -n 2 --dist loadgroup --max-worker-restart 0 tests/mutants tests/unit tests/releases
+WITH_CLUSTER := $(if $(RUNTIME),ONCEPROOF_RUNTIME=$(RUNTIME)) $(WITH_JAVA) $(VENV)/pytest tests/chaos $(if $(SEED),--chaos-seed=$(SEED))
 # Runs and tests start hundreds of Python processes, and each takes three times as long to start without bytecode.
 unexport PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX ?= $(CURDIR)/build/bytecode
@@ -31,8 +31,8 @@ chaos:
 test:
 	@bash $(CI)/python.sh base
 	@TERM=dumb $(MAKE) --no-print-directory --jobs 3 setup browser check
-	$(WITHOUT_CLUSTER) -p tests.gate
-	$(WITH_CLUSTER) -p tests.gate
+	$(WITHOUT_CLUSTER) -m "not long"
+	$(WITH_CLUSTER) -m "not long"
 
 # No test starts after MINUTES, by default one. CLUSTER=1 takes the tests with a cluster, and LIST=1 only names the tests.
 test-changed: $(if $(CLUSTER),test-programs,tools)
