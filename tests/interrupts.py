@@ -7,6 +7,15 @@ CLEAN_UP_S = 120
 INTERRUPTED = 130
 
 
+def exit_with(main):
+    """Exit with the status of a command that runs tests and can be resumed."""
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.stderr.write("interrupted: the same command continues with the tests that have not passed\n")
+        sys.exit(INTERRUPTED)
+
+
 def status_of(command, clean_up_s=CLEAN_UP_S, **options):
     """Return the exit status. After Ctrl-C, which the command gets too, raise KeyboardInterrupt once it has ended."""
     child = subprocess.Popen(command, **options)

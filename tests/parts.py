@@ -150,8 +150,4 @@ def main():
 
 
 if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.stderr.write("interrupted: the same command continues with the tests that have not passed\n")
-        sys.exit(interrupts.INTERRUPTED)
+    interrupts.exit_with(main)

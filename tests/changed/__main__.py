@@ -25,7 +25,6 @@ from tests.changed.records import Records
 _PYTEST = (sys.executable, "-m", "pytest", "-p", "tests.changed.plugin", "-q", "--tb=short")
 _FOLDER = Path("build/test-changed")
 _COLLECT_DEADLINE_S = 600
-_CLEAN_UP_S = 120
 _PROGRESS_S = 30
 _KINDS = {
     Why.FAILED: "failed the last time",
@@ -99,7 +98,7 @@ def _stop(processes):
         process.send_signal(signal.SIGINT)
     for process in processes:
         with suppress(subprocess.TimeoutExpired):
-            process.wait(_CLEAN_UP_S)
+            process.wait(interrupts.CLEAN_UP_S)
         process.kill()
 
 
@@ -116,10 +115,11 @@ def _say_what_is_left(tests):
 
 
 def run(records, options):
-    stale = plan.unlisted(records, Changes(records))
-    if stale and not _collect(stale):
-        return 1
     changes = Changes(records)
+    if stale := plan.unlisted(records, changes):
+        if not _collect(stale):
+            return 1
+        changes = Changes(records)  # collecting has recorded further imports
     tests = list(plan.affected(records, changes, _edited()))
     if options.list:
         for test in sorted(tests, key=lambda test: (test.why, test.seconds)):
@@ -156,8 +156,4 @@ def main():
 
 
 if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.stderr.write("interrupted: the same command continues with the tests that have not passed\n")
-        sys.exit(interrupts.INTERRUPTED)
+    interrupts.exit_with(main)

@@ -19,7 +19,7 @@ from tests.changed.tracing import arc
 
 
 def by_test(records):
-    """Yield each test that has passed, and each import, with its packed jumps in the files that are unchanged."""
+    """Yield the packed jumps in unchanged files, of each import and each test that has passed."""
     now = records.tree.digests
     state = cache(records.states.get)
     listings = filter(None, map(records.listings.get, plan.files_of_tests(records)))
@@ -28,7 +28,7 @@ def by_test(records):
     for name in (*now, *passed):
         if kept := records.branches.get(name):
             then = state(kept["state"])
-            yield name, {path: arcs for path, arcs in kept["arcs"].items() if then[path] == now.get(path)}
+            yield {path: arcs for path, arcs in kept["arcs"].items() if then[path] == now.get(path)}
 
 
 def main(folders):
@@ -38,7 +38,7 @@ def main(folders):
         if not files:
             sys.stderr.write(f"OF: {' '.join(folders)}; allowed: folders with Python files, such as verifiers/causes\n")
             return 2
-        for _, arcs in by_test(records):
+        for arcs in by_test(records):
             for path, each in arcs.items():
                 taken[path].update(each)
     coverage = Coverage(data_file=None, config_file=False, branch=True)

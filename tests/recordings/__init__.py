@@ -10,12 +10,12 @@ each of those. A replay fails if its scenario has changed, but does not notice a
 
 import pytest
 
+from tests import gate
+
 
 def all_but(live, cases):
     """Return the cases as parameters, of which all but the live ones are replayed."""
-    cases = list(cases)
-    assert all(each in cases for each in live), f"not among the cases: {live}"
-    return [each if each in live else replayed(each) for each in cases]
+    return gate.only(live, cases, others=pytest.mark.replayed)
 
 
 def replayed(*values):

@@ -32,7 +32,9 @@ def check_of(bug: BugSpec) -> Check:
 
 def unseen(result: CheckResult) -> list[str] | None:
     """Return the steps without evidence, or None if the check came to no result."""
-    return None if result.reasons else [each.says for each in result.limits]
+    if result.reasons:
+        return None
+    return [limit.says for limit in result.limits]
 
 
 def query(spark: SparkSession, sql: str, frames: Mapping[str, DataFrame]) -> DataFrame:
