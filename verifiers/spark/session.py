@@ -85,11 +85,13 @@ def _start(master: str, *, few: bool) -> None:
     _few[:] = [few]
     with _in_time(gateway, f"Spark did not start with the master {master}"), _our_signals():
         gateways.clear_sql_defaults(gateway, conf)
+        kind = SparkContext
         if shortcuts.taken():
             from onceproof.verifiers.spark.shortcuts import launch
 
             launch.remember(gateway.jvm)
-        context = SparkContext(conf=conf, gateway=gateway)
+            kind = launch.Context
+        context = kind(conf=conf, gateway=gateway)
         _contexts.append(context)
         context.pythonExec = variables["PYSPARK_PYTHON"]
         if not masters.one_process(master):

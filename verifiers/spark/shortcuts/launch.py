@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from types import FunctionType, SimpleNamespace
 from typing import Any
 
-from pyspark import SparkConf, java_gateway
+from pyspark import SparkConf, SparkContext, java_gateway
 from pyspark.errors import PySparkRuntimeError
 
 from onceproof.verifiers.spark import jvm
@@ -21,6 +21,14 @@ def gateway(conf: SparkConf, variables: Mapping[str, str]) -> Any:
         return FunctionType(java_gateway.launch_gateway.__code__, names)(conf=conf, popen_kwargs=jvm.process())
     except PySparkRuntimeError:
         return None
+
+
+class Context(SparkContext):
+    """A context whose side in the JVM is `Context.java`."""
+
+    def _initialize_context(self, jconf: Any) -> Any:
+        view: Any = self._jvm
+        return view.JavaSparkContext(view.onceproof.tables.Context(jconf))
 
 
 def remember(view: Any) -> None:
