@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests import gate
+
 if find_spec("hypothesis"):  # `pytest -m chaos` also works after `make chaos`, which installs no tools for development
     from hypothesis import HealthCheck, settings
 
@@ -32,6 +34,7 @@ def pytest_configure(config: pytest.Config) -> None:
     would inherit that."""
     gc.set_threshold(20_000)  # with the default of 700, collecting takes much of the time of tests that parse or load
     config.addinivalue_line("markers", "containers: a test that is skipped unless the runtime is docker")
+    config.addinivalue_line("markers", "sampled(count): `make test` runs so many cases, and the others are long")
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -71,6 +74,7 @@ def _group(items: list[pytest.Item]) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]):
     if getattr(config.option, "loadgroup", False):
         _group(items)
+    gate.sample(items)
     yield
     _by_pack(items)
     for item in items:

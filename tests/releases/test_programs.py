@@ -37,6 +37,7 @@ def takes(found, parameters):
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.sampled(2)
 def test_scenarios_load_and_keep_their_names(unpack, monkeypatch, release):
     tree = unpack(release)
     assert len(list(tree.glob("scenarios/**/*.toml"))) > 50
@@ -107,6 +108,7 @@ def test_options_mean_what_they_meant(capsys, line, values, deprecated):
     assert ("is deprecated: use --" in capsys.readouterr().err) == deprecated
 
 
+@pytest.mark.long
 def test_the_extension_example_is_installed_and_loaded(unpack, tmp_path):
     site = extras.installed(tmp_path, unpack("09c7219") / "docs/examples/onceproof-extras")
     program = """
@@ -119,6 +121,7 @@ for entry in distribution("onceproof-extras").entry_points:
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.sampled(2)
 def test_workload_files_give_their_outputs(unpack, release):
     workload = registry.workload(f"{unpack(release)}/tests/chaos/broken_copies.py:DOUBLES_FIRST")
     outputs = workload.transform(onceproof.Source(partition=3, offset=0, key=b"k", value=b"v"))

@@ -33,6 +33,7 @@ def evidence(folder):
 @pytest.mark.parametrize(
     ("release", "name"), [pytest.param(*each, marks=() if each in GATE else pytest.mark.long) for each in EACH]
 )
+@pytest.mark.sampled(2)
 def test_a_recorded_run_is_valid_and_has_a_report(spark, unpack, release, name):
     tree, first = unpack(release), release == "1034e51"
     folder = tree / "tests/mutants/runs" / name
@@ -58,6 +59,7 @@ def test_the_logs_of_a_recorded_run_are_audited(spark, unpack, capsys, tmp_path,
 @pytest.mark.parametrize(
     ("release", "name"), [pytest.param(*each, marks=() if each in GATE else pytest.mark.long) for each in EACH]
 )
+@pytest.mark.sampled(1)
 def test_a_record_is_traced(unpack, release, name):
     path = unpack(release) / "tests/mutants/runs" / name
     folder = Folder(path)
@@ -72,6 +74,7 @@ def test_a_record_is_traced(unpack, release, name):
 
 
 @pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.sampled(2)
 def test_the_plan_of_every_scenario_is_read(unpack, tmp_path, release):
     for name, text in json.loads((unpack(release) / "surface.json").read_text())["plans"].items():
         (tmp_path / "plan.json").write_text(text)
@@ -122,6 +125,7 @@ def test_a_record_of_an_application_is_traced(unpack, capsys, level):
 @pytest.mark.parametrize(
     ("name", "headline"), [("run", "invalid: lost"), pytest.param("application", "valid", marks=pytest.mark.long)]
 )
+@pytest.mark.long
 def test_a_run_of_0_2_0_has_the_same_verdict(spark, unpack, name, headline):
     folder = unpack(STORED) / name
     before, then = evidence(folder), onceproof.read_results(folder)

@@ -53,6 +53,7 @@ def assert_refused(job, says):
         ({"arguments": "--only outage"}, "--only: not in a quick battery; set the input quick to false"),
     ],
 )
+@pytest.mark.sampled(3)
 def test_a_bad_input_is_refused_before_anything_is_downloaded(workspace, inputs, says):
     job = installed(workspace, inputs)
     assert_refused(job, says)
@@ -120,6 +121,7 @@ def test_an_installation_that_fails_is_in_the_summary_and_not_saved(workspace):
     assert SAVE not in job.used
 
 
+@pytest.mark.long
 def test_another_description_or_release_is_cached_anew_from_the_same_installation(workspace):
     def restored(**inputs):
         return installed(workspace, inputs, skipped=("install", "battery", "pack")).used[RESTORE]

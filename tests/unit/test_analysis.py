@@ -155,6 +155,7 @@ def test_a_negative_control_is_no_finding_and_does_not_hold(matrix, found):
     assert "| late-end-txn | 1 |" in section(text, "### Expected anomalies")
 
 
+@pytest.mark.long
 def test_shards_are_one_matrix_and_what_none_ran_is_listed(matrix, tmp_path):
     whole = section(analysis(matrix), "## Conclusion")
     night = tmp_path / "nights" / "night"
@@ -209,6 +210,7 @@ def test_a_run_that_a_soak_has_kept_is_counted_once(matrix):
         ("f8fcbb4-stored", "worker-0 aborts transaction 4"),
     ],
 )
+@pytest.mark.sampled(1)
 def test_what_earlier_releases_stored(tmp_path, archive, says):
     assert says in analysis(unpacked(f"releases/{archive}", tmp_path))
 
@@ -235,6 +237,7 @@ def test_texts_stay_text(matrix):
     assert "delivers that EndTxn" in "".join(ET.parse(matrix / "finding-1.svg").getroot().itertext())
 
 
+@pytest.mark.long
 def test_links_lead_from_the_output_folder(matrix, tmp_path):
     (report := run_of(matrix, PROVED) / "report.html").touch()
     assert main(["analysis", str(matrix), "--output", str(tmp_path / "out")]) == 0
@@ -246,6 +249,7 @@ def test_each_class_has_its_words():
     assert set(words.CLASSES) == set(FindingClass.__args__)
 
 
+@pytest.mark.long
 def test_a_program_of_an_earlier_release(matrix, tmp_path):
     from onceproof.suite import analysis as old
 

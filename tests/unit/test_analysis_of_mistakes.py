@@ -16,6 +16,8 @@ from onceproof.verifiers.causes.catalogue import ADVICE
 from tests.chaos.deployed import OF_THE_WHOLE_RUN
 from tests.unit.analysed import analysis, in_order, rewrite, rewrite_scenario, section, steps, unpacked
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture(scope="module")
 def mistakes(tmp_path_factory):

@@ -18,6 +18,8 @@ from onceproof.suite.analysis import findings, runs, stretches
 from onceproof.suite.analysis.ticket import Ticket
 from tests.unit.analysed import analysis, in_order, rewrite, section, steps, unpacked
 
+pytestmark = pytest.mark.long
+
 HOLD = "hold-outputs (SIGKILL while every output is held)"
 # The phase of a pause, when it begins (s), and what its outcome has. The second fault is the recorded one.
 FAULTS = [

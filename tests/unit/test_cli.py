@@ -89,6 +89,7 @@ def test_verify_says_invalid_with_status_1(
     assert 'failures="1"' in (folder / "junit.xml").read_text()
 
 
+@pytest.mark.long
 def test_a_report_of_changed_results_is_refused(
     spark: SparkSession, good_run: GoodRun, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

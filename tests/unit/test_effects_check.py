@@ -62,6 +62,7 @@ def test_waivers_and_blind_spots_are_named(spark, tmp_path):
 
 
 @pytest.mark.parametrize(("ignore", "codes"), [([], ["not-compared"]), (["value.total"], [])])
+@pytest.mark.sampled(1)
 def test_an_amount_that_differs_between_reference_runs_is_reported(spark, tmp_path, ignore, codes):
     run = recorded(APP_EACH)
     describe(run, {"reference": "fault-free", "ignore": ignore}, {"effects": {"complete": True}})

@@ -112,6 +112,7 @@ TWINS = {
 
 @pytest.mark.parametrize("name", TWINS)
 @pytest.mark.parametrize("deduplicates", [True, False])
+@pytest.mark.sampled(8)
 def test_a_redelivery_is_found_unless_the_program_deduplicates(tmp_path, name, deduplicates):
     samples, handle, damaged = TWINS[name]
 

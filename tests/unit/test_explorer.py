@@ -103,6 +103,7 @@ def test_a_correct_application_needs_few_runs(tmp_path):
 
 @pytest.mark.parametrize("damage", [during([BAD]), during([BAD], delay=1), during([BAD], lasts=10)])
 @pytest.mark.parametrize("placed", [True, False])
+@pytest.mark.sampled(2)
 def test_only_the_cell_that_is_invalid_alone_is_unsafe(tmp_path, damage, placed):
     paper = Paper(tmp_path, damage, placed=placed)
     state = paper.explore()

@@ -96,6 +96,7 @@ def written(folder: Path, code: str) -> str:
 
 
 @pytest.mark.parametrize(("code", "says"), WORKLOADS.values(), ids=WORKLOADS)
+@pytest.mark.sampled(3)
 def test_a_workload_cannot_end_a_command(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], code: str, says: str
 ) -> None:

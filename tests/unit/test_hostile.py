@@ -374,6 +374,7 @@ SCENARIOS = [*_numbers(), *_faults(), *_tables(), *_texts(), *_apps()]
 
 
 @pytest.mark.parametrize(("text", "says"), [each[1:] for each in SCENARIOS], ids=[each[0] for each in SCENARIOS])
+@pytest.mark.sampled(100)
 def test_a_bad_scenario_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, says: str) -> None:
     path = tmp_path / "x.toml"
     path.write_text(text, encoding="utf-8")

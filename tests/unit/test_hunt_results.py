@@ -166,6 +166,7 @@ WITH_BUGS = [name for name, shown in SHOWN.items() if shown]
 
 @pytest.mark.parametrize("name", WITH_BUGS)
 @pytest.mark.parametrize("cls", ["lost", "duplicate"])
+@pytest.mark.sampled(10)
 def test_records_of_another_topic_are_new(runs, name, cls):
     samples = [{"topic": "other", "partition": 0, "offset": each} for each in range(5000)]
     assert planted(StoredRun(runs / name), cls, *samples) == SHOWN[name] | {cls: "new"}
@@ -173,6 +174,7 @@ def test_records_of_another_topic_are_new(runs, name, cls):
 
 @pytest.mark.parametrize("name", WITH_BUGS)
 @pytest.mark.parametrize("cls", ["lost", "duplicate"])
+@pytest.mark.sampled(10)
 def test_a_record_of_a_transaction_that_no_bug_has_reached_is_new(runs, name, cls):
     run = StoredRun(runs / name)
     quiet = quiet_transaction(run)
@@ -324,6 +326,7 @@ def test_the_score_counts_a_bug_on_its_own_release_and_lists_misses(runs):
     assert "**1 of 6** were found on their release, and 7 are not hunted yet" in table
 
 
+@pytest.mark.long
 def test_a_score_is_continued_only_with_the_same_draws_and_options(tmp_path, monkeypatch):
     first = score.continued(file := tmp_path / "score.json", seed=5, minutes=30)
     first.hunts["3.5.2"] = score.Measured(minutes=30, found={})

@@ -33,6 +33,7 @@ def found(results: Results) -> dict[str, int]:
         pytest.param({"level": 0, "model": TOTALS}, 2, "valid", marks=pytest.mark.long),
     ],
 )
+@pytest.mark.sampled(1)
 def test_a_good_run_is_valid_at_its_level(
     spark: SparkSession, tmp_path: Path, tables: dict[str, object], level: int, word: str
 ) -> None:

@@ -42,6 +42,7 @@ def test_a_verdict_as_json(doubled: Path, tmp_path: Path, capsys: pytest.Capture
 
 
 @pytest.mark.usefixtures("spark")
+@pytest.mark.long
 def test_an_audit_as_json(doubled: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["audit", "--run", str(doubled), "--json", "-", "--runs", str(doubled.parent / "audits")])
     told = TypeAdapter(documents.AuditDocument).validate_json(capsys.readouterr().out)

@@ -37,6 +37,7 @@ def test_only_what_has_not_passed_is_run_again(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(("clean_up_s", "is_clean"), [(60, True), (0, False)])
+@pytest.mark.long
 def test_ctrl_c_leaves_a_part_time_to_clean_up(tmp_path, clean_up_s, is_clean):
     part = ["sh", "-c", "trap 'sleep 2; touch clean; exit' INT; sleep 1; kill -INT 0"]
     code = f"from tests import interrupts; interrupts.status_of({part}, {clean_up_s}, cwd={str(tmp_path)!r})"
@@ -81,6 +82,7 @@ def test_a_shard_without_parts_is_refused(which):
         parts.shard(parts.all_parts(), which)
 
 
+@pytest.mark.long
 def test_a_release_has_a_live_run_of_each_fault_store_and_command():
     loaded = (scenario.load(ALL[name]) for name in (*live_runs.CONTROLS, *live_runs.SCENARIOS))
     faults = {fault.name for each in loaded for fault in each.faults}

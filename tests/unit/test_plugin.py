@@ -67,6 +67,7 @@ def _pytest(folder: Path, *options: str, **env: str) -> subprocess.CompletedProc
     )
 
 
+@pytest.mark.long
 def test_a_marker_alone_runs_nothing(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(_FORGOTTEN)
     # Where CI is set, the short summary repeats each failure in full.

@@ -108,6 +108,7 @@ def test_a_scenario_that_no_file_has(changed):
 
 
 @pytest.mark.parametrize("path", [*SHIPPED, *APPLICATIONS], ids=lambda path: f"{path.parent.name}/{path.stem}")
+@pytest.mark.sampled(12)
 def test_a_copy_has_every_key(path, tmp_path, monkeypatch):
     monkeypatch.chdir(path.parent)
     loaded = scenario.load(path).model_copy(update={"about": "Changed."})

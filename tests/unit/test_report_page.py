@@ -96,6 +96,7 @@ def steps(*stories: trace.Story) -> list[tuple[str, str]]:
 
 @in_a_browser
 @pytest.mark.usefixtures("spark")
+@pytest.mark.long
 def test_a_transaction_is_chosen_by_a_click_and_by_keys(browser: Chrome, tmp_path: Path) -> None:
     opened(browser, run_of(tmp_path, "aborts"))
     script = """const {lanes, data} = report, at = data.transactions, last = lanes.ofLane[0].at(-1);

@@ -91,6 +91,7 @@ ENVELOPES = {
 
 @pytest.mark.parametrize("name", ["scans.json", "scans.jsonl", "scans.txt", "scans"])
 @pytest.mark.parametrize("tool", ENVELOPES)
+@pytest.mark.sampled(10)
 def test_a_tools_json_is_read_whatever_the_name_and_layout(tool, name):
     rows = [ENVELOPES[tool]] * 2
     for text in (lines(*rows), lines(*rows, indent="\t"), lines(rows), lines(rows, indent=2), lines({"results": rows})):
@@ -112,6 +113,7 @@ def test_a_tools_json_is_read_whatever_the_name_and_layout(tool, name):
         ("CreateTime:5\tPartition:2\tOffset:9\tscan-id:s:1,2,via:air\td-3\t", "d-3", HEADERS),
     ],
 )
+@pytest.mark.sampled(12)
 def test_the_console_consumers_columns(prefix, key, headers, name):
     text = f"{prefix}{TEXT}\r\n" * 2 + "^CProcessed a total of 2 messages\r\n"
     for data in (text, text.encode("utf-16"), gzip.compress(text.encode())):

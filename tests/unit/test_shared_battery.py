@@ -187,6 +187,7 @@ def test_a_finding_that_cannot_be_placed_is_found_by_halves(paper):
 
 @pytest.mark.parametrize("placed", [True, False])
 @pytest.mark.parametrize("options", [{"first": True}, {"quick": True}])
+@pytest.mark.sampled(2)
 def test_a_finding_is_shown_at_once_and_ends_the_search(paper, options, placed):
     paper.bad, paper.placed = ["refuse-writes"], placed
     done = paper.battery(**options)
@@ -199,6 +200,7 @@ def test_a_finding_is_shown_at_once_and_ends_the_search(paper, options, placed):
 
 @pytest.mark.parametrize("why", ["not placed", "several inputs"])
 @pytest.mark.parametrize("quick", [True, False])
+@pytest.mark.sampled(2)
 def test_the_time_of_a_cause_names_its_plan_without_a_further_run(paper, why, quick):
     paper.bad, paper.timed = ["refuse-writes"], True
     paper.placed, paper.several_inputs = why != "not placed", why == "several inputs"
@@ -234,6 +236,7 @@ def test_without_that_time_a_plan_of_several_inputs_runs_alone(paper):
 
 
 @pytest.mark.parametrize("runs", [1, 2, 4])
+@pytest.mark.sampled(1)
 def test_a_battery_is_resumed_after_any_run(paper, runs):
     paper.ends_at_run = runs
     with pytest.raises(KeyboardInterrupt):

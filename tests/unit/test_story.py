@@ -48,6 +48,7 @@ def reported_later(folder, kinds, by_s=0.05):
     "kinds", gate.only([WITH_ANSWERS], [DELIVERIES, WITH_ANSWERS]), ids=["deliveries", "with-answers"]
 )
 @pytest.mark.parametrize(("archive", "name"), LATE)
+@pytest.mark.sampled(1)
 def test_all_name_the_same_late_request_although_it_is_reported_late(tmp_path, capsys, archive, name, kinds):
     signature, api, sent, whose = LATE[archive, name]
     folder = shutil.copytree(next(unpacked(archive, tmp_path / "all").glob(name)), tmp_path / "runs" / "run")
