@@ -92,7 +92,8 @@ def test_an_increment_in_which_every_update_is_lost(past):
     assert past.reconcile(*options).items == {"lost": (0, 9, 1, 0)}
 
 
-def test_a_tombstone_that_was_cleaned_between_two_increments_is_not_lost(past):
+def after_a_cleaned_tombstone(past):
+    """Return the second of two increments, between which the cleaner has removed a tombstone of the outputs."""
     inputs = [replace(each, key=f"k{n}", partition=0) for n, each in enumerate(payments(9))]
     options = "--id", "key", "--shape", "last-per-key", *past.state
     past.create(past.outputs, 1, **COMPACTED | {"segment_ms": "100", "delete_retention_ms": "100"})
@@ -105,8 +106,20 @@ def test_a_tombstone_that_was_cleaned_between_two_increments_is_not_lost(past):
         return past.first_from(past.outputs, tombstone[0]) > tombstone[0].offset
 
     until("the cleaner", cleaned, deadline_s=90, every_s=0.5)
-    found = past.reconcile(*options)
+    return past.reconcile(*options)
+
+
+def test_a_tombstone_that_was_cleaned_between_two_increments_is_not_lost(past):
+    found = after_a_cleaned_tombstone(past)
     assert (found.lost, found.items) == ([], {"undecided": (1, 1, 0, 0)})
+
+
+@pytest.mark.replayed
+def test_a_recorded_increment_doubts_a_loss_whose_tombstone_may_be_gone(request, recording):
+    if recording.is_live:
+        recording.keep_folder(after_a_cleaned_tombstone(request.getfixturevalue("past")).folder)
+    found = fixtures.judged_again(recording.folder())
+    assert (found.verdict, found.findings, found.inputs["undecided"]) == ("unknown", {}, 1)
 
 
 def test_with_nothing_new_no_spark_is_started_until_time_changes_a_row(past, monkeypatch):

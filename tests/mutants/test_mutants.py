@@ -33,7 +33,8 @@ COVERING = (
     *("effects-field-left-out", "episodes-amount-in-another-episode", "episodes-control-absent"),
     *("poison-passed-on-twice", "file-committed-twice", "batch-committed-twice", "acknowledged-commit-gone"),
     *("accepted-and-delivered-again", "locks-overlap", "start-offset-goes-back", "archived-too-early"),
-    *("stale-key-before-a-later-effect", "repeated-id-with-two-outputs", "unmatched-row-lost"),
+    *("with-ids-stale-key-before-a-later-effect", "with-ids-row-without-an-id-beside-a-delete"),
+    *("inputs-of-a-fault-overwritten", "repeated-id-with-two-outputs", "unmatched-row-lost"),
 )
 
 

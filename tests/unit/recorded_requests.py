@@ -115,8 +115,9 @@ class RecordedRequests:
             self.batches.append({**row, "crc": crc, "inputs": inputs})
             self.append(worker, self.batches[-1], transactional)
 
-    def commit_offset(self, offset, worker=0, transactional=True):
-        partitions = [{"partitionIndex": 0, "committedOffset": offset, "errorCode": 0}]
+    def commit_offset(self, offset, worker=0, transactional=True, error=0):
+        """The offset is appended, whatever the `error` in the response."""
+        partitions = [{"partitionIndex": 0, "committedOffset": offset, "errorCode": error}]
         body = {"topics": [{"name": "input", "partitions": partitions}]}
         api, producer = (TXN_OFFSET_COMMIT, self.producer(worker)) if transactional else (OFFSET_COMMIT, {})
         self.request(worker, api, {**producer, **body}, body)

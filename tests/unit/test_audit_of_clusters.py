@@ -122,3 +122,13 @@ def test_directories_at_different_depths(tmp_path: Path) -> None:
     written[90] ^= 1
     directory(tmp_path / "b2" / "data1", node=2, out=bytes(written), states=decided())
     assert {cls for cls, *_ in judged(tmp_path)[0]} == {"replica-divergence"}
+
+
+def test_the_logs_of_running_controllers_have_no_high_watermark_and_raise_no_doubt(tmp_path):
+    out = idempotent_batch(0, records(3), sequence=0, epoch=0)
+    for node in (1, 2):
+        path = directory(tmp_path / f"b{node}", node=node, out=out, states=decided())
+        metadata = path / "__cluster_metadata-0"
+        metadata.mkdir()
+        (metadata / f"{0:020}.log").write_bytes(idempotent_batch(0, records(node), sequence=0, epoch=0))
+    assert judged(tmp_path, stopped=False) == ([], [])

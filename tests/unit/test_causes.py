@@ -10,7 +10,7 @@ from onceproof.verifiers.causes import attribution, catalogue
 from tests.unit.recorded_requests import STALLED, START, RecordedRequests, finding
 
 CHECKPOINTS = {"position": "none", "ready": "log: x"}
-TOO_LARGE, INVALID_TXN_STATE, FENCED = 10, 48, 90
+TOO_LARGE, NOT_COORDINATOR, INVALID_TXN_STATE, FENCED = 10, 16, 48, 90
 
 
 @pytest.fixture(autouse=True)
@@ -528,3 +528,16 @@ def test_gaps_with_one_sentence_are_added_up(tmp_path):
     run.transaction([10, 11, 13, 14, 16, 17, 18, 19], offset=20)
     says = run.cause(tmp_path, "lost", [12, 15]).says
     assert says.endswith("past 1 input without an output. This mistake explains all 2 inputs.")
+
+
+@pytest.mark.parametrize("error", [0, NOT_COORDINATOR])
+def test_an_offset_takes_effect_although_its_coordinator_resigns(tmp_path, error):
+    run = RecordedRequests(transactional=False)
+    run.produce(range(10), transactional=False)
+    run.commit_offset(30, transactional=False, error=error)
+    run.end(0)
+    run.start(0, init=False)
+    run.fetch(30)
+    run.produce(range(30, 100), transactional=False)
+    run.commit_offset(100, transactional=False)
+    assert name(run.cause(tmp_path, "lost", range(10, 30))) == "commit-ahead-of-outputs"

@@ -110,3 +110,34 @@ def test_offsets_that_are_stored_without_their_topic(tmp_path: Path, position: s
     """
     results = with_causes(unpacked("unit/wrong_seek_runs", tmp_path) / position)
     assert {finding.cls: finding.cause for finding in results.findings} == {"lost": None, "duplicate": None}
+
+
+@pytest.mark.parametrize(("fetches", "cause"), [((0, 10, 20), "state-ahead-of-outputs"), ((0, 1, 2), None)])
+def test_a_process_may_have_read_a_little_past_its_last_recorded_fetch(tmp_path, fetches, cause):
+    run = RecordedRequests(transactional=False, rows=range(100))
+    for offset in fetches:
+        run.fetch(offset)
+    run.produce(range(10), transactional=False)
+    run.commit_offset(5, transactional=False)
+    run.end(0)
+    run.start(0, init=False)
+    run.fetch(5)
+    run.produce(range(30, 100), transactional=False)
+    run.commit_offset(100, transactional=False)
+    assert name(run.cause(tmp_path, "lost", range(10, 30))) == cause
+
+
+@pytest.mark.parametrize(("was_sent", "cause"), [(True, "checkpoint-ahead-of-outputs"), (False, None)])
+def test_a_checkpoint_is_ahead_of_a_write_that_a_later_one_overtook(tmp_path, was_sent, cause):
+    run = RecordedRequests(transactional=False, **CHECKPOINTS)
+    for offset in (0, 10, 30):
+        run.fetch(offset)
+    run.produce(range(10), transactional=False)
+    if was_sent:
+        run.produce(range(10, 20), transactional=False, error=-1, answered=False)
+    run.produce(range(20, 30), transactional=False)
+    run.end(0)
+    run.start(0, init=False)
+    run.fetch(30)
+    run.produce(range(30, 100), transactional=False)
+    assert name(run.cause(tmp_path, "lost", range(10, 20))) == cause

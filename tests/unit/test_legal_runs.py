@@ -50,15 +50,14 @@ def aborted_from_the_middle(run: GoodRun) -> None:
     ("change", "keys", "classes"),
     [
         (assigned_in_its_transaction, {"sent": 2.08}, set()),
-        (assigned_in_its_transaction, {"sent": 2.04}, {"zombie-write"}),
+        pytest.param(assigned_in_its_transaction, {"sent": 2.04}, {"zombie-write"}, marks=pytest.mark.long),
         (committed_outside_first, {"position": 0}, set()),
-        (committed_outside_first, {"position": 5}, {"unprotected"}),
-        (committed_outside_last, {"back": 0}, set()),
-        (committed_outside_last, {"back": 1}, {"unprotected", "offset-divergence"}),
-        (aborted_from_the_middle, {}, set()),
+        pytest.param(committed_outside_first, {"position": 5}, {"unprotected"}, marks=pytest.mark.long),
+        pytest.param(committed_outside_last, {"back": 0}, set(), marks=pytest.mark.long),
+        pytest.param(committed_outside_last, {"back": 1}, {"unprotected", "offset-divergence"}, marks=pytest.mark.long),
+        pytest.param(aborted_from_the_middle, {}, set(), marks=pytest.mark.long),
     ],
 )
-@pytest.mark.long
 def test_what_is_legal_is_no_anomaly(
     spark: SparkSession, tmp_path: Path, change: Callable[..., None], keys: dict[str, object], classes: set[str]
 ) -> None:

@@ -3,6 +3,7 @@
 import base64
 import itertools
 import struct
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -545,7 +546,9 @@ def test_offsets_outside_of_transactions_are_no_transaction(client: Client) -> N
     assert client.told == []
 
 
-def test_newer_errors_have_their_names_with_every_version_of_librdkafka():
+def test_newer_errors_have_their_names_with_every_version_of_librdkafka(monkeypatch):
+    nameless = SimpleNamespace(name=lambda: "ERR_?", str=lambda: "")
+    monkeypatch.setattr("onceproof.harness.record.refusals.KafkaError", lambda code: nameless)
     names = [each["code"] for code in (110, 113, 120) for each in refusals(28, {"errorCode": code})]
     assert names == ["FENCED_MEMBER_EPOCH", "STALE_MEMBER_EPOCH", "TRANSACTION_ABORTABLE"]
 
