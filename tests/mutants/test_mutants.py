@@ -85,11 +85,11 @@ def test_the_plain_path_finds_the_same_as_the_shortcuts_into_spark(spark, plain_
     indirect=["judged"],
     scope="module",
 )
-def test_mutant(judged, name, record_property):
+def test_mutant(judged, name, request):
     _, mutants = judged
     [(mutant, expected, found)] = (each for each in mutants if each[0].name == name)
     for check in found.checks:  # `make test-changed` begins with the mutants of a check that has changed
-        record_property("subject", f"onceproof.verifiers.checks.{check.replace('-', '_')}")
+        request.node.user_properties.append(("subject", f"onceproof.verifiers.checks.{check.replace('-', '_')}"))
     survived = [each.name for each, _, _ in survivors(mutants)]
     assert name not in survived, f"expected {expected} {mutant.unknown}; found {found.findings} {found.reasons}"
     said = mutant.about.lower().removeprefix("ledger mode, ")  # what its text says is what is expected of it
