@@ -65,7 +65,8 @@ def judge(scenario: Scenario, came: RunOutcome) -> Met:
         return Met(met=chosen.met, says=says, result="not seen")
     if came.unreached:
         return Met(met=False, says=f"{where}; the run missed its path: nothing shows that {came.unreached[0]}")
-    return Met(met=chosen.met, says=says, result="refuted")
+    evidence = ", and ".join(step.says for step in bug.reached)
+    return Met(met=chosen.met, says=f"{says}; {evidence}", result="refuted")
 
 
 _WEAK = ("vacuous", "unplanned-failure", "workload-error", "harness-error")

@@ -80,3 +80,16 @@ def test_a_pause_that_ends_before_franz_go_gives_a_record_up_refutes_nothing(cha
     results = chaos.run(scenario.parse(raw, where="test"))
     assert (results.verdict, results.result, results.as_expected) == ("valid", "", False), chaos.explain(results)
     assert "the run missed its path" in results.expectation
+
+
+@pytest.mark.replayed
+def test_a_late_commit_of_what_the_worker_commits_anyway_refutes_nothing(chaos, monkeypatch):
+    monkeypatch.chdir(folder := paths.applications_dir() / "confluent-kafka")
+    raw = scenario.tables(folder / "late-end-txn.toml")
+    raw["workload"] |= {"records": 100, "records_per_s": 100}
+    kill = raw["faults"][1]
+    kill["target"] = "worker-1"
+    kill["when"]["worker"] = 1
+    results = chaos.run(scenario.parse(raw, where="test"))
+    assert (results.verdict, results.result) == ("valid", ""), chaos.explain(results)
+    assert "nothing shows that the worker committed only one" in results.expectation

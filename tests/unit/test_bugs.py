@@ -184,3 +184,12 @@ def test_evidence_that_spark_cannot_look_for_is_refused_before_the_run(spark, sq
     raw["bug"]["reached"][0]["sql"] = sql
     with pytest.raises(BadInput, match=rf"bug.reached\[0\].sql: .*{says}"):
         sql_analysis.analyse(spark, scenario.parse(raw, where="test"))
+
+
+def test_evidence_cannot_come_from_requests_that_are_not_recorded():
+    step = {"says": "a request was sent", "sql": "SELECT * FROM requests"}
+    raw = scenario.tables(scenarios_dir() / "bugs" / "late-end-txn.toml")
+    raw["bug"]["reached"] = [step]
+    with pytest.raises(BadInput, match=r"bug\.reached\[0\]\.sql: this run does not record"):
+        scenario.parse(raw, where="test")
+    assert scenario.parse(raw | {"collect": {"requests": True}}, where="test").records_requests

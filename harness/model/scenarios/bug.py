@@ -18,6 +18,7 @@ path, and `not seen` if it is valid and the scenario names no evidence of that p
 It is as expected if it agrees with `fixed` for its client, brokers and versions.
 """
 
+import re
 from typing import Annotated, Literal
 
 from packaging.specifiers import InvalidSpecifier, SpecifierSet
@@ -79,13 +80,22 @@ class FixedSpec(Strict):
 class ReachedSpec(Strict):
     """A table `[[bug.reached]]`: one step on the path to a bug, which the releases with its fix take too.
 
+    Name every step without which the bug would do no harm.
+
     - `says`: what must have happened, such as `the coordinator answered the late commit`.
     - `sql`: a query in Spark SQL that has a row only if it happened. It can read the tables `requests` and `states`,
       and `history` with the columns `at`, `event`, `source`, `fault`, `transaction`, and `json` for the whole event.
+      Without `[app]`, the first needs `requests = true` in `[collect]`. The events at a fault's `until` have a `fault`
+      such as `0-hold-request/until`.
     """
 
     says: Annotated[str, Field(min_length=1)]
     sql: Annotated[str, Field(min_length=1)]
+
+    @property
+    def reads_requests(self) -> bool:
+        """Whether its query names that table, outside of strings and comments."""
+        return bool(re.search(r"(?i)\brequests\b", re.sub(r"'[^']*'|--.*", "", self.sql)))
 
 
 class BugSpec(Strict):

@@ -295,6 +295,10 @@ def parse(raw: Mapping[str, Any], *, where: str) -> Scenario:
         scenario = scenario.model_copy(
             update={"workload": scenario.workload.model_copy(update={"database": POSTGRESQL})}
         )
+    for number, step in enumerate(scenario.bug.reached if scenario.bug else ()):
+        if step.reads_requests and not scenario.records_requests:
+            says = "this run does not record the table requests; allowed only with `requests = true` in [collect]"
+            raise BadInput(f"{where}: bug.reached[{number}].sql: {says}")
     agreement.check(scenario, where, open_transactions=scenario.expect.open_transactions_at_fault)
     return scenario
 
