@@ -163,6 +163,10 @@ class RunData:
         whole = [{**_together(row), **self.content_of(row)} for row in self.outputs]
         outputs = pa.Table.from_pylist(whole, pa.unify_schemas([OUTPUTS.arrow, CONTENTS.arrow]))
         pq.write_to_dataset(outputs, folder / "tables" / "outputs.parquet", partition_cols=["topic"])
+        if not whole:
+            of_output = folder / "tables" / "outputs.parquet" / "topic=output"
+            of_output.mkdir(parents=True)
+            pq.write_table(outputs.drop_columns("topic"), of_output / "empty.parquet")
         if self.store_history:
             rows = pa.Table.from_pylist(self.store_history, STORE_HISTORY.arrow)
             pq.write_table(rows, folder / "tables" / "store_history.parquet")

@@ -47,6 +47,11 @@ class Changes:
             return Why.EXECUTES if difference.files.isdisjoint(result["subjects"]) else Why.AIMED
         return None if difference.indirect.isdisjoint(result["uses"]) else Why.DEPENDS
 
+    def executes(self, result, files):
+        """Return whether a test has executed or read something that has changed in these files."""
+        changed = self.since(result["state"]).direct.intersection(result["uses"])
+        return any(key.partition("::")[0] in files for key in changed)
+
     def since(self, state):
         if state not in self._differences:
             self._differences[state] = self._compare(self._records.states.get(state), self._records.tree.digests)

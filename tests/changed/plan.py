@@ -25,6 +25,7 @@ class Affected:
     shared: dict
     needs_cluster: bool
     needs_spark: bool
+    is_urgent: bool = False  # it has failed, or is about an uncommitted edit; what a pull affects can wait
 
     @property
     def file(self):
@@ -83,7 +84,9 @@ def affected(records, changes, edited=frozenset()):
         for name, listed in records.listings.get(file)["tests"].items():
             result = records.results.get(name)
             if why := changes.why(result, variant(with_cluster=listed["needs_cluster"])):
-                yield _priced(name, Why.AIMED if is_aimed and not result else why, listed, result)
+                test = _priced(name, Why.AIMED if is_aimed and not result else why, listed, result)
+                test.is_urgent = why is Why.FAILED or (changes.executes(result, edited) if result else is_aimed)
+                yield test
 
 
 def _priced(name, why, listed, result):
@@ -114,7 +117,7 @@ def lanes(tests, limit_s, count=2):
 
     made = [Lane() for _ in range(count)]
     without_spark = made[1:] if any(test.needs_spark for test in tests) else made
-    for test in sorted(tests, key=lambda test: (test.why, price(test))):
+    for test in sorted(tests, key=lambda test: (not test.is_urgent, test.why, price(test))):
         possible = made[:1] if test.needs_spark else without_spark or made
         lane = min(possible, key=lambda lane, test=test: lane.with_test(test))
         if lane.with_test(test) <= limit_s:

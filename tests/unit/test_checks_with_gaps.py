@@ -3,12 +3,10 @@
 import json
 from dataclasses import replace
 
-import pyarrow.parquet as pq
 import pytest
 
 from onceproof.harness.model.pipelines.numbering import STRIDE
 from onceproof.verifiers.checks import effects, episodes, exactly_once, hidden, model, readers, replicas, share_groups
-from onceproof.verifiers.evidence.tables import Tables
 from tests.mutants.catalogue import APP_BY_KEY, APP_EACH, EPISODES, MUTANTS, describe, pick, recorded
 from tests.mutants.contents import invent, rewrite
 from tests.mutants.models import FINAL
@@ -80,10 +78,9 @@ def test_a_window_that_never_closes_shows_nothing(tables):
     describe(run, FINAL | {"window": {"size_s": 3_600, "grace_s": 3_600}})
     for row in run.load:
         row["timestamp_ms"] = 1_000_000
-    found = tables(run)
-    for path in found.folder.glob("tables/outputs.parquet/*/*.parquet"):
-        pq.write_table(pq.read_schema(path).empty_table(), path)
-    result = model.CHECK.judge(Tables(found.folder, found.spark, found.plan, found.events))
+    for row in list(run.outputs):
+        run.remove_output(row)
+    result = model.CHECK.judge(tables(run))
     assert (codes(result), result.findings) == (["no-window-closed"], [])
     assert "still open" in limits(result)
 
