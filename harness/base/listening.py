@@ -1,7 +1,7 @@
-"""The TCP ports on which programs of this machine listen (proc_net(5))."""
+"""TCP addresses, and the ports on which programs of this machine listen (proc_net(5))."""
 
 import socket
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 _LISTEN = "0A"
@@ -21,9 +21,34 @@ def chosen_ports() -> set[int]:
 
 def refusal(address: str) -> str:
     """Return why HOST:PORT accepts no connection within a second; empty if it accepts one."""
-    host, _, port = address.partition(":")
     try:
-        socket.create_connection((host, int(port)), timeout=1).close()
+        socket.create_connection(split(address), timeout=1).close()
     except OSError as error:
         return str(error)
     return ""
+
+
+def reserve_port(held: ExitStack) -> int:
+    """Return a free port, which stays bound: a server that asks for it can listen, but nobody gets it by chance."""
+    reserved = held.enter_context(socket.socket())
+    reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reserved.bind(("127.0.0.1", 0))
+    return int(reserved.getsockname()[1])
+
+
+def split(address: str) -> tuple[str, int]:
+    """Return the host and the port of HOST:PORT."""
+    host, _, port = address.rpartition(":")
+    return host.strip("[]"), int(port)
+
+
+def joined(host: str, port: int) -> str:
+    """Return HOST:PORT, with an IPv6 address in brackets."""
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def addresses_of(host: str) -> set[str]:
+    """Return the IP addresses of a host; none if it is not known."""
+    with suppress(OSError, UnicodeError):
+        return {str(found[4][0]) for found in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)}
+    return set()

@@ -29,6 +29,7 @@ from onceproof.harness.model import registry
 EXIT_FATAL = 17
 # The exit status of a worker whose workload raised an exception, or returned an output that cannot be sent.
 EXIT_WORKLOAD = 18
+OF_A_SERVER = "ONCEPROOF_SERVER"  # in the environment of a supervisor whose command is no instance
 _TEXT_MAX = 200
 EventSink = Callable[[dict[str, Any]], None]
 

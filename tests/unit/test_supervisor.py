@@ -30,11 +30,11 @@ exec sleep 7104
 class Instance:
     """A supervisor with its command."""
 
-    def __init__(self, folder: Path, *command: str, stop_s: float = 1.0) -> None:
+    def __init__(self, folder: Path, *command: str, stop_s: float = 1.0, guard: Any = None) -> None:
         self.events: list[dict[str, Any]] = []
         self.codes: list[int] = []
         about = {"command": list(command), "env": {"WORD": "from the scenario"}, "folder": str(folder)}
-        config = {**about, "container": None, "stop_s": stop_s, "client_config": {}}
+        config = {**about, "container": None, "stop_s": stop_s, "client_config": {}, "guard": guard}
         self.child = Child(
             processes.SUPERVISOR,
             config,

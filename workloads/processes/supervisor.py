@@ -4,7 +4,8 @@ The command runs in a session of its own, or in a container. What it prints is i
 is killed with all processes that it started when the harness ends, whatever state they are in: this process notices the
 end of its input, and the kernel kills the command if this process is killed.
 
-    spawned    the number of the command's process group, or the name of its container
+    spawned       the number of the command's process group, or the name of its container
+    connecting    a connection to a dependency or to an unknown server, if the configuration has a `guard`
 """
 
 import contextlib
@@ -14,11 +15,13 @@ import subprocess
 import sys
 import threading
 from collections.abc import Mapping
+from functools import partial
 from typing import Any, Protocol
 
 from onceproof.harness.base import host, users_java
 from onceproof.harness.context.process import EXIT_WORKLOAD
 from onceproof.workloads.processes.child import Child
+from onceproof.workloads.processes.connection_guard import ConnectionGuard
 
 _KILL_DEADLINE_S = 10.0
 
@@ -89,6 +92,8 @@ class Supervisor:
     def __init__(self, child: Child) -> None:
         self._child, self._config = child, child.config
         self._overdue = False  # whether this process has killed the command
+        if guard := self._config.get("guard"):
+            ConnectionGuard(guard, partial(child.emit, "connecting")).start()
         self._instance = _started(self._config)
 
     def run(self) -> int:

@@ -12,7 +12,6 @@ import json
 import os
 import secrets
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -118,7 +117,7 @@ class ServerProcesses:
 
     def _launch_s3(self, bucket: str, given: S3Access) -> None:
         program = conda_forge.program(conda_forge.SEAWEEDFS)
-        ports = {f"{part}.port{kind}": self._port() for part in _PARTS for kind in ("", ".grpc")}
+        ports = {f"{part}.port{kind}": listening.reserve_port(self._ports) for part in _PARTS for kind in ("", ".grpc")}
         endpoint = f"http://{_HOST}:{ports['s3.port']}"
         given = given if given.access_key else replace(given, access_key="onceproof", secret_key=secrets.token_hex(20))
         self._access, self._bucket = replace(given, endpoint=endpoint), bucket
@@ -149,7 +148,7 @@ class ServerProcesses:
         self._launch("s3", [program, "server", *(f"-{name}={each}" for name, each in options.items())], files, {})
 
     def _launch_catalog(self, s3: S3Access, warehouse: str) -> None:
-        classpath, port = os.pathsep.join(map(str, iceberg_catalog.classpath())), self._port()
+        classpath, port = os.pathsep.join(map(str, iceberg_catalog.classpath())), listening.reserve_port(self._ports)
         of_clients = {"s3.region": s3.region, "client.region": s3.region, "s3.path-style-access": "true"}
         properties = {
             "uri": "jdbc:sqlite:catalog.sqlite?synchronous=OFF",
@@ -194,13 +193,6 @@ class ServerProcesses:
         if self._folder is None:
             self._folder = Path(tempfile.mkdtemp(prefix=work.prefix(), dir=paths.made(paths.servers_dir())))
         return self._folder / name
-
-    def _port(self) -> int:
-        """Return a free port, which stays bound: a server that asks for it can listen, but nobody gets it by chance."""
-        held = self._ports.enter_context(socket.socket())
-        held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        held.bind((_HOST, 0))
-        return int(held.getsockname()[1])
 
     def _await(self, name: Server, ready: Callable[[], bool]) -> None:
         def check_running() -> None:

@@ -22,7 +22,7 @@ from onceproof.harness.record.events.base import (
     Scalar,
     WorkerEvent,
 )
-from onceproof.harness.record.events.of_effects import InputsKept, RetryAwaited, WritesSeen, WrittenPlace
+from onceproof.harness.record.events.of_effects import Connecting, InputsKept, RetryAwaited, WritesSeen, WrittenPlace
 from onceproof.harness.record.events.of_faults import (
     Completed,
     DeletedTo,
@@ -135,6 +135,7 @@ __all__ = [
     "ClientFailed",
     "ClusterSample",
     "Completed",
+    "Connecting",
     "DeletedEarly",
     "DeletedTo",
     "Deployed",

@@ -1,10 +1,10 @@
 """The events that say what an application has written, and what it may still write."""
 
-from typing import ClassVar
+from typing import ClassVar, Literal
 
 from pydantic import BaseModel, ConfigDict, Field
 
-from onceproof.harness.record.events.base import Event
+from onceproof.harness.record.events.base import Event, ProcessEvent
 
 
 class WrittenPlace(BaseModel):
@@ -29,6 +29,19 @@ class WritesSeen(Event):
     tables: list[WrittenPlace] = Field(default_factory=list)
     topics: list[WrittenPlace] = Field(default_factory=list)
     unreadable: str = ""
+
+
+class Connecting(ProcessEvent):
+    """An instance has tried to connect to an `address`: that of a `dependency`, or of a server that nobody declared.
+
+    The `outcome` is `no-listener` for a port of this machine on which nothing listens, and for a dependency that a
+    fault has cut off. A process reports the latter at most twice a second, and anything else once.
+    """
+
+    kind: ClassVar = "connecting"
+    address: str
+    outcome: Literal["allowed", "refused", "no-listener"]
+    dependency: str = ""
 
 
 class RetryAwaited(Event):
