@@ -77,6 +77,7 @@ nav:
       - Install onceproof: how-to/install.md
       - A service that you already have: how-to/your-service.md
       - Export samples: how-to/samples.md
+      - Redis and other servers: how-to/dependencies.md
       - A Compose project: how-to/compose.md
       - A Docker image: how-to/image.md
       - Spring with Avro and PostgreSQL: how-to/spring.md

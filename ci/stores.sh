@@ -7,6 +7,7 @@ packages=()
 # The packages -core have the programs without a service, and without a database of the machine.
 { [ -x /usr/sbin/mariadbd ] && command -v mariadb >/dev/null; } || packages+=(mariadb-server-core mariadb-client-core)
 compgen -G '/usr/lib/*/rsyslog/omelasticsearch.so' >/dev/null || packages+=(rsyslog rsyslog-kafka rsyslog-elasticsearch)
+command -v redis-check-rdb >/dev/null || packages+=(redis-tools)  # this is also the server, without a service
 command -v mvn >/dev/null || packages+=(maven)
 command -v node >/dev/null || packages+=(nodejs)
 [ -e /usr/share/i18n/locales/tr_TR ] || packages+=(locales)

@@ -13,9 +13,11 @@ from onceproof.faults.requests._requests import wire
 from onceproof.harness.context import recovery
 from onceproof.harness.context.fault import Events, FaultContext, FaultSpec, Key, PlannedFault, topology
 from onceproof.harness.context.recovery import RecoveryWatch
-from onceproof.harness.record.events import Assigned, FaultOutcome
+from onceproof.harness.record.events import Assigned, Exited, FaultOutcome, Outcome
 
 _MARGIN_S, _OPTIONAL_MARGIN_S = 15.0, 4.0
+_MARGIN_OF_ALL_S = 60.0
+_IN_FLIGHT_S = 5.0  # for commits of what was written before
 _TAKEOVER_S = 10.0
 
 
@@ -54,6 +56,20 @@ class RecoverySpec(FaultSpec):
         return self.name
 
 
+class OfAllInstances(RecoverySpec):
+    """A fault that hits all instances of an application, which have 60 s in place of the margin of 15 s."""
+
+    @property
+    def hits_all(self) -> bool:
+        """The writes of all instances are hit."""
+        return True
+
+    @property
+    def margin_s(self) -> float:
+        """All instances may have to start again, which takes a framework longer than a client."""
+        return super().margin_s if self.optional else _MARGIN_OF_ALL_S
+
+
 class Recovery(RecoveryWatch):
     """The course of such a fault. Calling it undoes the fault."""
 
@@ -77,6 +93,24 @@ class Recovery(RecoveryWatch):
         while not (over := is_over()) and time.monotonic() < deadline:
             self.idle(every_s)
         return bool(over)
+
+    def await_giving_up(self, most_s: float) -> None:
+        """Wait until an instance ends, or each one goes on without what has failed. They may back off for as long.
+
+        Only commits show the latter. The progress of an application without any is its client's, which fetches ahead.
+        """
+        began = time.monotonic()
+        everyone = set(self.context.workers.incarnations.workers)
+        claim = self.context.names.pipeline.claim
+        has_commits = claim.transactional or claim.records_progress
+
+        def given_up() -> bool:
+            commits = (each for each in self.of(Outcome) if each.type == "ok" and each.at > began + _IN_FLIGHT_S)
+            ended = any(each.source.startswith("worker-") for each in self.of(Exited))
+            return ended or (has_commits and {each.worker for each in commits} == everyone)
+
+        self.until(given_up, most_s, every_s=0.1)
+        self.backoff_s = time.monotonic() - began
 
     def remove_members(self, workers: Iterable[int]) -> bool:
         """Remove the members of these workers from their groups, and return whether there were any."""

@@ -2,10 +2,9 @@
 
 from typing import Annotated
 
-from onceproof.faults._recovery import RecoverySpec
+from onceproof.faults._recovery import OfAllInstances
 from onceproof.harness.context.fault import Key, Pipeline
 
-_MARGIN_S = 60.0
 # How long an output fails in a case. An outage is longer than ten retries of three seconds, and a slow answer later
 # than a time-out of ten.
 FAILS_FOR_S = {
@@ -24,23 +23,13 @@ def failing(mode: str) -> dict[str, object]:
     return {"output": "", "mode": mode, "at_s": 3, "lasts_s": FAILS_FOR_S[mode]}
 
 
-class OutputFaultSpec(RecoverySpec):
+class OutputFaultSpec(OfAllInstances):
     """The key of a fault on outputs, in addition to those of `RecoverySpec`. The workers have 60 s in place of its 15.
 
     - `output`: the name of the output that the fault hits.
     """
 
     output: Annotated[str, Key(max_length=200)] = ""
-
-    @property
-    def hits_all(self) -> bool:
-        """The writes of all instances are hit."""
-        return True
-
-    @property
-    def margin_s(self) -> float:
-        """All instances may have to start again, which takes a framework longer than a client."""
-        return super().margin_s if self.optional else _MARGIN_S
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""

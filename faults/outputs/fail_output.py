@@ -27,7 +27,6 @@ PostgreSQL supports the same two modes, by means of a trigger on the run's table
 whole Produce request.
 """
 
-import time
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import ClassVar, Literal
@@ -38,10 +37,6 @@ from onceproof.faults.outputs._disturbance import Disturbed
 from onceproof.faults.outputs._outputs import FAILS_FOR_S, OutputFaultSpec, failing
 from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario, Sink
 from onceproof.harness.model.stores.databases import OF_THE_RUN
-from onceproof.harness.record.events import Exited, Outcome
-
-_IN_FLIGHT_S = 5.0  # for commits of what was written before
-_EVERY_S = 0.1
 
 _PLANS = (
     ("answer-lost", 60, "answer-lost"),
@@ -134,27 +129,8 @@ class FailOutput:
         disturbed.begin([sink])
         missing = disturbed.await_write()
         if missing is None and spec.mode != "answer-lost":
-            recovery.backoff_s = _until_given_up(recovery, spec.lasts_s)
+            recovery.await_giving_up(spec.lasts_s)
         return missing
-
-
-def _until_given_up(recovery: Recovery, most_s: float) -> float:
-    """Wait until an instance ends, or each one goes on without the output. Return how long that took.
-
-    Only commits show the latter. The progress of an application without any is its client's, which fetches ahead.
-    """
-    began, everyone = time.monotonic(), set(recovery.context.workers.incarnations.workers)
-    claim = recovery.context.names.pipeline.claim
-    has_commits = claim.transactional or claim.records_progress
-
-    def given_up() -> bool:
-        commits = (each for each in recovery.of(Outcome) if each.type == "ok" and each.at > began + _IN_FLIGHT_S)
-        ended = any(each.source.startswith("worker-") for each in recovery.of(Exited))
-        return ended or (has_commits and {each.worker for each in commits} == everyone)
-
-    while time.monotonic() < began + most_s and not given_up():
-        recovery.idle(_EVERY_S)
-    return time.monotonic() - began
 
 
 FAULT = FailOutput()

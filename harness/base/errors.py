@@ -69,6 +69,10 @@ class WorkloadError(HarnessError):
     """The code of a workload fails again and again; the run's verdict is `unknown: workload-error`."""
 
 
+class DependencyError(WorkloadError):
+    """A server of the application is missing, or is not declared. The run shows nothing, and is not judged."""
+
+
 class UnreadableStore(WorkloadError):
     """An output cannot be read, and waiting will not change that. It ends any wait in which it is raised."""
 

@@ -8,11 +8,14 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
+
+from onceproof.harness.base import listening
 
 _CONNECT_S = 2.0
 _POLL_S = 0.05
 Targets = str | Callable[[int], str]
+Direction = Literal["request", "response"]
 
 
 class Forwarder(socketserver.ThreadingTCPServer):
@@ -38,12 +41,14 @@ class Forwarder(socketserver.ThreadingTCPServer):
         if not (targets := self._targets if isinstance(self._targets, str) else self._targets(_client_address[1])):
             return
         addresses = targets.split(",")
-        host, _, port = addresses[next(self._turns[targets]) % len(addresses)].rpartition(":")
-        with suppress(OSError), socket.create_connection((host, int(port)), _CONNECT_S) as target:
+        address = listening.split(addresses[next(self._turns[targets]) % len(addresses)])
+        with suppress(OSError), socket.create_connection(address, _CONNECT_S) as target:
             target.settimeout(None)
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threading.Thread(target=_copy, args=(target, request), daemon=True).start()
-            _copy(request, target)
+            if request.family != socket.AF_UNIX:
+                request.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            threading.Thread(target=self._copy, args=(target, request, "response"), daemon=True).start()
+            self._copy(request, target, "request")
             target.shutdown(socket.SHUT_RDWR)  # `close` alone does not end the other thread's read
 
     def close(self) -> None:
@@ -51,10 +56,13 @@ class Forwarder(socketserver.ThreadingTCPServer):
         self.shutdown()
         self.server_close()
 
+    def on_chunk(self, direction: Direction) -> None:
+        """Do nothing. A subclass can act here, before some bytes are passed on."""
 
-def _copy(source: socket.socket, target: socket.socket) -> None:
-    with suppress(OSError):
-        while data := source.recv(1 << 16):
-            target.sendall(data)
-    with suppress(OSError):
-        target.shutdown(socket.SHUT_WR)
+    def _copy(self, source: socket.socket, target: socket.socket, direction: Direction) -> None:
+        with suppress(OSError):
+            while data := source.recv(1 << 16):
+                self.on_chunk(direction)
+                target.sendall(data)
+        with suppress(OSError):
+            target.shutdown(socket.SHUT_WR)

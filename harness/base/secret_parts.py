@@ -19,7 +19,7 @@ Hide = Callable[[str], str]
 # These three see a name in lower case, with a space between its words: `SecretAccessKey` is "secret access key".
 _SECRET_ENDING = re.compile(
     r"(?:pwd|token|credentials?|authorization|jaas config|user info|\b(?:pass|pw|sig|signature)|key pem|keystore key"
-    r"|(?:api|private|pvt|account|shared access|signing|encryption|master|license) ?key)"
+    r"|(?:api|private|pvt|account|shared access|signing|encryption|master|license) ?key|requirepass|masterauth)"
     r"(?: ?(?:base64|b64|pem|json|\d+))?$"
 )
 _SECRET_WORD = re.compile(r"password|passwd|pass ?phrase|secret")

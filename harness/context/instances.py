@@ -30,6 +30,8 @@ from onceproof.harness.cluster.network import topology
 from onceproof.harness.cluster.network.request_proxy import Wire
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context import databases, project_services, run_secret
+from onceproof.harness.context.dependencies import guard
+from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.fixed_port import FixedPort, is_calling
 from onceproof.harness.context.incarnations import Incarnations
 from onceproof.harness.context.journal import TopicNames
@@ -45,7 +47,7 @@ from onceproof.harness.model.pipelines.pipeline import Stage
 from onceproof.harness.model.plans.plan import Plan
 from onceproof.harness.model.spec import When
 from onceproof.harness.model.stores.databases import address, variables_in
-from onceproof.harness.record.events import Event, FaultBegins, FaultHealed, FaultNotDone, Spawned, parse
+from onceproof.harness.record.events import Connecting, Event, FaultBegins, FaultHealed, FaultNotDone, Spawned, parse
 from onceproof.harness.record.history import History
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 
@@ -103,6 +105,8 @@ class Instances(WorkerSet):
         self.stores: Mapping[str, Opened] = {}  # the run opens them
         self.servers = StoreServers()  # and gives its own
         self.project = project_services.of(plan, cluster, names.prefix, self.failures.check)  # the run starts it
+        self.dependencies = Dependencies(plan.scenario, folder, programs.supervisor, self.failures)
+        self.offered: Sequence[str] = ()  # further addresses that lead to the run's servers
 
     @property
     def tracker(self) -> TransactionTracker:
@@ -200,6 +204,7 @@ class Instances(WorkerSet):
 
     def prepare(self) -> None:
         """Do what `start` does before it starts the processes."""
+        self.dependencies.start()
         for sink in (each for each in self._pipeline.sinks if each.traits.provided):
             (outputs_in(self._folder / "state") / sink.name).mkdir(parents=True, exist_ok=True)
         for server in self._app.servers(self._pipeline):
@@ -227,6 +232,13 @@ class Instances(WorkerSet):
         lane, stores = topology.lane_of_worker(worker), (each.address(worker) for each in self._provided.values())
         database = databases.url(self._plan, self._cluster, self._folder, lane)
         return self._cluster.bootstrap(lane), database, [*stores, *self.servers.placeholders(worker).values()]
+
+    def _addresses_of_run(self) -> Iterator[str]:
+        """Yield those of all instances, since they may share their configuration, as Connect's workers do."""
+        yield self.processes.schema_registry
+        yield from self.offered
+        for brokers, database, others in map(self._reached_by, self.incarnations.workers):
+            yield from (brokers, address(database), *others)
 
     @property
     def _provided(self) -> dict[str, Provided]:
@@ -307,9 +319,10 @@ class Instances(WorkerSet):
         of_s3 = self.servers.environment(worker)
         about: dict[str, Any] = {
             "command": command,
-            "env": {**of_s3, **env},
+            "env": {**(guard.QUIET if app.connections == "declared" else {}), **of_s3, **env},
             "folder": str(app.place),
             "stop_s": app.stop_s,
+            "guard": guard.config(self._plan.scenario, self._addresses_of_run(), self.dependencies.routes),
             "users_java": not app.needs_our_java,
             "secrets": {str(number): each for number, each in enumerate(self._secrets)},
         }
@@ -416,6 +429,9 @@ class Instances(WorkerSet):
     def _on_event(self, worker: int, event: Event) -> None:
         if isinstance(event, Spawned):
             self._spawned[worker] = event
+        elif isinstance(event, Connecting) and event.outcome == "refused":
+            app = self._app.of_stage(self._pipeline.stage_of(worker).name)
+            self.failures.end(guard.UndeclaredServer(event.address, app))
 
     def _on_tracked(self, worker: int, raw: dict[str, Any]) -> None:
         event = parse(raw)
@@ -424,6 +440,7 @@ class Instances(WorkerSet):
 
     def close(self) -> None:
         self.incarnations.close()
+        self.dependencies.close()
         for output in self._provided.values():
             output.remove()
         if self._port is not None:

@@ -347,6 +347,10 @@ class FaultSpec(Extended):
         """Return the key that this pipeline cannot have, what it is and what is allowed; empty if there is none."""
         return ""
 
+    def wrong_dependency(self, dependencies: Mapping[str, Any]) -> str:  # noqa: ARG002
+        """Return the key that the tables `[dependencies]` do not allow, as `unfit` does."""
+        return ""
+
     @model_validator(mode="after")
     def _starts_once(self) -> "FaultSpec":
         starts = sum(each is not None for each in (self.at_s, self.when))

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
-from onceproof.harness.base.errors import DeadlineError, HarnessError, WorkloadError
+from onceproof.harness.base.errors import DeadlineError, DependencyError, HarnessError, WorkloadError
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.context.context import FaultContext
@@ -66,7 +66,7 @@ def explained(context: FaultContext) -> Iterator[None]:
     """Add what contradicts the description to a wait that fails in the block, or to the program's crash."""
     try:
         yield
-    except Contradicted:
+    except (Contradicted, DependencyError):
         raise
     except HarnessError as error:
         failures = context.workers.failures

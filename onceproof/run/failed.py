@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 
 from onceproof.harness.base.errors import UndecodableRecord, WorkloadError, code_of
+from onceproof.harness.context.dependencies.guard import UndeclaredServer
 from onceproof.harness.model.plans.plan import Plan
 from onceproof.harness.record.events import HarnessFailed, Interrupted, WorkloadFailed
 from onceproof.harness.record.results import Mode, Reason, ReasonKind, Results
@@ -20,7 +21,7 @@ def reason(error: BaseException, crashes: Sequence[str], redact: Callable[[str],
     kind: ReasonKind
     if isinstance(error, KeyboardInterrupt):
         kind, code, says = "interrupted", "interrupted", "the run was interrupted before its verdict"
-    elif isinstance(error, Contradicted):
+    elif isinstance(error, Contradicted | UndeclaredServer):
         kind, code, says = "workload-error", "wrong-description", redact(str(error))
     elif isinstance(error, WorkloadError):
         kind, code, says = "workload-error", "workload-failed", redact(str(error))

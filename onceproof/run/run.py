@@ -21,7 +21,7 @@ from typing import Any, TypeVar
 
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import coded
-from onceproof.harness.base.errors import BadInput, HarnessError, WorkloadError
+from onceproof.harness.base.errors import BadInput, DependencyError, HarnessError, WorkloadError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster import pool, protocols
@@ -255,9 +255,11 @@ class Run:
         try:
             for step in (self.work, self.heal, self.quiesce):
                 step()
+            if isinstance(self.workers.failures.fatal, DependencyError):  # while the instances were being stopped
+                self.workers.failures.check()
         except WorkloadError as error:
             never_worked = self.context.starting.is_set() and not self.history.events().first(Outcome)
-            never_worked |= isinstance(error, description_watch.Contradicted)
+            never_worked |= isinstance(error, description_watch.Contradicted | DependencyError)
             if self.plan.scenario.app is None or not self.workers.processes.began_ms or never_worked:
                 raise
             self._rest_after(error)

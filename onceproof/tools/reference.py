@@ -36,6 +36,7 @@ from onceproof.harness.context.fault import Drawn, SelfTimed
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications.app import AppSpec, JavaSpec, PythonSpec, StageSpec
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
+from onceproof.harness.model.applications.dependencies import DependencySpec
 from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
 from onceproof.harness.model.applications.endpoints import FormatSpec
 from onceproof.harness.model.applications.inputs import LoadSpec
@@ -85,6 +86,7 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[app.s3]": S3ServerSpec,
     "[app.iceberg_catalog]": CatalogSpec,
     "[app.stages.NAME]": StageSpec,
+    "[dependencies.NAME]": DependencySpec,
     "[inputs.NAME] and [load]": LoadSpec,
     "[outputs.NAME]": OutputSpec,
     "[outputs.NAME.service]": ServiceSpec,

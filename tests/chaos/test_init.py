@@ -178,7 +178,7 @@ def test_a_draft_gets_the_verdict_of_the_written_description(tmp_path, descripti
 
 
 @pytest.mark.parametrize(
-    ("listens", "says"), [(True, "which is not the broker that onceproof started"), (False, "; add --port ")]
+    ("listens", "says"), [(True, "which is no server of this run, and was refused"), (False, "; add --port ")]
 )
 def test_a_program_that_looks_for_another_broker_is_ended_with_the_remedy(shop, listens, says):
     with socket.socket() as other:

@@ -130,7 +130,7 @@ def test_a_folder_of_state_is_new_in_each_run_and_other_files_and_servers_are_na
         found = service.draft(start=start, footprint=footprint, calls=[("127.0.0.1", 6379)], yes=["servers"])
     assert (found["app"]["command"][-1], found["workload"]["workers"]) == ("--dir={state}", 1)
     assert f"It changed {folder.resolve() / 'seen/ids'}. " in service.questions["files"]
-    assert list(found["effects"]["waive"]) == ["the servers at 127.0.0.1:6379"]
+    assert list(found["effects"]["waive"]) == ["127.0.0.1:6379"]
 
 
 def test_a_program_without_outputs_gets_a_question_that_no_option_closes(tmp_path):

@@ -75,3 +75,23 @@ def test_an_amount_that_differs_between_reference_runs_is_reported(spark, tmp_pa
     assert [reason.code for reason in effects.CHECK.judge(tables).reasons] == codes
     [limit] = model.CHECK.judge(tables).limits
     assert limit.kind == "blind-spot" and "value.total differed" in limit.says
+
+
+@pytest.mark.parametrize(
+    ("keys", "codes", "is_blind"),
+    [
+        ({}, [], True),
+        ({"complete": True}, ["not-compared"], False),
+        ({"complete": True, "waive": {"api": "x"}}, [], False),
+    ],
+)
+def test_a_server_that_nobody_reads_is_a_gap_of_episodes_too(spark, tmp_path, keys, codes, is_blind):
+    run = recorded(APP_EACH)
+    describe(run, None, {"effects": keys})
+    note(run, "connecting", address="localhost:8080", outcome="allowed", dependency="api")
+    note(run, "connecting", address="127.0.0.1:4317", outcome="no-listener")
+    tables = tables_of(run, tmp_path / "run", spark)
+    tables.pipeline = replace(tables.pipeline, expectation=replace(tables.pipeline.expectation, episodes=True))
+    result = effects.CHECK.judge(tables)
+    assert [reason.code for reason in result.reasons] == codes
+    assert any("connected to api" in limit.says for limit in result.limits) == is_blind

@@ -1,11 +1,12 @@
 """When an application counts as having given up on an output that fails."""
 
 import time
+from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
-from onceproof.faults.outputs import fail_output
+from onceproof.faults._recovery import Recovery
 from onceproof.harness.model.workload import Claim
 from onceproof.harness.record.events import Outcome
 
@@ -23,5 +24,6 @@ def test_fetches_do_not_end_an_outage(transactional, position, ends_early):
         of=lambda kind: [progress] * (kind is Outcome),
         idle=lambda seconds: waits.append(time.sleep(seconds)),
     )
-    fail_output._until_given_up(recovery, 0.5)
+    recovery.until = partial(Recovery.until, recovery)
+    Recovery.await_giving_up(recovery, 0.5)
     assert (not waits) == ends_early

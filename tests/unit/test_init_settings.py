@@ -109,7 +109,7 @@ def test_brokers_are_replaced_whatever_their_port(name):
     ],
 )
 def test_other_forms_of_an_address_are_replaced(given, expected, caplog):
-    start = start_with(given)
+    start = start_with(given, connections="any")
     assert start.env == variables(expected)
     assert with_placeholders(start) == start
     assert caplog.messages == []
@@ -145,7 +145,7 @@ def test_arguments_are_replaced(given, expected):
     ],
 )
 def test_other_settings_stay(line, is_warned_of, caplog):
-    assert start_with(line).env == variables(line)
+    assert start_with(line, connections="any").env == variables(line)
     assert (line.partition("=")[0] in caplog.text) == is_warned_of
 
 

@@ -9,17 +9,18 @@ Each open question of `[effects]` is a reason (`unknown`). Each waiver, each `in
     the key and the value of an output, if there is no model            invoices.value
     a field that differs between the two reference runs                 balances.cents
     all tables, if the database could not be read
+    a dependency, or another server, that an instance connected to      cache, or 127.0.0.1:6379
 
 A table is waived too if all its changed columns are, and a column that has not changed is no gap. A gap is a blind
 spot, which leaves the verdict as it is. With `complete = true` it is a reason, and so is a history that does not say
-what was written. Episodes compare everything by themselves, and have no gaps.
+what was written. Episodes compare all tables and topics by themselves, so their only gaps are servers.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.pipelines.pipeline import Sink
-from onceproof.harness.record.events import WritesSeen
+from onceproof.harness.record.events import Connecting, WritesSeen
 from onceproof.verifiers.evidence import model_groups, reference_runs, unread_fields
 from onceproof.verifiers.evidence.check import Check, Judged, Limit, Need, Reason, Tables
 from onceproof.verifiers.evidence.unread_fields import FieldPath, Reading
@@ -39,6 +40,12 @@ def _judge(tables: Tables) -> Judged:
         for question in effects.questions
     ]
     compared = {"described outputs": len(tables.pipeline.sinks)}
+    for gap in _servers(tables):
+        if effects.complete:
+            says = f"{gap}; if nothing else there matters, name it with your reason in [effects.waive]"
+            reasons.append(Reason(kind="indeterminate", code="not-compared", says=says))
+        else:
+            limits.append(Limit(kind="blind-spot", says=gap))
     if tables.pipeline.expectation.episodes:
         return Judged(compared=compared, reasons=reasons, limits=limits)
     recorded = tables.events.first(WritesSeen)
@@ -67,6 +74,13 @@ def _waivers(tables: Tables) -> Iterator[str]:
             yield f"{name} is marked internal, so what it holds is not compared"
     for path in tables.pipeline.expectation.ignore:
         yield f"{path} is in model.ignore, so it is not compared"
+
+
+def _servers(tables: Tables) -> Iterator[str]:
+    reached = {event.dependency or event.address for event in tables.events.of(Connecting, outcome="allowed")}
+    for name in sorted(reached):
+        if not is_waived(tables.plan.scenario.effects.waive, name):
+            yield f"the application connected to {name}, whose contents are compared only if an output reads them"
 
 
 def _undescribed(tables: Tables, seen: WritesSeen) -> Iterator[str]:

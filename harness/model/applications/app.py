@@ -278,6 +278,9 @@ class AppSpec(Extended):
       for each instance). If your application makes up its own ids, you need neither this key nor the placeholder.
     - `port`: a fixed port on 127.0.0.1 at which the instances reach the brokers, such as 9092. Use it if your
       application has that address built in.
+    - `connections`: the servers that the instances may connect to. With `declared`, these are the run's own servers
+      and the `[dependencies]`; any other connection is refused before it is made, and ends the run. With `any`,
+      nothing is refused.
     - `schema_registry`: the URL of a Schema Registry, in which `{env:NAME}` reads an environment variable. By default,
       the run starts an empty registry if it needs one.
     - `authenticates`: whether the run's PostgreSQL and HTTP endpoints require `{secret}`, which keeps other users of
@@ -328,6 +331,7 @@ class AppSpec(Extended):
     transactional_id: Id = ""
     port: Annotated[int, Field(ge=1024, le=65_535)] | None = None
     schema_registry: Annotated[str, Field(max_length=1_000)] = ""
+    connections: Literal["any", "declared"] = "any"
     authenticates: bool = False
     s3: S3ServerSpec | None = None
     iceberg_catalog: CatalogSpec | None = None
@@ -343,7 +347,16 @@ class AppSpec(Extended):
     transactional: bool = True
     assignment: Literal["group", "fixed"] = "group"
     position: Position = "in-transaction"
-    _later_keys = ("s3", "iceberg_catalog", "group_config", "next", "archived", "authenticates", "compose")
+    _later_keys = (
+        "s3",
+        "iceberg_catalog",
+        "group_config",
+        "next",
+        "archived",
+        "authenticates",
+        "compose",
+        "connections",
+    )
 
     @field_validator("ready")
     @classmethod

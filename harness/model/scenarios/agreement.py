@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry
+from onceproof.harness.model.applications import dependencies as declared
 from onceproof.harness.model.applications import templates
 from onceproof.harness.model.applications.app import PLAIN, AppSpec
 from onceproof.harness.model.applications.description import Description
@@ -41,6 +42,8 @@ class _Scenario(Protocol):
     @property
     def app(self) -> AppSpec | None: ...
     @property
+    def dependencies(self) -> Mapping[str, declared.DependencySpec]: ...
+    @property
     def done(self) -> DoneSpec: ...
     @property
     def load(self) -> LoadSpec: ...
@@ -73,6 +76,8 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     """
     _check_system(scenario, where)
     _check_described(scenario, where)
+    if problem := declared.problem(scenario.dependencies, scenario.app):
+        raise BadInput(f"{where}: {problem}")
     work = scenario.workload
     try:
         workload = scenario.pipeline
@@ -304,6 +309,8 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         return f"name: {spec.name} {capabilities.refusal(system, absent)}"
     if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
+    if problem := spec.wrong_dependency(scenario.dependencies):
+        return problem
     pipeline, app = scenario.pipeline, scenario.app is not None
     if problem := spec.unfit(pipeline, app=app) or odd_loads.excluded(spec, pipeline, scenario.load, scenario.inputs):
         return problem

@@ -30,6 +30,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications.app import AppSpec
+from onceproof.harness.model.applications.dependencies import DEPENDENCIES_MAX, DependencySpec
 from onceproof.harness.model.applications.description import Description
 from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
 from onceproof.harness.model.applications.endpoints import Name
@@ -138,6 +139,7 @@ class Scenario(Extended):
     - `workload`: the pipeline that runs on the cluster, with its load and its clients.
     - `app`: your own application, which runs instead of onceproof's built-in workers. Either `outputs` or the
       workload's name says what it must do.
+    - `dependencies`: the further servers that the application connects to, by name.
     - `done`: how onceproof knows that the application has processed every input.
     - `load`: the input of an application that has only one. Use it together with `outputs`.
     - `inputs`: the inputs of an application, by name. Use it instead of `load` if there are several, or to give one a
@@ -163,6 +165,7 @@ class Scenario(Extended):
     cluster: ClusterSpec = ClusterSpec()
     workload: WorkloadSpec = WorkloadSpec()
     app: AppSpec | None = None
+    dependencies: dict[Name, DependencySpec] = Field(default={}, max_length=DEPENDENCIES_MAX)
     done: DoneSpec = DoneSpec()
     load: LoadSpec = LoadSpec()
     inputs: dict[Name, LoadSpec] = Field(default={}, max_length=SOURCES_MAX)
@@ -178,7 +181,7 @@ class Scenario(Extended):
     lints: LintsSpec = LintsSpec()
     expect: Expect = Expect()
     bug: BugSpec | None = None
-    _later_keys = ("episodes", "effects")
+    _later_keys = ("episodes", "effects", "dependencies")
 
     @property
     def client_config(self) -> Mapping[str, str | int | float | bool]:
@@ -220,6 +223,11 @@ class Scenario(Extended):
     def records_requests(self) -> bool:
         """Whether the workers' requests are recorded. Applications, share groups and existing clusters need them."""
         return self.collect.requests or bool(self.app or self.pipeline.share_stages or self.cluster.bootstrap)
+
+    @property
+    def watches_connections(self) -> bool:
+        """Whether each connection of the application is decided before it is made."""
+        return bool(self.dependencies or (self.app and self.app.connections == "declared"))
 
     @property
     def newest_release(self) -> str:

@@ -24,6 +24,7 @@ _BY_THEIR_NAMES = (
     ("app", "s3", "secret_key"),
     *((*program, key) for program in _PROGRAMS for key in ("command", "build", "env")),
     *((*endpoint, key) for endpoint in _ENDPOINTS for key in ("jdbc", "store")),
+    *(("dependencies", "*", key) for key in ("command", "env")),
     ("faults",),
 )
 

@@ -71,6 +71,7 @@ _HELP = CommandHelp(
     headings={
         "what to write": "folder --for",
         "your program": "program --env --env-file --instances --port",
+        "its other servers": "--dependency --start --connections",
         "what you promise": "--guarantee --yes --no --waive",
         "your Compose project": "--compose --service --beside",
         "samples in a file": "--sample --sample-format --key-separator --key-field",

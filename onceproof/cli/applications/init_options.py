@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
-from onceproof.cli.applications import init_environment, sample_options
+from onceproof.cli.applications import dependency_options, init_environment, sample_options
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ OF_A_PROGRAM = (
     "instances",
     "port",
     "beside",
+    *dependency_options.NAMES,
 )
 
 
@@ -88,6 +89,7 @@ def add(init: argparse.ArgumentParser) -> None:
         help="a Compose service to start beside the tested one; then only the named services and their dependencies "
         "start; may be repeated",
     )
+    dependency_options.add(init)
     sample_options.add(init)
     add_one("--keep", action="store_true", help="leave the run's cluster up for the next run")
     add_one(
@@ -131,6 +133,8 @@ def start(options: argparse.Namespace) -> "Start":
         port=options.port,
         instances=options.instances,
         compose=_compose(options),
+        connections=getattr(options, "connections", None) or "declared",
+        dependencies=dependency_options.dependencies(options),
     )
 
 

@@ -6,6 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
+from onceproof.harness.base import listening
+from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.record import memberships
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
@@ -42,6 +45,10 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
         app.set("folder", working, "the folder in which it is started")
     if seen.taken.ports:
         app.set("port", seen.taken.ports[0], "its built-in broker address has this port")
+    if start.is_guarded:
+        app.set("connections", "declared", "any server that this file does not name is refused")
+    for name, dependency in start.dependencies:
+        _dependency(tables.of("dependencies", name), dependency)
     app.set("names", "fixed", "the topics and tables have the names that it asked for")
     app.set("guarantee", start.guarantee, "what you promise; the others are at-least-once and at-most-once")
     for question in (*_progress(app, seen, has_files=bool(kept) or start.names("state")), *_leftovers(seen, kept)):
@@ -56,6 +63,15 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     work.set("partitions", PARTITIONS)
     if seen.has_database:
         work.set("database", "postgresql", "each run gets an empty one")
+
+
+def _dependency(table: Table, dependency: DependencySpec) -> None:
+    table.set("address", dependency.address, "" if dependency.command else "your test server, which no run empties")
+    if dependency.command:
+        hidden, exported = without_secrets(Start(command=dependency.command))
+        table.set("command", list(hidden.command), "each run starts it afresh")
+        if exported:
+            table.note(f"Secrets are not written here. Before a run, export {', '.join(exported)}.")
 
 
 def _compose(table: Table, start: Start) -> None:
@@ -191,13 +207,22 @@ def _leftovers(seen: Observation, kept: list[Path]) -> Iterator[Question]:
             if_yes=[waiver("its files", "It only logs there.")],
             if_no=None,
         )
+    for name, _ in seen.start.dependencies:
+        if not is_waived(seen.start.waivers, name):
+            yield Question(
+                name=f"{name}.contents",
+                text=f"What it writes to {name} is not compared, so a lost or repeated write there would pass. Does it "
+                "only read there, or keep nothing but a cache or marks?",
+                if_yes=[waiver(name, "It holds no results.")],
+                if_no=None,
+            )
     if seen.calls:
         servers = ", ".join(f"{host}:{port}" for host, port in seen.calls[:5])
         yield Question(
             name="servers",
             text=f"It also called {servers}. What it writes there is not compared, and remains after a run; "
             "`init --compose` starts such servers afresh for each run. May they be left out?",
-            if_yes=[waiver(f"the servers at {servers}", "No run reads them.")],
+            if_yes=[waiver(listening.joined(*server), "No run reads this server.") for server in seen.calls],
             if_no=None,
         )
     known = {*seen.inputs, *seen.traffic.written, *seen.traffic.created}

@@ -1,5 +1,6 @@
 """Draft a description: try the program, describe what it did, judge the trial by that, and write the files."""
 
+import logging
 import re
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -7,6 +8,7 @@ from contextlib import chdir
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from onceproof.harness.base import connect_calls
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
 from onceproof.harness.episodes import blind_spots, promises, words
@@ -54,6 +56,11 @@ def refuse_existing(folder: Path) -> None:
 
 def observe(runner: Runner, start: Start, given: Sequence[Samples], folder: Path) -> Observation:
     """Try a program, and take its cluster down. Raises BadInput and HarnessError as `trial.observe` does."""
+    if start.is_guarded and (obstacle := connect_calls.obstacle(redirects=False)):
+        logging.getLogger(__name__).warning(
+            "this machine cannot watch connections (%s), so your program can reach any server", obstacle
+        )
+        start = replace(start, connections="any")
     with runner:
         seen = trial.observe(runner, with_placeholders(start), given, folder / LOG)
         runner.progress.phase("down")

@@ -6,12 +6,14 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Literal
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.applications import templates
 from onceproof.harness.model.applications.app import PLAIN
 from onceproof.harness.model.applications.compose import project as projects
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
+from onceproof.harness.model.applications.dependencies import DependencySpec
 from onceproof.harness.model.pipelines.pipeline import Guarantee
 from onceproof.suite.drafting import database_settings, kafka_settings
 from onceproof.suite.drafting.kafka_settings import HOST, words_of
@@ -43,6 +45,13 @@ class Start:
     port: int | None = None
     instances: int | None = None
     compose: ComposeSpec | None = None
+    connections: Literal["any", "declared"] = "declared"
+    dependencies: tuple[tuple[str, DependencySpec], ...] = ()
+
+    @property
+    def is_guarded(self) -> bool:
+        """Whether unknown connections are refused. A Compose project has a network of its own instead."""
+        return self.connections == "declared" and not self.compose
 
     @property
     def project(self) -> projects.Project | None:
@@ -90,8 +99,10 @@ class Start:
 def with_placeholders(given: Start) -> Start:
     """Return what a user has typed, with placeholders for the addresses of brokers, PostgreSQL and a Schema Registry.
 
-    With a `port`, the brokers are at that port of localhost. A warning names the settings whose servers stay. Raises
-    BadInput for a broker or database that cannot be replaced, and for a placeholder that names a table of a
+    With a `port`, the brokers are at that port of localhost. Without a guard, a warning names the settings whose
+    servers stay.
+
+    Raises BadInput for a broker or database that cannot be replaced, and for a placeholder that names a table of a
     description, since there is none yet.
     """
     start = given.changed(_escape)
@@ -184,7 +195,7 @@ def _report_other_servers(start: Start) -> None:
         is_ours = any(templates.placeholders(value)) or value in (*LOOPBACK, *_LISTENING, "")
         if (is_host or _SERVER.search(value)) and not is_ours and f"localhost:{start.port}" not in value:
             unchanged.append(_label(name))
-    if unchanged:
+    if unchanged and not start.is_guarded:
         logging.getLogger(__name__).warning(
             "your program can reach the servers in %s, which are not replaced; for Kafka, PostgreSQL or a Schema "
             "Registry, pass {bootstrap}, {database} or {schema_registry}",

@@ -14,12 +14,15 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until_none
-from onceproof.harness.base.errors import BadInput, DeadlineError, WorkloadError
+from onceproof.harness.base.errors import BadInput, DeadlineError, DependencyError, WorkloadError
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.context import databases
+from onceproof.harness.context.dependencies import addresses
+from onceproof.harness.context.dependencies.guard import UndeclaredServer
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error, tail
@@ -28,6 +31,7 @@ from onceproof.harness.model.applications.effects import EpisodesSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_sqlite_file
+from onceproof.harness.record.events import Connecting
 from onceproof.run import ready
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
@@ -67,17 +71,19 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
             try:
                 return trial.observe(samples, search, waits_s[0], is_patient=len(waits_s) == 1)
             except StartAfresh as error:
+                trial.check_servers()
                 runner.progress.say(f"{error}; so the program is started afresh")
                 start = trial.start
                 if isinstance(error, EffectsCameLate):
                     del waits_s[0]
                     search.tried.clear()
             except (WorkloadError, DeadlineError) as error:
+                trial.check_servers()
                 if not trial.has_started:  # a service around it has failed, whose last words the error has
                     raise BadInput(str(error)) from None
                 log.parent.mkdir(parents=True, exist_ok=True)
                 shutil.copyfile(trial.log, log)
-                raise BadInput(f"{error}; its output is in {log}") from None
+                raise BadInput(f"{error}{trial.absent_server()}; its output is in {log}") from None
 
 
 @contextmanager
@@ -102,12 +108,13 @@ def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
     env["ONCEPROOF_SERVERS"] = "{bootstrap} {schema_registry}"  # what the offered ports and the samples need
     app = {"command": list(start.command), "env": env, "folder": str(start.folder), "stop_s": _STOP_S}
     app |= {"compose": start.compose} if start.compose else {}
+    app |= {"connections": "declared"} if start.is_guarded else {}
     work = {"workers": 1, "partitions": 1, "observer": False}
     has_database = start.names("database", "database_port") or (start.project and start.project.postgresql)
     work |= {"database": POSTGRESQL} if has_database else {}  # type: ignore[dict-item]
     unused = {"load": {"topic": "{prefix}-no-input"}, "outputs": {"output": {"topic": "{prefix}-no-output"}}}
     tables = {"name": "init", "about": "A trial.", "app": app, "workload": work, **unused}
-    return scenario.parse(tables, where="init")
+    return scenario.parse({**tables, "dependencies": dict(start.dependencies)}, where="init")
 
 
 class _Trial:
@@ -117,6 +124,7 @@ class _Trial:
         self._admin, self._tracker, self._say = run.cluster.patient_admin, run.workers.tracker, run.progress.say
         self._events: queue.SimpleQueue[Mapping[str, Any]] = queue.SimpleQueue()
         run.on_request = self._events.put
+        self._instances.offered = [f"127.0.0.1:{port}" for port in offers.ports]
         self._named = TopicNames(self._admin.topic_names).named
         self._traffic, self._footprint = Traffic(), Footprint()
         self._topics: list[str] = []  # those that were created for the program
@@ -189,8 +197,29 @@ class _Trial:
             program.expect_no_exit(expects=False)
         experiment = experimenter.conclude(spreads=program.pace.is_quick)
         seen = self._observation(inputs, preloaded.keys(), experiment, program)
+        self.check_servers()
         self._say(f"it writes {', '.join([*seen.topics, *seen.tables]) or 'no topic and no table'}")
         return seen
+
+    def check_servers(self) -> None:
+        """Raise BadInput if the program has tried to reach a server that it may not use, or a dependency has failed."""
+        error = self._instances.failures.fatal
+        if isinstance(error, UndeclaredServer):
+            raise BadInput(error.for_init) from None
+        if isinstance(error, DependencyError):
+            raise BadInput(str(error)) from None
+
+    def absent_server(self) -> str:
+        """Return a hint at a server that the program has looked for in vain; empty if there is none."""
+        app = self._run.plan.scenario.app
+        tried = self._run.history.events().of(Connecting, outcome="no-listener")
+        absent = [event.address for event in tried if listening.split(event.address)[1] not in self._offers.ports]
+        if app is None or not absent:
+            return ""
+        return (
+            f"; it tried {absent[-1]}, where nothing listens ({addresses.origin(absent[-1], app)}); unless that is "
+            f"Kafka, add --dependency NAME={absent[-1]} --start 'NAME=COMMAND'"
+        )
 
     @property
     def _registry(self) -> str:
@@ -201,6 +230,7 @@ class _Trial:
 
     def _pump(self) -> None:
         """Take the requests so far, and look at the program. Raises WorkloadError when it has ended for good."""
+        self.check_servers()
         if isinstance(self._instances.failures.fatal, WorkloadError):
             raise WorkloadError(f"the program exits each time it is started: {last_error(self.log)}")
         self._instances.failures.check()
@@ -316,6 +346,9 @@ class _Trial:
             instances.kill(0)
         ours = {*self._offers.ports, *([int(self._registry.rpartition(":")[2])] if self._registry else [])}
         calls = self._footprint.others_called()
+        if self._run.plan.scenario.watches_connections:
+            reached = self._run.history.events().of(Connecting, outcome="allowed", dependency="")
+            calls = {listening.split(event.address) for event in reached if ":" in event.address}
         return Observation(
             start=self._start,
             taken=self._offers.taken(),

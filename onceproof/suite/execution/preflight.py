@@ -37,7 +37,7 @@ from onceproof.harness.model.scenarios import secret_keys
 from onceproof.harness.model.scenarios.ageing import TIERED_SINCE
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores import databases
-from onceproof.suite.execution import load_ids, provision
+from onceproof.suite.execution import dependency_checks, load_ids, provision
 from onceproof.verifiers.evidence.check import Check
 from onceproof.verifiers.spark import master as masters
 from onceproof.verifiers.spark import shortcuts
@@ -86,6 +86,7 @@ def check(scenario: Scenario, where: str, master: str = "local[*]") -> None:
         _stores,
         _wiring,
         _program,
+        dependency_checks.problem,
         _load,
         _ids,
         further_inputs,

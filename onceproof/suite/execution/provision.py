@@ -45,6 +45,8 @@ def database(cluster: ClusterSpec) -> None:
 
 
 def _of_application(scenario: Scenario) -> None:
+    if scenario.dependencies:
+        toxiproxy.program()
     if app := scenario.app:
         users = {"s3": app.users_s3, "catalog": app.iceberg_catalog}
         server_processes.fetch(each for each in app.servers(scenario.pipeline) if not users[each])

@@ -1,0 +1,136 @@
+"""How dependencies are described and started, and which plans they get."""
+
+import sys
+from contextlib import ExitStack, closing
+
+import psutil
+import pytest
+
+from onceproof.cli.main import main
+from onceproof.harness.base import listening
+from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import BadInput, DependencyError
+from onceproof.harness.context.dependencies import addresses
+from onceproof.harness.context.dependencies.running import Dependencies
+from onceproof.harness.context.dependencies.server import Server
+from onceproof.harness.context.failures import Failures
+from onceproof.harness.model.plans import plan
+from onceproof.harness.model.scenarios import scenario
+from onceproof.suite.campaigns.battery import plans
+from onceproof.workloads import processes
+from tests.unit.test_connection_guard import guarded
+
+THEIRS = {"address": "localhost:6379"}
+OURS = {"address": "localhost:6380", "command": ["redis-server", "--dir", "{state}"]}
+
+
+def described(dependencies, faults=(), **app):
+    tables = {"name": "a", "about": "b", "app": {"command": ["true"], **app}, "faults": list(faults)}
+    return scenario.parse({**tables, "workload": {"name": "copy"}, "dependencies": dependencies}, where="app.toml")
+
+
+@pytest.mark.parametrize(
+    ("dependencies", "says"),
+    [
+        ({"a": {"address": "localhost"}}, "allowed: HOST:PORT"),
+        ({"a": {"address": "localhost:70000"}}, "allowed: HOST:PORT"),
+        ({"a": {"address": "redis://:hush@localhost:6379"}}, "without a scheme or a password"),
+        ({"a": OURS | {"address": "cache.invalid:6379"}}, "a port of localhost"),
+        ({"a": OURS | {"command": ["x", "{port}"]}}, "unknown placeholder"),
+        ({"a": OURS | {"command": ["docker", "run", "redis"]}}, "would outlive a kill"),
+        ({"a": THEIRS, "b": {"address": "127.0.0.1:6379"}}, "another address than that of a"),
+    ],
+)
+def test_a_bad_dependency_is_refused(dependencies, says):
+    with pytest.raises(BadInput, match=says) as refused:
+        described(dependencies)
+    assert "hush" not in str(refused.value)
+
+
+@pytest.mark.parametrize(
+    ("options", "says"),
+    [
+        (["--dependency", "localhost:6379"], "allowed: NAME=HOST:PORT"),
+        (["--dependency", "cache=6379"], "allowed: HOST:PORT"),
+        (["--start", "cache=redis-server"], "allowed only with --dependency cache="),
+        (["--dependency", "cache=localhost:6379", "--start", "cache=echo 'a"], "quoted as in a shell"),
+    ],
+)
+def test_a_bad_option_of_init_is_refused(tmp_path, capsys, options, says):
+    assert main(["init", str(tmp_path), *options, "--", "true"]) == 2
+    [line] = capsys.readouterr().err.splitlines()
+    assert says in line
+
+
+def test_a_container_cannot_promise_what_nobody_watches():
+    with pytest.raises(BadInput, match="containers are not watched"):
+        described({}, image="shop:1", connections="declared")
+
+
+def test_the_users_server_is_never_killed_or_paused():
+    suited = plans.wanted(described({"theirs": THEIRS, "ours": OURS}), [])
+    found = {(case.subject, case.faults[0]["mode"]) for case in suited if case.id.startswith("dependency-")}
+    of_links = {(name, mode) for name in ("theirs", "ours") for mode in ("outage", "answer-lost", "slow")}
+    assert found == {*of_links, ("ours", "killed"), ("ours", "paused")}
+    kill = {"name": "fail-dependency", "dependency": "theirs", "mode": "killed", "at_s": 1}
+    with pytest.raises(BadInput, match="since it is your server"):
+        described({"theirs": THEIRS}, [kill])
+
+
+@pytest.mark.parametrize(
+    "keys", [{"env": {"ROOT_PASSWORD": "hush-hush"}}, {"command": ["x", "--requirepass", "hush-hush"]}]
+)
+def test_a_password_of_a_dependency_is_not_stored(keys):
+    loaded = described({"db": OURS | keys})
+    assert "hush-hush" not in plan.make(loaded, 1).to_json()
+
+
+@pytest.mark.parametrize(
+    ("port", "says"),
+    [(6379, "is in CACHE"), (3306, "is in DB_PORT"), (9096, "is in MINE of your shell"), (7, "look in its code")],
+)
+def test_the_setting_with_a_refused_port_is_named(monkeypatch, port, says):
+    monkeypatch.setenv("MINE", "a.invalid:9096,b.invalid:9096")
+    app = described({}, env={"CACHE": "redis://:hush@cache.invalid/0", "DB_PORT": "3306"}).app
+    assert says in addresses.origin(f"127.0.0.1:{port}", app)
+
+
+def test_a_server_that_ends_at_once_says_why(tmp_path):
+    with ExitStack() as held:
+        address = f"127.0.0.1:{listening.reserve_port(held)}"
+        loaded = described(
+            {"cache": {"address": address, "command": [sys.executable, "-c", "exit('error: no licence')"]}}
+        )
+        dependencies = held.enter_context(closing(Dependencies(loaded, tmp_path, processes.SUPERVISOR, Failures())))
+        with pytest.raises(DependencyError, match=r"dependencies\.cache has ended.*no licence"):
+            dependencies.start()
+
+
+@pytest.fixture
+def server(tmp_path):
+    """A server whose listener has a session of its own."""
+    with ExitStack() as held:
+        port = listening.reserve_port(held)
+        source = "import os, socket, time; print(os.getpid(), file=open('pid', 'w'), flush=True)\n"
+        source += f"it = socket.create_server(('127.0.0.1', {port}))\n"
+        command = ["setsid", "--fork", "--wait", sys.executable, "-c", source + "time.sleep(100)"]
+        places = {"address": f"127.0.0.1:{port}", "folder": tmp_path, "logs": tmp_path}
+        made = Server(name="cache", command=command, supervisor=processes.SUPERVISOR, failures=Failures(), **places)
+        held.callback(made.close)
+        made.start()
+        yield made
+
+
+def test_a_pause_reaches_every_process_and_a_closed_server_stays_down(server, tmp_path):
+    listener = psutil.Process(int((tmp_path / "pid").read_text()))
+    server.pause()
+    until("the pause", lambda: listener.status() == psutil.STATUS_STOPPED, deadline_s=10)
+    server.close()
+    with pytest.raises(DependencyError, match="the run has ended"):
+        server.start()
+    assert not listener.is_running()
+    assert server.failures.fatal is None
+
+
+def test_an_undeclared_address_of_a_dependency_is_refused(server, tmp_path):
+    assert (server.address, "refused") in guarded(tmp_path, listening.split(server.address)[1])
