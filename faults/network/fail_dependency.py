@@ -40,7 +40,7 @@ from onceproof.harness.record.events import Connecting, Outcome
 _LASTS_S = {"answer-lost": 1, "outage": 35, "slow": 12, "killed": 3, "paused": 12}
 _OF_OUR_SERVERS = ("killed", "paused")
 _QUICK = ("answer-lost", "outage")
-_ORDER = 61
+_ORDER = 232
 
 
 class FailDependencySpec(OfAllInstances):
