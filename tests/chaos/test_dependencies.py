@@ -1,6 +1,7 @@
 """From `init` to a verdict, with a real Redis that each run starts."""
 
 import json
+import re
 import shutil
 from contextlib import ExitStack
 from pathlib import Path
@@ -39,7 +40,7 @@ def test_a_mark_before_its_effect_is_found_and_the_fix_survives_each_failure(tmp
         port = listening.reserve_port(held)
         folder = drafted(tmp_path, port)
         wrong = onceproof(folder, "battery", "app.toml", "--only=dependency-answer-lost")
-        assert wrong.stdout.splitlines()[-1].startswith("FAILED: lost"), wrong.stdout + wrong.stderr
+        assert re.search(r"FAILED: \d+ inputs? lacks? an output", wrong.stdout), wrong.stdout + wrong.stderr
         monkeypatch.setenv("FIXED", "yes")
         fixed = onceproof(folder, "battery", "app.toml", *(f"--only=dependency-{mode}" for mode in MODES))
         assert fixed.stdout.splitlines()[-1].startswith("PASSED"), fixed.stdout + fixed.stderr
