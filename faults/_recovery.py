@@ -76,6 +76,7 @@ class Recovery(RecoveryWatch):
     def __init__(self, context: FaultContext, fault: PlannedFault[RecoverySpec]) -> None:
         super().__init__(context, fault, margin_s=fault.spec.margin_s)
         self.spec, self.worker = fault.spec, fault.spec.worker
+        self.says = fault.spec.says
         self.undos: list[Callable[[], object]] = []
         self.left_out = fault.spec.optional and recovery.is_too_late(context)
         before = None if fault.spec.after is None else context.plan.faults[fault.spec.after].spec
@@ -169,7 +170,7 @@ class Recovery(RecoveryWatch):
         self()
         self.fired()
         hung = self.await_recovery() if self.spec.recover else ""
-        self.record(self.spec.says, missing=missing, hung=hung, recovered=self.spec.recover and not hung)
+        self.record(self.says, missing=missing, hung=hung, recovered=self.spec.recover and not hung)
 
 
 def then_recovers(strike: Callable[..., str | None]) -> Callable[..., None]:

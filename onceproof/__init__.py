@@ -31,8 +31,10 @@ if TYPE_CHECKING:
         WorkloadError,
     )
     from onceproof.harness.context.context import FaultContext
+    from onceproof.harness.context.dependencies.protocols import DependencyKind
     from onceproof.harness.context.fault import Drawn, Fault, Prepared, SelfTimed, Undo, Wired, Witness
     from onceproof.harness.context.store import Disturbance, Place, Store, StoreChanged
+    from onceproof.harness.model.applications.server_address import ServerAddress
     from onceproof.harness.model.plans.cases import Case, Observed
     from onceproof.harness.model.plans.plan import PlannedFault
     from onceproof.harness.model.plans.traits import FaultTraits
@@ -47,6 +49,7 @@ if TYPE_CHECKING:
     from onceproof.harness.record.history import Events
     from onceproof.harness.record.results import Cause, CheckResult, Finding, Limit, Lint, Reason, Results
     from onceproof.harness.record.rows import Row
+    from onceproof.harness.record.written import Written
     from onceproof.suite.campaigns.campaign import Strategy
     from onceproof.verifiers.audit.audit import Audit
     from onceproof.verifiers.causes.mistake import Episode, Mistake
@@ -70,6 +73,7 @@ __all__ = [
     "ClusterSpec",
     "CompletedRun",
     "DeadlineError",
+    "DependencyKind",
     "Disturbance",
     "Drawn",
     "Episode",
@@ -102,6 +106,7 @@ __all__ = [
     "SampleLoad",
     "Scenario",
     "SelfTimed",
+    "ServerAddress",
     "Source",
     "State",
     "Store",
@@ -120,6 +125,7 @@ __all__ = [
     "Witness",
     "Workload",
     "WorkloadError",
+    "Written",
     "audit",
     "finding",
     "load_scenario",
@@ -150,8 +156,10 @@ _MODULES = {
         "WorkloadError",
     ),
     "harness.context.context": ("FaultContext",),
+    "harness.context.dependencies.protocols": ("DependencyKind",),
     "harness.context.fault": ("Drawn", "Fault", "Prepared", "SelfTimed", "Undo", "Wired", "Witness"),
     "harness.context.store": ("Disturbance", "Place", "Store", "StoreChanged"),
+    "harness.model.applications.server_address": ("ServerAddress",),
     "harness.model.plans.cases": ("Case", "Observed"),
     "harness.model.plans.plan": ("PlannedFault",),
     "harness.model.scenarios.scenario": ("Scenario",),
@@ -166,6 +174,7 @@ _MODULES = {
     "harness.record.history": ("Events",),
     "harness.record.results": ("Cause", "CheckResult", "Finding", "Limit", "Lint", "Reason", "Results"),
     "harness.record.rows": ("Row",),
+    "harness.record.written": ("Written",),
     "suite.campaigns.campaign": ("Strategy",),
     "verifiers.audit.audit": ("Audit",),
     "verifiers.causes.mistake": ("Episode", "Mistake"),

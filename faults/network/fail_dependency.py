@@ -2,21 +2,21 @@
 
     [[faults]]
     name = "fail-dependency"
-    dependency = "cache"             # a table [dependencies.cache]
+    dependency = "cache"             # a table [dependencies.cache]; or the run's database, s3 or catalog
     mode = "outage"
     at_s = 3
     lasts_s = 35
 
-`mode` is one of these. The fault counts only with the evidence in brackets.
+`mode` is one of these:
 
-    outage        connections are closed, and new ones are refused (an instance fails to connect)
-    answer-lost   the server responds, and the connection is closed instead (the server has sent a response)
-    slow          responses are held for lasts_s (the server has sent a response)
-    killed        the server is killed, and started again with its {state} (an instance fails to connect)
-    paused        the server is stopped with SIGSTOP (a request arrives)
+    outage        connections are closed, and new ones are refused
+    answer-lost   the server responds, and the connection is closed instead
+    slow          responses are held for lasts_s
+    killed        the server is killed, and started again with its files
+    paused        the server is frozen
 
-The last two need a dependency with a `command`. `lasts_s` counts from the evidence, and the failure ends sooner if the
-application has given up, as with `fail-output`.
+The last two need a server that the run has started. Each failure begins at a request or a response of an instance, and
+does not count without one. It ends sooner than `lasts_s` if the application has given up, as with `fail-output`.
 
 onceproof cannot tell the response to a write from that to a read or a health check. So `answer-lost` loses the first
 response, then the second one after the next commit, and so on, `times` times in all.
@@ -26,15 +26,16 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
-from typing import Annotated, Any, ClassVar, Literal
+from typing import Annotated, ClassVar, Literal
 
+from onceproof.faults import _shutdown
 from onceproof.faults._cases import plan
 from onceproof.faults._recovery import OfAllInstances, Recovery, not_fired, then_recovers
 from onceproof.harness.base.forwarding import Direction
-from onceproof.harness.context.dependencies.running import Dependencies
-from onceproof.harness.context.fault import Case, FaultContext, Key, Observed, PlannedFault, Scenario
+from onceproof.harness.context.dependencies.protocols import Owned
+from onceproof.harness.context.fault import Case, FaultContext, FaultTraits, Key, Observed, PlannedFault, Scenario
 from onceproof.harness.context.instances import Instances
-from onceproof.harness.record.events import Connecting, Outcome
+from onceproof.harness.record.events import Outcome, OutputsDisturbed
 
 # An outage is longer than ten retries of three seconds, and a delay longer than a time-out of ten.
 _LASTS_S = {"answer-lost": 1, "outage": 35, "slow": 12, "killed": 3, "paused": 12}
@@ -49,24 +50,26 @@ class FailDependencySpec(OfAllInstances):
     - `dependency`: the name of the dependency.
     - `mode`: `outage`, `answer-lost`, `slow`, `killed` or `paused`, as described above.
     - `times`: how many responses `answer-lost` loses.
+    - `terminate`: whether all instances get SIGTERM after `lasts_s`, while the failure goes on.
     """
 
     dependency: Annotated[str, Key(max_length=200)]
     mode: Literal["outage", "answer-lost", "slow", "killed", "paused"]
     times: Annotated[int, Key(ge=1, le=10)] = 6
+    terminate: bool = False
 
     @property
     def says(self) -> str:
         """The fault in words."""
-        return f"{self.dependency}: {self.mode}"
+        return f"{self.dependency}: {self.mode}{', and SIGTERM' if self.terminate else ''}"
 
-    def wrong_dependency(self, dependencies: Mapping[str, Any]) -> str:
+    def wrong_dependency(self, is_owned: Mapping[str, bool]) -> str:
         """Return the key that these dependencies do not allow; empty if there is none."""
-        if self.dependency not in dependencies:
-            return f"dependency: {self.dependency}; allowed: {', '.join(dependencies) or 'one of [dependencies]'}"
-        if self.mode in _OF_OUR_SERVERS and not dependencies[self.dependency].command:
-            return f"mode: {self.mode}; allowed only if {self.dependency} has a `command`, since it is your server"
-        return ""
+        if self.dependency not in is_owned:
+            return f"dependency: {self.dependency}; allowed: {', '.join(is_owned) or 'one of [dependencies]'}"
+        if self.mode in _OF_OUR_SERVERS and not is_owned[self.dependency]:
+            return f"mode: {self.mode}; allowed for {self.dependency}, which no run may stop: outage, answer-lost, slow"
+        return _shutdown.problem(self.mode) if self.terminate else ""
 
 
 class FailDependency:
@@ -77,100 +80,129 @@ class FailDependency:
     params: ClassVar = FailDependencySpec
     missing = staticmethod(not_fired)
 
-    def cases(self, scenario: Scenario, _observed: Observed, /) -> Iterator[Case]:
-        """Yield each failure that a dependency can have."""
-        for mode, lasts_s in _LASTS_S.items():
-            for name, dependency in scenario.dependencies.items():
-                if dependency.command or mode not in _OF_OUR_SERVERS:
+    def traits(self, spec: FailDependencySpec, /) -> FaultTraits:
+        """Return which dependency needs links."""
+        return FaultTraits(dependency=spec.dependency)
+
+    def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
+        """Yield each failure that a dependency can have, unless `fail-output` has that plan for an output in it."""
+        for name, is_owned in scenario.fallible_dependencies.items():
+            sinks = map(observed.pipeline.sink, scenario.outputs_in(name))
+            covered = {mode for sink in sinks for mode in sink.traits.modes} - set(_OF_OUR_SERVERS)
+            is_declared = name in scenario.dependencies
+            for mode, lasts_s in _LASTS_S.items():
+                if mode not in covered and (is_owned or mode not in _OF_OUR_SERVERS):
                     keys = {"dependency": name, "mode": mode, "at_s": 3, "lasts_s": lasts_s}
-                    yield plan(f"dependency-{mode}", _ORDER, keys, subject=name, quick={} if mode in _QUICK else None)
+                    is_quick = is_declared and mode in _QUICK
+                    yield plan(f"dependency-{mode}", _ORDER, keys, subject=name, quick={} if is_quick else None)
+            if "outage" not in covered and observed.pipeline.guarantee != "at-most-once":
+                keys = {"dependency": name, "mode": "outage", **_shutdown.KEYS}
+                yield plan("dependency-outage-at-shutdown", _ORDER, keys, subject=name, quick=None)
 
     def inject(self, context: FaultContext, fault: PlannedFault[FailDependencySpec]) -> Recovery:
         """Begin to follow the history."""
         return Recovery(context, fault)
 
     @then_recovers
-    def hold(self, context: FaultContext, fault: PlannedFault[FailDependencySpec], recovery: Recovery) -> str | None:
+    def hold(self, _context: FaultContext, fault: PlannedFault[FailDependencySpec], recovery: Recovery) -> str | None:
         """Let the dependency fail, and wait for the recovery."""
-        assert isinstance(context.workers, Instances)
         spec = fault.spec
-        failure = _Failure(context.workers.dependencies, spec.dependency, recovery)
-        if spec.mode == "answer-lost":
-            is_met = failure.lose_responses(spec.times)
-        else:
-            begin = {"outage": failure.cut, "slow": failure.delay, "killed": failure.kill, "paused": failure.pause}
-            if is_met := recovery.until(begin[spec.mode](), recovery.patience_s):
-                recovery.fired()
-                recovery.await_giving_up(spec.lasts_s)
-        return None if is_met else f"no instance was seen to use {spec.dependency} within {recovery.patience_s:.0f} s"
+        failure = _Failure(spec, recovery)
+        begin = {
+            "answer-lost": failure.lose_responses,
+            "outage": failure.cut,
+            "slow": failure.delay,
+            "killed": failure.kill,
+            "paused": failure.pause,
+        }
+        if not begin[spec.mode]():
+            return f"no instance was seen to use {spec.dependency} within {recovery.patience_s:.0f} s"
+        if spec.mode != "answer-lost":
+            recovery.await_giving_up(spec.lasts_s)
+        if spec.terminate:
+            _shutdown.end_all(recovery)
+        return None
 
 
 class _Failure:
-    """The methods that begin a failure return the question whether the application has met it."""
+    """The public methods begin a failure, and return whether the application has met it."""
 
-    def __init__(self, dependencies: Dependencies, name: str, recovery: Recovery) -> None:
-        self._dependencies = dependencies
-        self._proxies = dependencies.proxies
-        self._tap = dependencies.taps[name]
-        self._name = name
+    def __init__(self, spec: FailDependencySpec, recovery: Recovery) -> None:
+        assert isinstance(recovery.context.workers, Instances)
+        dependencies = recovery.context.workers.dependencies
+        self._server = dependencies.servers[spec.dependency]
+        self._proxies = dependencies.links.proxies
+        self._links = dependencies.links.names[spec.dependency]
+        self._tap = dependencies.links.taps[spec.dependency]
+        self._spec = spec
         self._recovery = recovery
 
-    def cut(self) -> Callable[[], bool]:
+    def cut(self) -> bool:
         self._restore_later(close=True)
-        since = time.monotonic()
-        self._proxies.break_links([self._name], "cut", fault=self._recovery.id)
-        return partial(self._was_refused, since)
+        cut = partial(self._proxies.break_links, self._links, "cut", fault=self._recovery.id)
+        return self._strike_at("request", 1, cut, drops=True)
 
-    def delay(self) -> Callable[[], bool]:
+    def delay(self) -> bool:
         self._restore_later(close=False)
-        most_s = self._recovery.patience_s + self._recovery.spec.lasts_s
-        hold = partial(self._proxies.delay_responses, [self._name], round(1000 * most_s), fault=self._recovery.id)
-        return self._before("response", 1, hold)
+        most_ms = round(1000 * (self._recovery.patience_s + self._spec.lasts_s))
+        delay = partial(self._proxies.delay_responses, self._links, most_ms, fault=self._recovery.id)
+        return self._strike_at("response", 1, delay)
 
-    def kill(self) -> Callable[[], bool]:
-        server = self._dependencies.servers[self._name]
-        is_met = self.cut()  # Toxiproxy would accept connections, which a dead server does not
-        server.kill()
-        self._recovery.undos.append(server.start)
-        return is_met
-
-    def pause(self) -> Callable[[], bool]:
-        """Stop the server just before a request, since a client that already waits sends nothing more."""
-        server = self._dependencies.servers[self._name]
-        self._recovery.undos.append(server.resume)
-        return self._before("request", 1, server.pause)
-
-    def lose_responses(self, times: int) -> bool:
-        """Return whether a response was lost."""
-        recovery = self._recovery
-        drop = partial(self._proxies.break_links, [self._name], "responses-lost", fault=recovery.id)
-        for nth in range(1, times + 1):
-            self._restore_later(close=True)
-            if not recovery.until(self._before("response", nth, drop), recovery.patience_s):
-                return nth > 1
-            recovery.fired()
-            recovery()
-            if nth < times and not recovery.until(partial(self._has_committed, time.monotonic()), recovery.patience_s):
-                break
+    def kill(self) -> bool:
+        assert isinstance(self._server, Owned)  # `wrong_dependency`
+        if not self.cut():  # Toxiproxy would accept connections, which a dead server does not
+            return False
+        self._server.kill()
+        self._recovery.undos.append(self._server.revive)
         return True
 
-    def _before(self, direction: Direction, nth: int, action: Callable[[], None]) -> Callable[[], bool]:
+    def pause(self) -> bool:
+        assert isinstance(self._server, Owned)
+        self._recovery.undos.append(self._server.resume)
+        return self._strike_at("request", 1, self._server.pause)
+
+    def lose_responses(self) -> bool:
+        recovery = self._recovery
+        drop = partial(self._proxies.break_links, self._links, "responses-lost", fault=recovery.id)
+        for nth in range(1, self._spec.times + 1):
+            if nth > 1 and not recovery.until(partial(self._has_committed, time.monotonic()), recovery.patience_s):
+                break
+            self._restore_later(close=True)
+            if not self._strike_at("response", nth, drop):
+                return nth > 1
+            recovery()
+        return True
+
+    def _strike_at(self, direction: Direction, nth: int, action: Callable[[], None], *, drops: bool = False) -> bool:
+        """Act before the nth request or response from now on, and return whether that has come."""
+        recovery = self._recovery
         done = threading.Event()
+        began = 0.0
 
         def act() -> None:
+            nonlocal began
+            began = time.monotonic()
             action()
             done.set()
+            if drops:
+                raise ConnectionAbortedError
 
-        self._recovery.undos.append(self._tap.before(direction, nth, act))
-        return done.is_set
+        recovery.undos.append(self._tap.before(direction, nth, act))
+        if not recovery.until(done.is_set, recovery.patience_s):
+            return False
+        recovery.fired()
+        recovery.undos.insert(0, partial(self._record, began))
+        return True
+
+    def _record(self, began: float) -> None:
+        context = self._recovery.context
+        names = [self._spec.dependency, *context.plan.scenario.outputs_in(self._spec.dependency)]
+        mode = self._spec.mode
+        context.note(OutputsDisturbed(fault=self._recovery.id, outputs=names, mode=mode, since=began, reached=began))
 
     def _restore_later(self, *, close: bool) -> None:
-        restore = partial(self._proxies.restore_links, [self._name], fault=self._recovery.id, close=close)
+        restore = partial(self._proxies.restore_links, self._links, fault=self._recovery.id, close=close)
         self._recovery.undos.append(restore)
-
-    def _was_refused(self, since: float) -> bool:
-        failed = (event for event in self._recovery.of(Connecting) if event.outcome == "no-listener")
-        return any(event.dependency == self._name and event.t > since for event in failed)
 
     def _has_committed(self, since: float) -> bool:
         return any(event.type == "ok" and event.at > since for event in self._recovery.of(Outcome))

@@ -50,7 +50,8 @@ class Disturbed:
         """Wait until a write has met one of them. Return a message if none does."""
         recovery = self._recovery
         if not recovery.until(lambda: any(each.reached() for each in self._disturbances), recovery.patience_s):
-            return f"nothing was written to {', '.join(self._outputs)} within {recovery.patience_s:.0f} s"
+            how = " in a way whose response could be lost" if self._mode == "answer-lost" else ""
+            return f"nothing was written to {', '.join(self._outputs)} within {recovery.patience_s:.0f} s{how}"
         self._reached_at = time.monotonic()
         recovery.fired()
         return None

@@ -3,7 +3,7 @@
 from typing import Annotated
 
 from onceproof.faults._recovery import OfAllInstances
-from onceproof.harness.context.fault import Key, Pipeline
+from onceproof.harness.context.fault import Key, Pipeline, Sink
 
 # How long an output fails in a case. An outage is longer than ten retries of three seconds, and a slow answer later
 # than a time-out of ten.
@@ -30,6 +30,10 @@ class OutputFaultSpec(OfAllInstances):
     """
 
     output: Annotated[str, Key(max_length=200)] = ""
+
+    def sink(self, pipeline: Pipeline) -> Sink:
+        """Return that output, or else the first one."""
+        return pipeline.sink(self.output) if self.output else pipeline.sinks[0]
 
     def unfit(self, pipeline: Pipeline, *, app: bool) -> str:
         """Return the key that this pipeline cannot have; empty if there is none."""

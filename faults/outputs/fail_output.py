@@ -31,11 +31,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import ClassVar, Literal
 
+from onceproof.faults import _shutdown
 from onceproof.faults._cases import cell, for_outputs, plan
 from onceproof.faults._recovery import Recovery, not_fired, then_recovers
 from onceproof.faults.outputs._disturbance import Disturbed
 from onceproof.faults.outputs._outputs import FAILS_FOR_S, OutputFaultSpec, failing
-from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario, Sink
+from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario
 from onceproof.harness.model.stores.databases import OF_THE_RUN
 
 _PLANS = (
@@ -51,18 +52,17 @@ class FailOutputSpec(OutputFaultSpec):
     """The keys of `fail-output`, in addition to those of `OutputFaultSpec` and `RecoverySpec`.
 
     - `mode`: `refused`, `outage`, `answer-lost`, `throttled`, `slow`, `items-refused` or `killed`, as described above.
+    - `terminate`: whether all instances get SIGTERM after `lasts_s`, while their writes keep failing.
     """
 
     mode: Literal["refused", "outage", "answer-lost", "throttled", "slow", "killed", "items-refused"]
+    terminate: bool = False
+    _later_keys = (*OutputFaultSpec._later_keys, "terminate")
 
     @property
     def says(self) -> str:
         """The fault in words."""
-        return f"{self.output or 'the first output'}: {self.mode}"
-
-    def sink(self, pipeline: Pipeline) -> Sink:
-        """Return the output that fails."""
-        return pipeline.sink(self.output) if self.output else pipeline.sinks[0]
+        return f"{self.output or 'the first output'}: {self.mode}{', and SIGTERM' if self.terminate else ''}"
 
     def needs_postgresql(self, pipeline: Pipeline) -> str:
         """Return the key that needs PostgreSQL as a node of the cluster, with its value; empty if none does."""
@@ -87,7 +87,7 @@ class FailOutputSpec(OutputFaultSpec):
         if self.mode in traits.node_modes and not traits.node:
             allowed = ", ".join(each for each in modes if each not in traits.node_modes)
             return f"mode: {self.mode}; allowed for a {traits.noun} that is not in {OF_THE_RUN}: {allowed}"
-        return ""
+        return _shutdown.problem(self.mode) if self.terminate else ""
 
 
 class FailOutput:
@@ -113,6 +113,13 @@ class FailOutput:
             failure = plan(name, order, failing(mode), suits=scenario.app is not None)
             for each in for_outputs(failure, observed, lambda sink: mode in sink.traits.modes):  # noqa: B023
                 yield replace(each, quick=None) if mode == "outage" and each.subject in pipeline.topics else each
+        keys = failing("outage") | _shutdown.KEYS
+        yield from for_outputs(
+            plan("outage-at-shutdown", 233, keys, suits=scenario.app is not None, quick=None),
+            observed,
+            lambda sink: "outage" in sink.traits.modes,
+            lambda part: part.guarantee != "at-most-once",
+        )
         for sink in (each for each in pipeline.sinks if observed.has_written(each.name)):
             for mode, lasts_s in FAILS_FOR_S.items() if len(pipeline.sinks) > 1 or not sink.traits.log else ():
                 yield cell(f"output/{sink.name}", mode, {"output": sink.name, "mode": mode, "lasts_s": lasts_s})
@@ -130,6 +137,8 @@ class FailOutput:
         missing = disturbed.await_write()
         if missing is None and spec.mode != "answer-lost":
             recovery.await_giving_up(spec.lasts_s)
+        if missing is None and spec.terminate:
+            _shutdown.end_all(recovery)
         return missing
 
 

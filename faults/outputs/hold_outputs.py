@@ -27,9 +27,9 @@ instances have recovered.
 
 import time
 from collections.abc import Iterator, Sequence
-from functools import partial
 from typing import ClassVar, Literal
 
+from onceproof.faults import _shutdown
 from onceproof.faults._cases import cell, for_outputs, plan
 from onceproof.faults._recovery import Recovery, not_fired, then_recovers
 from onceproof.faults.outputs._disturbance import Disturbed
@@ -41,7 +41,6 @@ from onceproof.harness.record.events import Assigned, Outcome, RequestDropped
 
 _AUTO_COMMIT_S, _INTERVAL_MAX_S, _MARGIN_S = 5.0, 65.0, 1.0
 _OVERTAKEN_S, _SIGNALLED_S, _GRACE_S = 1.0, 1.0, 3.0
-_CLOSED_S = 0.5  # for the end of the connections to reach whoever holds a write
 
 
 class HoldOutputsSpec(OutputFaultSpec):
@@ -96,16 +95,18 @@ class HoldOutputs:
         disturbed = _hold(recovery, sinks)
         missing = disturbed.await_write()
         unheld = not _holdable(sinks)
-        if not unheld:
+        if unheld:
+            recovery.says = f"{spec.action} around a commit, since {spec.output or 'the outputs'} cannot be held"
+        else:
             recovery.idle(_OVERTAKEN_S)
             disturbed.widen()
         if spec.action == "SIGTERM":
-            _terminate(recovery, _GRACE_S)
+            _shutdown.terminate(recovery, _GRACE_S)
         elif missing or unheld:  # it may collect its writes in memory
             _await_commit(recovery, interval_s + _AUTO_COMMIT_S)
         else:
             recovery.idle(max(_AUTO_COMMIT_S, interval_s) + _MARGIN_S)
-        _kill(recovery)
+        _shutdown.kill(recovery)
         if spec.action == "SIGTERM" and not (missing or unheld):
             missing = _terminate_in_batch(recovery, sinks)
         return missing
@@ -134,10 +135,10 @@ def _terminate_in_batch(recovery: Recovery, sinks: Sequence[Sink]) -> str | None
     disturbed = _hold(recovery, _holdable(sinks))
     missing = disturbed.await_write()
     recovery.idle(_OVERTAKEN_S)
-    _terminate(recovery, _SIGNALLED_S)
+    _shutdown.terminate(recovery, _SIGNALLED_S)
     disturbed.end()
-    _await_ends(recovery, context.plan.scenario.app.stop_s)
-    _kill(recovery)
+    _shutdown.await_ends(recovery, context.plan.scenario.app.stop_s)
+    _shutdown.kill(recovery)
     return missing
 
 
@@ -158,30 +159,6 @@ def _await_commit(recovery: Recovery, deadline_s: float) -> None:
         recovery.wait(RequestDropped, lambda each: each.fault == rule, deadline_s)
     else:
         recovery.wait(Outcome, lambda each: each.type == "ok" and each.at > now, deadline_s)
-
-
-def _terminate(recovery: Recovery, deadline_s: float) -> None:
-    incarnations = recovery.context.workers.incarnations
-    for worker in incarnations.workers:
-        incarnations.keep_down(worker)
-        recovery.undos.insert(0, partial(incarnations.release, worker))
-        incarnations.leave(worker)
-    _await_ends(recovery, deadline_s)
-
-
-def _await_ends(recovery: Recovery, deadline_s: float) -> None:
-    recovery.until(lambda: not _running(recovery), deadline_s)
-
-
-def _kill(recovery: Recovery) -> None:
-    if running := _running(recovery):
-        recovery.kill(*running)
-    recovery.idle(_CLOSED_S)
-
-
-def _running(recovery: Recovery) -> list[int]:
-    incarnations = recovery.context.workers.incarnations
-    return [each for each in incarnations.workers if incarnations.process(each).running]
 
 
 FAULT = HoldOutputs()

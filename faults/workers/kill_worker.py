@@ -12,6 +12,8 @@ What the worker leaves behind depends on the phase. At `polled` it leaves nothin
 transaction. From `begun` to `before-commit` it leaves an open transaction, which is aborted when the restarted worker
 sends InitProducerId. During the delay `after_s`, the client continues its background work, such as auto-commit.
 
+At `after-commit`, the next OffsetCommit of an application is held back, so that the kill comes before it.
+
 An application may take long to start. So the fault counts as healed only when the restarted instance has committed a
 transaction, or when its group has no work for it. The load continues until then.
 

@@ -144,7 +144,7 @@ def _platform() -> str:
 
 
 def _pinned(tool: Tool) -> list[Package]:
-    packages: list[Package] = pins.kept()["conda"][tool.name].get(_platform(), [])
+    packages: list[Package] = pins.kept()["conda"].get(tool.name, {}).get(_platform(), [])
     return packages
 
 

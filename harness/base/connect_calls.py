@@ -1,4 +1,4 @@
-"""Let one thread decide each call of connect(2) that another thread or its descendants make (seccomp_unotify(2)).
+"""Let one thread decide each connect(2) and bind(2) of another thread or its descendants (seccomp_unotify(2)).
 
 It needs neither root nor namespaces, and works for every language. It guards against accidents only: io_uring and
 32-bit programs pass it, and so does whatever a daemon such as Docker starts for the program.
@@ -11,19 +11,18 @@ import ipaddress
 import os
 import platform
 import re
-import select
 import socket
 import struct
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 UNREADABLE = "an address that onceproof may not read"
-# The AUDIT_ARCH of each machine, and its numbers of seccomp(2) and connect(2).
-_MACHINES = {"x86_64": (0xC000003E, 317, 42), "aarch64": (0xC00000B7, 277, 203)}
+# The AUDIT_ARCH of each machine, and its numbers of seccomp(2), connect(2) and bind(2).
+_MACHINES = {"x86_64": (0xC000003E, 317, 42, 49), "aarch64": (0xC00000B7, 277, 203, 200)}
 _PIDFD_GETFD = 438
 _PR_SET_NO_NEW_PRIVS = 38
 _SET_MODE_FILTER = 1
@@ -35,7 +34,7 @@ _NOTIFY, _ALLOW = 0x7FC00000, 0x7FFF0000
 _RECEIVE, _SEND = 0xC0502100, 0xC0182101
 _IS_VALID = 0x80082102  # the older of its two numbers, which every kernel takes
 _CONTINUE = 1
-_NOTIFICATION = struct.Struct("QI20xQQQ24x")  # its id, the thread, and three arguments
+_NOTIFICATION = struct.Struct("QI4xi12xQQQ24x")  # its id, the thread, the number of the call, and three arguments
 _RESPONSE = struct.Struct("QqiI")
 _HOST_AT = {int(socket.AF_INET): slice(4, 8), int(socket.AF_INET6): slice(8, 24)}
 _ADDRESS_BYTES_MAX = 28
@@ -45,14 +44,20 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 @dataclass(frozen=True)
 class Call:
-    """A call of connect(2), which waits until it is allowed, refused or redirected."""
+    """A call of connect(2) or bind(2), which waits until it is allowed, refused or redirected."""
 
     listener: int
     id: int
     thread: int
+    number: int
     descriptor: int
     pointer: int
     length: int
+
+    @property
+    def is_bind(self) -> bool:
+        """Whether it is a call of bind(2)."""
+        return self.number == _MACHINES[platform.machine()][-1]
 
     def target(self) -> tuple[str, int] | None:
         """Return its host and port; None unless it is for TCP. Raises OSError if the caller cannot be read."""
@@ -75,33 +80,37 @@ class Call:
         return False
 
     def allow(self) -> None:
-        """Let the kernel make the connection."""
+        """Let the kernel execute it."""
         self._answer(0, _CONTINUE)
 
     def refuse(self) -> None:
         """Fail the call as if nothing listened there. No packet is sent."""
         self._answer(errno.ECONNREFUSED, 0)
 
-    def redirect(self, port: int, told: Callable[[bool], None]) -> None:
-        """Connect the caller's own socket to a port of 127.0.0.1 instead, so that it keeps its options.
+    def succeed(self) -> None:
+        """End a call that was executed in its place."""
+        self._answer(0, 0)
 
-        Before the caller goes on, `told` learns whether that port has refused.
-        """
-        with socket.socket(fileno=_copy_descriptor(_process_of(self.thread), self.descriptor)) as theirs:
-            host = "127.0.0.1"
-            if theirs.family == socket.AF_INET6:
-                host = f"::ffff:{host}"
-                with suppress(OSError):  # it is bound already
-                    theirs.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
-            error = theirs.connect_ex((host, port))
-            failures = select.poll()  # reading SO_ERROR would clear it
-            failures.register(theirs, select.POLLERR)
-            told(error == errno.ECONNREFUSED or bool(failures.poll(0)))
+    def redirect(self, port: int, host: str = "127.0.0.1") -> None:
+        """Connect the caller's own socket to another address of this machine, so that it keeps its options."""
+        with self.their_socket() as theirs:
+            with suppress(OSError):  # it is for IPv4, or is bound already
+                theirs.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+            error = theirs.connect_ex((host_for(theirs, host), port))
         self._answer(error, 0)
+
+    def their_socket(self) -> socket.socket:
+        """Return a copy of the caller's socket. Raises OSError."""
+        return socket.socket(fileno=_copy_descriptor(_process_of(self.thread), self.descriptor))
 
     def _answer(self, error: int, flags: int) -> None:
         with suppress(FileNotFoundError):  # the caller was killed meanwhile
             fcntl.ioctl(self.listener, _SEND, _RESPONSE.pack(self.id, 0, -error, flags))
+
+
+def host_for(theirs: socket.socket, host: str) -> str:
+    """Return an IP address in the family of a socket."""
+    return f"::ffff:{host}" if theirs.family == socket.AF_INET6 and ":" not in host else host
 
 
 def hold() -> int:
@@ -109,12 +118,13 @@ def hold() -> int:
 
     None of these can gain privileges afterwards, as `sudo` would. Raises OSError.
     """
-    architecture, seccomp, connect = _MACHINES[platform.machine()]
+    architecture, seccomp, connect, bind = _MACHINES[platform.machine()]
     steps = [
         (_LOAD, 0, 0, _ARCHITECTURE_AT),
-        (_JUMP_IF_EQUAL, 0, 3, architecture),
+        (_JUMP_IF_EQUAL, 0, 4, architecture),
         (_LOAD, 0, 0, _NUMBER_AT),
-        (_JUMP_IF_EQUAL, 0, 1, connect),
+        (_JUMP_IF_EQUAL, 1, 0, connect),
+        (_JUMP_IF_EQUAL, 0, 1, bind),
         (_RETURN, 0, 0, _NOTIFY),
         (_RETURN, 0, 0, _ALLOW),
     ]

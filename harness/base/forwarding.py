@@ -14,7 +14,7 @@ from onceproof.harness.base import listening
 
 _CONNECT_S = 2.0
 _POLL_S = 0.05
-Targets = str | Callable[[int], str]
+Targets = str | Path | Callable[[int], str]
 Direction = Literal["request", "response"]
 
 
@@ -22,12 +22,16 @@ class Forwarder(socketserver.ThreadingTCPServer):
     """Listens at a TCP address or a Unix socket until it is closed. Raises OSError when it cannot listen there.
 
     `targets` is `HOST:PORT,HOST:PORT`, or a function that returns these for the port of a client; none refuses it.
+    It may also be the path of a Unix socket. `on_chunk` is called before some bytes are passed on.
     """
 
     allow_reuse_address = daemon_threads = True
     request_queue_size = 1024
 
-    def __init__(self, at: tuple[str, int] | Path, targets: Targets) -> None:
+    def __init__(
+        self, at: tuple[str, int] | Path, targets: Targets, on_chunk: Callable[[Direction], None] = lambda _: None
+    ) -> None:
+        self._on_chunk = on_chunk
         self._targets, self._turns = targets, defaultdict[str, Iterator[int]](itertools.count)
         if isinstance(at, Path):
             self.address_family = socket.AF_UNIX
@@ -38,15 +42,12 @@ class Forwarder(socketserver.ThreadingTCPServer):
     def finish_request(self, request: object, _client_address: Any) -> None:
         """Copy between a client and a target until one of them closes its connection."""
         assert isinstance(request, socket.socket)
-        if not (targets := self._targets if isinstance(self._targets, str) else self._targets(_client_address[1])):
+        if not (targets := self._targets(_client_address[1]) if callable(self._targets) else self._targets):
             return
-        addresses = targets.split(",")
-        address = listening.split(addresses[next(self._turns[targets]) % len(addresses)])
-        with suppress(OSError), socket.create_connection(address, _CONNECT_S) as target:
+        with suppress(OSError), self._connection(targets) as target:
             target.settimeout(None)
-            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if request.family != socket.AF_UNIX:
-                request.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for end in (end for end in (request, target) if end.family != socket.AF_UNIX):
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             threading.Thread(target=self._copy, args=(target, request, "response"), daemon=True).start()
             self._copy(request, target, "request")
             target.shutdown(socket.SHUT_RDWR)  # `close` alone does not end the other thread's read
@@ -56,13 +57,19 @@ class Forwarder(socketserver.ThreadingTCPServer):
         self.shutdown()
         self.server_close()
 
-    def on_chunk(self, direction: Direction) -> None:
-        """Do nothing. A subclass can act here, before some bytes are passed on."""
+    def _connection(self, targets: str | Path) -> socket.socket:
+        if isinstance(targets, str):
+            addresses = targets.split(",")
+            address = addresses[next(self._turns[targets]) % len(addresses)]
+            return socket.create_connection(listening.split(address), _CONNECT_S)
+        with socket.socket(socket.AF_UNIX) as target:
+            target.connect(str(targets))
+            return target.dup()
 
     def _copy(self, source: socket.socket, target: socket.socket, direction: Direction) -> None:
         with suppress(OSError):
             while data := source.recv(1 << 16):
-                self.on_chunk(direction)
+                self._on_chunk(direction)
                 target.sendall(data)
         with suppress(OSError):
             target.shutdown(socket.SHUT_WR)

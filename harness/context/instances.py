@@ -13,13 +13,14 @@ import shutil
 import signal
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
-from onceproof.harness.base import files, s3, secret_parts
+from onceproof.harness.base import files, listening, s3, secret_parts
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, WorkloadError
 from onceproof.harness.base.redaction import Redaction, secrets_in
@@ -59,6 +60,8 @@ _FILLED_BYTES_MAX = 100_000_000
 
 class Instances(WorkerSet):
     """The instances of the application of the run in `folder`. With `stops`, requests wait at the plan's phases."""
+
+    dependencies: Dependencies  # the run starts and ends them
 
     def __init__(
         self,
@@ -105,7 +108,8 @@ class Instances(WorkerSet):
         self.stores: Mapping[str, Opened] = {}  # the run opens them
         self.servers = StoreServers()  # and gives its own
         self.project = project_services.of(plan, cluster, names.prefix, self.failures.check)  # the run starts it
-        self.dependencies = Dependencies(plan.scenario, folder, programs.supervisor, self.failures)
+        self.on_prepared: Callable[[], None] = lambda: None
+        self.unknown_servers: set[str] = set()  # those that an instance has tried
         self.offered: Sequence[str] = ()  # further addresses that lead to the run's servers
 
     @property
@@ -204,23 +208,25 @@ class Instances(WorkerSet):
 
     def prepare(self) -> None:
         """Do what `start` does before it starts the processes."""
-        self.dependencies.start()
+        self.dependencies.connect([fault.traits.dependency for fault in self._plan.faults])
         for sink in (each for each in self._pipeline.sinks if each.traits.provided):
             (outputs_in(self._folder / "state") / sink.name).mkdir(parents=True, exist_ok=True)
-        for server in self._app.servers(self._pipeline):
-            self.servers.s3() if server == "s3" else self.servers.catalog()
         for output in self._provided.values():
             output.create()
         for worker in self.incarnations.workers if self._plan.faults else ():
             self._wire().follow(topology.lane_name(worker))
         if self.project:
-            self.project.connect(list(map(self._reached_by, self.incarnations.workers)), self.processes.schema_registry)
+            lanes = list(map(self._reached_by, self.incarnations.workers))
+            self.project.connect(lanes, self.processes.schema_registry, self.dependencies.routes())
         if self._app.port:
             self._port = FixedPort(self._app.port, self._bootstrap_of_caller)
+        self.on_prepared()
 
     def _bootstrap_of_caller(self, port: int) -> str:
         """Return the brokers of the instance that calls the fixed port from a port; none if another program does."""
         workers, children = self.incarnations.workers, self.processes.children
+        if "worker-0" not in children:  # a command of the setup
+            return self._cluster.bootstrap(topology.OBSERVER_LANE)
         for worker in workers:
             supervisor = children.get(f"worker-{worker}")
             if len(workers) == 1 or (supervisor and is_calling(supervisor.pid, port, self._app.port or 0)):
@@ -231,7 +237,9 @@ class Instances(WorkerSet):
         """Return the brokers of an instance, its database, and the addresses of its other stores and servers."""
         lane, stores = topology.lane_of_worker(worker), (each.address(worker) for each in self._provided.values())
         database = databases.url(self._plan, self._cluster, self._folder, lane)
-        return self._cluster.bootstrap(lane), database, [*stores, *self.servers.placeholders(worker).values()]
+        servers = self.servers.placeholders(worker).values()
+        route = self.dependencies.links.route
+        return self._cluster.bootstrap(lane), route(database), [*stores, *servers, *map(route, servers)]
 
     def _addresses_of_run(self) -> Iterator[str]:
         """Yield those of all instances, since they may share their configuration, as Connect's workers do."""
@@ -299,35 +307,9 @@ class Instances(WorkerSet):
     def _launch(self, worker: int, incarnation: int) -> None:
         app = self._app.of_stage(self._pipeline.stage_of(worker).name)
         app = (worker in self.on_next and app.next_version) or app
-        bootstrap = self._cluster.bootstrap(topology.lane_of_worker(worker))
-        state = self.state_folder(worker)
         if app.state == "wiped":
-            shutil.rmtree(state, ignore_errors=True)
-        state.mkdir(parents=True, exist_ok=True)
-        database = address(databases.url(self._plan, self._cluster, self._folder, topology.lane_of_worker(worker)))
-        command, env = app.filled(
-            self._given,
-            worker,
-            bootstrap=bootstrap,
-            database=database,
-            state=state,
-            schema_registry=self.processes.schema_registry,
-            addresses={name: each.address(worker) for name, each in self._provided.items()},
-            of_servers=self.servers.placeholders(worker),
-            secret=run_secret.of(self._folder),
-        )
-        of_s3 = self.servers.environment(worker)
-        about: dict[str, Any] = {
-            "command": command,
-            "env": {**(guard.QUIET if app.connections == "declared" else {}), **of_s3, **env},
-            "folder": str(app.place),
-            "stop_s": app.stop_s,
-            "guard": guard.config(self._plan.scenario, self._addresses_of_run(), self.dependencies.routes),
-            "users_java": not app.needs_our_java,
-            "secrets": {str(number): each for number, each in enumerate(self._secrets)},
-        }
-        if of_s3:
-            about["unset"] = [s3.VARIABLES]
+            shutil.rmtree(self.state_folder(worker), ignore_errors=True)
+        about = self._supervised(app, worker, self._reached_by(worker)[0])
         config = {**about, "container": self._container(app, worker, incarnation, about), "client_config": {}}
         self._spawned.pop(worker, None)
         self._wire().settle()  # what an earlier process sent is no request of this one
@@ -336,6 +318,51 @@ class Instances(WorkerSet):
         extra: dict[str, Any] = {"incarnation": incarnation, "n": None}
         ended = partial(self._tracking.ended, worker, incarnation)
         self.incarnations.spawn(worker, self._programs.supervisor, config, extra, on_end=ended)
+
+    def job(self, command: Sequence[str]) -> dict[str, Any]:
+        """Return the configuration of a supervisor that runs a command once, with the settings of worker 0."""
+        app = self._app.programs[0].model_copy(update={"command": tuple(command)})
+        about = self._supervised(app, 0, self._cluster.bootstrap(topology.OBSERVER_LANE))
+        return {**about, "container": None, "is_job": True}
+
+    def on_connection_of_job(self, raw: Mapping[str, Any]) -> None:
+        """Take what the guard of such a command reports."""
+        self._on_event(0, self._history.append("setup", parse(dict(raw))))
+
+    def _supervised(self, app: AppSpec, worker: int, bootstrap: str) -> dict[str, Any]:
+        """Return what a supervisor needs to start the command of an application."""
+        route = self.dependencies.links.route
+        state = self.state_folder(worker)
+        state.mkdir(parents=True, exist_ok=True)
+        command, env = app.filled(
+            self._given,
+            worker,
+            bootstrap=bootstrap,
+            database=address(self._reached_by(worker)[1]),
+            state=state,
+            schema_registry=self.processes.schema_registry,
+            addresses={name: store.address(worker) for name, store in self._provided.items()},
+            of_servers={name: route(value) for name, value in self.servers.placeholders(worker).items()},
+            secret=run_secret.of(self._folder),
+        )
+        of_s3 = {name: route(value) for name, value in self.servers.environment(worker).items()}
+        return {
+            "command": command,
+            "env": {**(guard.QUIET if app.connections == "declared" else {}), **of_s3, **env},
+            "unset": [s3.VARIABLES] if of_s3 else [],
+            "folder": str(app.place),
+            "stop_s": app.stop_s,
+            "guard": guard.config(self._plan.scenario, [bootstrap, *self._addresses_of_run()], self._routes(worker)),
+            "users_java": not app.needs_our_java,
+            "secrets": {str(number): secret for number, secret in enumerate(self._secrets)},
+        }
+
+    def _routes(self, worker: int) -> list[tuple[str, int, int]]:
+        """Return where the built-in addresses of an instance lead. An HTTP endpoint comes before its own stub."""
+        routes = []
+        for name, built_in in self._plan.scenario.service_addresses.items():
+            routes.append((*listening.split(built_in), urlsplit(self._provided[name].address(worker)).port or 0))
+        return routes + self.dependencies.routes()
 
     def placeholders(self, worker: int, names: Sequence[str]) -> dict[str, str]:
         """Return the values of placeholders for a program that looks at what a worker has written, past all faults."""
@@ -429,9 +456,11 @@ class Instances(WorkerSet):
     def _on_event(self, worker: int, event: Event) -> None:
         if isinstance(event, Spawned):
             self._spawned[worker] = event
-        elif isinstance(event, Connecting) and event.outcome == "refused":
+        elif isinstance(event, Connecting):
+            self.unknown_servers.add(event.address)
             app = self._app.of_stage(self._pipeline.stage_of(worker).name)
-            self.failures.end(guard.UndeclaredServer(event.address, app))
+            if event.outcome == "refused":
+                self.failures.end(guard.UndeclaredServer(event.address, app))
 
     def _on_tracked(self, worker: int, raw: dict[str, Any]) -> None:
         event = parse(raw)
@@ -440,7 +469,6 @@ class Instances(WorkerSet):
 
     def close(self) -> None:
         self.incarnations.close()
-        self.dependencies.close()
         for output in self._provided.values():
             output.remove()
         if self._port is not None:

@@ -31,6 +31,7 @@ from onceproof.harness.model.stores.databases import OF_THE_RUN
 from onceproof.harness.model.stores.input_store import Loadable
 from onceproof.harness.record.events import (
     Event,
+    EventsResent,
     Exited,
     Finished,
     HeldRowsCommitted,
@@ -45,7 +46,7 @@ from onceproof.harness.record.history import History
 _PRELOAD_DEADLINE_S = 120.0  # without a further part of the ledger
 _HOLD_DEADLINE_S = 160.0  # longer than the generator waits for acknowledgements
 _OBSERVERS_DEADLINE_S = 75.0  # on a slow machine an observer may still wait for its first record
-Answer = TypeVar("Answer", LoadHeld, OddRecordsSent, HeldRowsCommitted)
+Answer = TypeVar("Answer", LoadHeld, OddRecordsSent, HeldRowsCommitted, EventsResent)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -92,6 +93,11 @@ class Processes:
         """
         for source in (each for each in self.sources() if not each["traits"]["log"]):
             cast("Loadable", registry.store(source["kind"])).create_input(source, created)
+        if not any(step.preload for step in self.plan.scenario.setup):
+            self.send_preloaded()
+
+    def send_preloaded(self) -> None:
+        """Fill the sources that are preloaded, and raise as `preload` does."""
         if not any(each.preloaded for each in self.pipeline.sources):
             return
         self.starter.submit(self._start_generator, "preloader", {"preload": True}).result()

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 from onceproof.harness.base.connection import Connection
 from onceproof.harness.base.errors import BadInput, HarnessError, Unavailable, UnreadableStore, WorkloadError
 from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.store_proxy import Commits
 from onceproof.harness.context.store_servers import StoreServers
 from onceproof.harness.context.table_scan import TableScan
@@ -28,6 +29,7 @@ from onceproof.harness.record.calls import Call
 from onceproof.harness.record.history import History
 from onceproof.harness.record.rows import Row
 from onceproof.harness.record.store_history import DataFile, StoreHistory
+from onceproof.harness.record.written import Written
 
 __all__ = [
     "Announced",
@@ -53,6 +55,7 @@ __all__ = [
     "Row",
     "RunSite",
     "Salvaging",
+    "Scanned",
     "Serving",
     "Snapshotted",
     "Staging",
@@ -89,6 +92,7 @@ class RunSite:
     `spark`     gives the run's session, and starts it if need be
     `failed`    ends the run with an error, from any thread
     `servers`   the run's S3 server and Iceberg catalog, which it ends
+    `dependencies`  all servers of the run, by name
     `secret`    what a server that the store starts asks for; empty unless the application `authenticates`
     """
 
@@ -105,6 +109,7 @@ class RunSite:
     cluster: Cluster | None = None
     history: History | None = None
     servers: StoreServers = field(default_factory=StoreServers)
+    dependencies: Dependencies | None = None
     secret: str = field(default="", repr=False)
 
 
@@ -169,6 +174,15 @@ class Readable(Protocol):
         What cannot be read must raise, never be left out: `UnreadableStore` if waiting will not help, and another
         HarnessError if it may. Without a run, the call itself raises if there is no such output.
         """
+        ...
+
+
+@runtime_checkable
+class Scanned(Protocol):
+    """An output whose rows episodes can read without Spark."""
+
+    def scan(self) -> Written:
+        """Return what `read` would, decoded."""
         ...
 
 

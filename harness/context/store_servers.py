@@ -111,6 +111,10 @@ class StoreServers:
         self._s3: S3Server | None = None
         self._catalog: Catalog | None = None
 
+    def start(self) -> None:
+        """Start those that the scenario needs, without waiting."""
+        self._behind.start()
+
     def s3(self) -> S3Server:
         """Return the S3 server when it is ready. Raises HarnessError when it does not get so."""
         with self._lock:

@@ -1,4 +1,4 @@
-"""Finds faults, checks, workloads, stores, systems and causes, by their registered name or in a Python file.
+"""Finds faults, checks, workloads, stores, dependencies, systems and causes, by their registered name or in a file.
 
     registry.fault("kill")                 an entry point of the group `onceproof.faults`
     registry.workload("orders.py:ORDERS")  the attribute ORDERS of a Python file
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from onceproof.harness.model.spec import FaultSpec
     from onceproof.harness.model.stores.store import StoreSpec
 
-Kind = Literal["fault", "check", "workload", "system", "load", "store", "cause"]
+Kind = Literal["fault", "check", "workload", "system", "load", "store", "dependency", "cause"]
 _GROUPS: Mapping[Kind, str] = {
     "fault": "onceproof.faults",
     "check": "onceproof.checks",
@@ -36,6 +36,7 @@ _GROUPS: Mapping[Kind, str] = {
     "system": "onceproof.systems",
     "load": "onceproof.loads",
     "store": "onceproof.stores",
+    "dependency": "onceproof.dependencies",
     "cause": "onceproof.causes",
 }
 
@@ -123,6 +124,14 @@ def store(name: str) -> StoreKind:
     return cast("StoreKind", found)
 
 
+def dependency(name: str) -> Any:
+    """Return a kind of dependency by its registered name or as `FILE.py:NAME`. Raises BadInput when there is none."""
+    found = _get("dependency", name)
+    if not foreign.call(_unusable("dependency", name), lambda: callable(getattr(found, "scan", None))):
+        raise BadInput(f"dependency {name!r}: expected name, about and scan; got {foreign.shown(found)}")
+    return found
+
+
 def workload(name: str) -> Workload:
     """Return a workload by its registered name or as `FILE.py:NAME`. Raises BadInput when there is none."""
     found = of_class("workload", name, Workload)
@@ -151,6 +160,7 @@ def part(kind: Kind, name: str) -> Any:
         "workload": workload,
         "system": system,
         "store": store,
+        "dependency": dependency,
     }
     return examine[kind](name) if kind in examine else get(kind, name)
 

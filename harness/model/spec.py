@@ -347,8 +347,8 @@ class FaultSpec(Extended):
         """Return the key that this pipeline cannot have, what it is and what is allowed; empty if there is none."""
         return ""
 
-    def wrong_dependency(self, dependencies: Mapping[str, Any]) -> str:  # noqa: ARG002
-        """Return the key that the tables `[dependencies]` do not allow, as `unfit` does."""
+    def wrong_dependency(self, is_owned: Mapping[str, bool]) -> str:  # noqa: ARG002
+        """Return the key that `Scenario.fallible_dependencies` do not allow, as `unfit` does."""
         return ""
 
     @model_validator(mode="after")

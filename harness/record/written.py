@@ -1,7 +1,7 @@
 """What a table or a topic holds at one moment, decoded."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 
@@ -22,3 +22,10 @@ class Written:
     numbered: tuple[str, ...] = ()
     widths: Mapping[str, int] = field(default_factory=dict)
     references: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+
+    def renamed(self, names: Mapping[str, str]) -> "Written":
+        """Return it with other names for itself and for the tables to which it refers."""
+        references = {
+            column: (names.get(parent, parent), target) for column, (parent, target) in self.references.items()
+        }
+        return replace(self, name=names.get(self.name, self.name), references=references)

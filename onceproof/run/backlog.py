@@ -30,6 +30,8 @@ def is_wanted(plan: Plan) -> bool:
     early = [each.traits.backlog for each in plan.faults if each.traits.before_load]
     if scenario.app is None or not early or not all(early) or any(each.spec.first_stops for each in plan.faults):
         return False
+    if any(step.when == "after-start" for step in scenario.setup):
+        return False
     loaded = [each for each in pipeline.sources if not each.preloaded]
     lasting = all(each.traits.log and not scenario.loads[each.name].from_file for each in loaded)
     return lasting and len(pipeline.stages) == 1 and not pipeline.stages[0].share

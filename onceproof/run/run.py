@@ -24,7 +24,7 @@ from onceproof.harness.base.deadlines import coded
 from onceproof.harness.base.errors import BadInput, DependencyError, HarnessError, WorkloadError
 from onceproof.harness.base.progress import Progress
 from onceproof.harness.base.redaction import Redaction
-from onceproof.harness.cluster import pool, protocols
+from onceproof.harness.cluster import pool
 from onceproof.harness.cluster.docker.projects.documents import SERVICE_NODE
 from onceproof.harness.cluster.exits import Exit, Watch
 from onceproof.harness.cluster.network import topology
@@ -40,6 +40,8 @@ from onceproof.harness.context import (
     subjects,
 )
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.dependencies import of_run
+from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.load_settings import Replay
 from onceproof.harness.context.processes import Programs
@@ -59,7 +61,7 @@ from onceproof.harness.record import manifest
 from onceproof.harness.record.events import HarnessFailed, NodeExited, NotTidied, Outcome, Sent
 from onceproof.harness.record.history import History
 from onceproof.harness.record.results import SAMPLES_MAX, Mode, Results
-from onceproof.run import backlog, description_watch, failed, quiesce, ready, reference, wire
+from onceproof.run import backlog, description_watch, failed, quiesce, ready, reference, setup, wire
 from onceproof.run.ageing import Ageing
 from onceproof.run.episodes import control
 from onceproof.run.episodes.conduct import EpisodeConduct
@@ -136,14 +138,15 @@ class Run:
         self.workers.processes.replay = replay
         self._project = self.workers.project if isinstance(self.workers, Instances) else None
         self._registry: EmbeddedRegistry | None = None
-        self._upstreams = upstreams or Upstreams(scenario)
         self._servers = StoreServers(
             self.folder / "processes",
             lambda event: self.history.append(event.source, event),
             self.workers.failures.end,
             self.workers.incarnations.number,
-            upstreams=self._upstreams,
+            upstreams=upstreams or Upstreams(scenario),
         )
+        self.dependencies = Dependencies(scenario, self.folder, PROGRAMS.supervisor, self.workers.failures)
+        self.dependencies.servers.update(of_run.servers(self.plan, cluster, self.folder, self._servers, self._project))
         opened = self._open_stores()
         staged = {each.name: opened[each.name] for each in awaited(self.names.pipeline)}
         self.context = FaultContext(
@@ -157,6 +160,8 @@ class Run:
         )
         if isinstance(self.workers, Instances):
             self.workers.stores, self.workers.servers = self.context.stores, self._servers
+            self.workers.dependencies = self.dependencies
+            self.workers.on_prepared = partial(setup.execute, self.context, self.folder, "before-start")
         self._serving = [each for each in self.context.stores.values() if isinstance(each, Serving)]
         self._nemesis = Nemesis(self.context, LossTraces(self.context, self.folder, self._master))
         self._writes = WriteWatch(self.context, self.folder)
@@ -193,6 +198,7 @@ class Run:
                 cluster=self.cluster,
                 history=self.history,
                 servers=self._servers,
+                dependencies=self.dependencies,
                 secret=run_secret.required(self.plan, self.folder),
             )
             selectors = scenario.outputs[sink.name].selectors.values() if scenario.outputs else ()
@@ -350,13 +356,12 @@ class Run:
 
     def prepare(self) -> None:
         """Make ready what the workers need before they start: the request proxy, the topics and the servers."""
-        self._upstreams.start()
         ready.describe(self.context, self.folder, command=self._command, versions=self._versions())
         self._exits = self.cluster.watch_exits(self._on_exit, self._on_blind)
         ready.prepare_faults(self.context)
         for line in self._project.project.summary if self._project else ():
             self.progress.say(line)
-        project_services.start(self._project, self.plan, self.cluster, self.folder)
+        self.dependencies.start()
         wire.start(self.context, self.on_request)
         self._ageing.prepare()
         ready.make_topics(self.context)
@@ -410,6 +415,7 @@ class Run:
         ready.await_workers(self.context)
         ready.learn_groups(self.context, self.folder)
         ready.await_share_groups(self.context)
+        setup.execute(self.context, self.folder, "after-start")
         self._writes.begin()
 
     def _begin_load(self) -> None:
@@ -445,6 +451,9 @@ class Run:
         of_project = exit.node.startswith(SERVICE_NODE)
         if of_project and not (exit.code and self.workers.processes.began_ms):
             return  # a job has completed, or is tried again while the project starts
+        if self._project and (service := exit.node.removeprefix(SERVICE_NODE)) in self._project.killed:
+            self._project.killed.remove(service)
+            return
         self.history.append("harness", NodeExited(node=exit.node, code=exit.code))
         if of_project:
             says = f"the {exit.node} ended with status {exit.code}, although no fault has stopped it"
@@ -484,6 +493,8 @@ class Run:
         for witnessed in vacuity.witnessed(self.plan, self.history.events()):
             self.history.append("harness", witnessed)
         self._writes.record()
+        for used in self.dependencies.usage():
+            self.history.append("harness", used)
         self._ageing.finish()
         if self.names.pipeline != pipeline_file.read(self.folder):  # it has further partitions, or other groups
             pipeline_file.write(self.names.pipeline, self.folder)
@@ -588,16 +599,13 @@ class Run:
         if self._exits is not None:
             self._exits.close()
         self.workers.close()
-        shutil.rmtree(self.folder / "state", ignore_errors=True)  # of an application's instances
-        has_database = "database" in self.cluster.system.capabilities
         steps: tuple[Callable[[], None], ...] = (
-            self._servers.close,
             self.context.share_log.close,
             self.context.created.drop_tables,
             self.cluster.take_wire_out,
             *([partial(self._project.save_logs, self.folder / "cluster")] if self._project else []),
-            *([protocols.database(self.cluster).take_database_out] if has_database else []),
-            *([self._project.close] if self._project else []),
+            self.dependencies.close,
+            partial(shutil.rmtree, self.folder / "state", ignore_errors=True),  # of instances and dependencies
             self.cluster.heal,
             partial(quiesce.abort_what_is_left, self.context),
             lambda: self.context.created.delete(self.cluster.admin),

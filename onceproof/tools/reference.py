@@ -43,6 +43,7 @@ from onceproof.harness.model.applications.inputs import LoadSpec
 from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
 from onceproof.harness.model.applications.services import ServiceSpec
+from onceproof.harness.model.applications.setup import SetupSpec
 from onceproof.harness.model.scenarios import patterns
 from onceproof.harness.model.scenarios.bug import BugSpec, ClientErrorSpec, FixedSpec, ReachedSpec
 from onceproof.harness.model.scenarios.lints import LintsSpec
@@ -87,11 +88,13 @@ _SECTIONS: Mapping[str, type[BaseModel]] = {
     "[app.iceberg_catalog]": CatalogSpec,
     "[app.stages.NAME]": StageSpec,
     "[dependencies.NAME]": DependencySpec,
+    "[[setup]]": SetupSpec,
     "[inputs.NAME] and [load]": LoadSpec,
     "[outputs.NAME]": OutputSpec,
     "[outputs.NAME.service]": ServiceSpec,
     "The store command": registry.store("command").params,
     "The store delta": registry.store("delta").params,
+    "The store dependency": registry.store("dependency").params,
     "The store iceberg": registry.store("iceberg").params,
     "The store jdbc": registry.store("jdbc").params,
     "key_format and value_format": FormatSpec,

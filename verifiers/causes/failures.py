@@ -20,6 +20,7 @@ _SAYS = {
     "slow": "{} answered late",
     "items-refused": "{} refused some items inside a response with the status 200",
     "killed": "the database of {} was down",
+    "paused": "{} did not respond",
     "held": "the writes to {} were held back",
 }
 

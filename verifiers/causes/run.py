@@ -154,6 +154,11 @@ class Run:
         """Return the times at which a sink, or one that may stand in for it, failed."""
         return [it for it in self._failures if it.output in self.pipeline.alternatives(sink.name) and it.mode != "held"]
 
+    def failures_beside(self, sink: Sink) -> list[Failure]:
+        """Return the times at which a dependency failed that is not known to hold a sink."""
+        others = self.facts.plan.scenario.dependencies.keys() - {sink.params.get("dependency")}
+        return [failure for failure in self._failures if failure.output in others]
+
     def holds(self, sink: Sink, at: float) -> list[Failure]:
         """Return the faults that held back the writes to a sink, or to one that may stand in for it, at a time."""
         names = self.pipeline.alternatives(sink.name)

@@ -13,14 +13,15 @@ Each open question of `[effects]` is a reason (`unknown`). Each waiver, each `in
 
 A table is waived too if all its changed columns are, and a column that has not changed is no gap. A gap is a blind
 spot, which leaves the verdict as it is. With `complete = true` it is a reason, and so is a history that does not say
-what was written. Episodes compare all tables and topics by themselves, so their only gaps are servers.
+what was written. Episodes compare all tables and topics by themselves, so their only gaps are servers
+that cannot be read.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
 
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.pipelines.pipeline import Sink
-from onceproof.harness.record.events import Connecting, WritesSeen
+from onceproof.harness.record.events import Connecting, DependencyUsed, WritesSeen
 from onceproof.verifiers.evidence import model_groups, reference_runs, unread_fields
 from onceproof.verifiers.evidence.check import Check, Judged, Limit, Need, Reason, Tables
 from onceproof.verifiers.evidence.unread_fields import FieldPath, Reading
@@ -46,6 +47,9 @@ def _judge(tables: Tables) -> Judged:
             reasons.append(Reason(kind="indeterminate", code="not-compared", says=says))
         else:
             limits.append(Limit(kind="blind-spot", says=gap))
+    for used in tables.events.of(DependencyUsed):
+        if used.blind_spot:
+            limits.append(Limit(kind="blind-spot", says=f"in {used.dependency}, {used.blind_spot}"))
     if tables.pipeline.expectation.episodes:
         return Judged(compared=compared, reasons=reasons, limits=limits)
     recorded = tables.events.first(WritesSeen)
@@ -77,7 +81,10 @@ def _waivers(tables: Tables) -> Iterator[str]:
 
 
 def _servers(tables: Tables) -> Iterator[str]:
-    reached = {event.dependency or event.address for event in tables.events.of(Connecting, outcome="allowed")}
+    reached = {event.address for event in tables.events.of(Connecting, outcome="allowed")}
+    for used in tables.events.of(DependencyUsed):
+        if not (used.is_read and tables.pipeline.expectation.episodes):
+            reached.add(used.dependency)
     for name in sorted(reached):
         if not is_waived(tables.plan.scenario.effects.waive, name):
             yield f"the application connected to {name}, whose contents are compared only if an output reads them"

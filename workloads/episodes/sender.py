@@ -14,6 +14,7 @@ from typing import Any, Protocol
 
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import VARIANTS
+from onceproof.workloads.episodes.resending import Placed, Resending
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.load import Record
 from onceproof.workloads.processes.destinations import murmur2
@@ -74,6 +75,7 @@ class Sender:
         self._timestamp_ms = timestamp_ms
         self._open: list[_Open] = []
         self.sent = 0
+        self.resendings: list[Resending] = []
 
     @property
     def open(self) -> int:
@@ -98,9 +100,13 @@ class Sender:
     def advance(self, *, pause_s: float = PAUSE_S, patience_s: float = float("inf")) -> None:
         """Send the steps that are due. One that has waited `patience_s` for a commit is sent without it."""
         now = time.monotonic()
+        for resending in self.resendings:
+            resending.advance()
         for episode in self._open:
             while len(episode.copy.numbers) < episode.copy.length and self._is_due(episode, now, pause_s, patience_s):
                 self._send(episode, now)
+            for resending in self.resendings if len(episode.copy.numbers) == episode.copy.length else ():
+                resending.offer(partial(self._resend, episode))
         self._close(lambda copy: len(copy.numbers) == copy.length)
 
     def cut_short(self) -> None:
@@ -152,6 +158,17 @@ class Sender:
         if waited_s >= patience_s:
             copy.in_order = False
         return waited_s >= patience_s
+
+    def _resend(self, episode: _Open, placed: Placed) -> int:
+        """Send the last steps that share a partition again. Earlier ones could overtake them."""
+        name, partition = episode.places[-1]
+        elsewhere = (step for step, place in enumerate(episode.places) if place != (name, partition))
+        steps = range(max(elsewhere, default=-1) + 1, len(episode.places))
+        target = self._inputs[name]
+        for step in steps:
+            record = self._script.record(self._steps[step], episode.copy.episode, episode.variants, target.sent)
+            target.send(record, partition, self._timestamp_ms + step, placed)
+        return len(steps)
 
     def _send(self, episode: _Open, now: float) -> None:
         copy = episode.copy

@@ -49,6 +49,7 @@ class SteadyLoad:
             finished=lambda copy: self._parts.add(*astuple(copy)),
             timestamp_ms=told["timestamp_ms"],
         )
+        self.resendings = self._sender.resendings
         self.rate = streams[0].rate
         self.sent = 0
         self.ended = False

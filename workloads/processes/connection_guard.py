@@ -4,7 +4,7 @@
     to a server of the run, or to another instance     allowed
     to anything else                                   reported, and refused unless `refuses` is false
 
-The configuration has `servers`, each as host and port, and `dependencies`, each as name, host, port and proxy port.
+The configuration has `servers`, each as host and port, and `dependencies`, each as host, port and proxy port.
 """
 
 import ipaddress
@@ -13,18 +13,17 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from functools import partial
 from typing import Any, Literal
 
 import psutil
 
 from onceproof.harness.base import connect_calls, listening
 from onceproof.harness.context.process import OF_A_SERVER
+from onceproof.workloads.processes.port_sharing import PortSharing
 
 Owner = Literal["instance", "other"]
 _DYING_S = 4.0  # the sockets of an instance that is being killed belong to no process for a moment
 _DNS_PORT = 53
-_REPORT_EVERY_S = 0.5  # of the failed attempts at a dependency
 _SAME_AS_LOCALHOST = {"127.0.0.1", "::1", "0.0.0.0", "::"}
 
 
@@ -36,7 +35,7 @@ class ConnectionGuard:
         self._report = report
         self._resolved: dict[str, set[str]] = {}
         self._owners: dict[tuple[str, int], Owner] = {}
-        self._reported_at: dict[str, float] = {}
+        self._ports = PortSharing()
         self._reported: set[tuple[str, str]] = set()
 
     def start(self) -> None:
@@ -48,7 +47,7 @@ class ConnectionGuard:
     def _serve(self, listener: int) -> None:
         for call in connect_calls.calls(listener):
             try:
-                self._decide(call)
+                (self._ports.decide if call.is_bind else self._decide)(call)
             except PermissionError:
                 if call.is_waiting():  # a process that was just killed cannot be read either
                     self._on_unknown(call, connect_calls.UNREADABLE, may_listen=True)
@@ -59,14 +58,16 @@ class ConnectionGuard:
         if (target := call.target()) is None:
             call.allow()
             return
-        for name, host, port, proxy_port in self._config["dependencies"]:
+        for host, port, proxy_port in self._config["dependencies"]:
             aliases = _SAME_AS_LOCALHOST if target[0] in _SAME_AS_LOCALHOST else {target[0]}
             if any(self._is_at((alias, target[1]), host, port) for alias in aliases):
-                call.redirect(proxy_port, partial(self._report_dependency, name, listening.joined(host, port)))
+                call.redirect(proxy_port)
                 return
         is_of_run = any(self._is_at(target, host, port) for host, port in self._config["servers"])
         if is_of_run or target[1] == _DNS_PORT:
             call.allow()
+        elif target[1] in self._ports.moved and _is_this_machine(target[0]):
+            call.redirect(self._ports.moved[target[1]], target[0])
         else:
             self._on_other(call, *target)
 
@@ -98,17 +99,10 @@ class ConnectionGuard:
         else:
             call.allow()
 
-    def _report_dependency(self, name: str, address: str, has_failed: bool) -> None:
-        if not has_failed:
-            self._report_once(address, "allowed", name)
-        elif time.monotonic() - self._reported_at.get(name, 0.0) >= _REPORT_EVERY_S:
-            self._reported_at[name] = time.monotonic()
-            self._report(address=address, outcome="no-listener", dependency=name)
-
-    def _report_once(self, address: str, outcome: str, dependency: str = "") -> None:
+    def _report_once(self, address: str, outcome: str) -> None:
         if (address, outcome) not in self._reported:
             self._reported.add((address, outcome))
-            self._report(address=address, outcome=outcome, dependency=dependency)
+            self._report(address=address, outcome=outcome)
 
 
 def _owner(host: str, port: int) -> Owner | None:

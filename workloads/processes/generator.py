@@ -33,6 +33,7 @@ from confluent_kafka import Producer
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.record.tables import LOAD
 from onceproof.workloads import load
+from onceproof.workloads.episodes.resending import Resending
 from onceproof.workloads.processes.child import Child
 from onceproof.workloads.processes.parts import Parts
 from onceproof.workloads.processes.renewed_producer import RenewedProducer
@@ -61,6 +62,7 @@ class Generator:
         kind = RenewedProducer if sources[0].get("renews") else Producer
         self._producer = kind(producer_config(sources[0]))
         self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
+        self._resendings: list[Resending] = []
         self._streams = [
             Stream(source, self._producer, self._ledger, self._contents, made)
             for source, made in zip(self._sources, self._loads(), strict=True)
@@ -91,6 +93,7 @@ class Generator:
             from onceproof.workloads.episodes.steady_load import SteadyLoad
 
             episodes = SteadyLoad(self._script, self._streams, self._child.episodes)
+            self._resendings = episodes.resendings
             self._send(episodes, [])
             episodes.finish()
         else:
@@ -141,7 +144,13 @@ class Generator:
         """Begin the changes that faults have asked for, and report those that are complete."""
         while self._child.changes:
             command = self._child.changes.pop(0)
-            self._streams[[each["name"] for each in self._sources].index(command["source"])].change(command)
+            if command["change"] == "resend":
+                self._resendings.append(Resending(command["fault"], command["episodes"]))
+            else:
+                self._streams[[each["name"] for each in self._sources].index(command["source"])].change(command)
+        for resending in [resending for resending in self._resendings if resending.is_complete]:
+            self._resendings.remove(resending)
+            self._child.emit("events-resent", fault=resending.fault, records=resending.acknowledged)
         for stream in self._streams:
             stream.report(self._child)
 

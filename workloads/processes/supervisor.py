@@ -5,7 +5,7 @@ is killed with all processes that it started when the harness ends, whatever sta
 end of its input, and the kernel kills the command if this process is killed.
 
     spawned       the number of the command's process group, or the name of its container
-    connecting    a connection to a dependency or to an unknown server, if the configuration has a `guard`
+    connecting    a connection to an unknown server, if the configuration has a `guard`
 """
 
 import contextlib
@@ -100,7 +100,7 @@ class Supervisor:
         """Return the exit status of this process after the command has ended.
 
         It is 0 if the command was asked to end, and EXIT_WORKLOAD if it ended by itself. If somebody else killed the
-        command, this process kills itself, so that it ends in the same way.
+        command, this process kills itself, so that it ends in the same way. A job has the status of its command.
         """
         self._child.emit("spawned", **self._instance.spawned)
         self._child.emit("ready", client="")
@@ -109,6 +109,8 @@ class Supervisor:
         self._instance.kill()
         if code == -signal.SIGKILL and not self._overdue:
             os.kill(os.getpid(), signal.SIGKILL)
+        if self._config.get("is_job"):
+            return code or 0
         return 0 if self._child.stopping.is_set() else EXIT_WORKLOAD
 
     def _stop(self) -> None:

@@ -326,6 +326,14 @@ class Admin:
         """Return the committed offsets of a group, without their metadata."""
         return {place: offset for place, (offset, _) in self.group_offsets(group).items()}
 
+    def set_group_offsets(self, group: str, offsets: Mapping[Partition, int]) -> None:
+        """Commit offsets for a group that has no members."""
+        wanted = jpype.JClass("java.util.HashMap")()
+        committed = jpype.JClass("org.apache.kafka.clients.consumer.OffsetAndMetadata")
+        for partition, offset in offsets.items():
+            wanted.put(self._tp(partition), committed(jpype.JLong(offset)))
+        self._get(self._client.alterConsumerGroupOffsets(group, wanted).all())
+
     def set_group_config(self, group: str, settings: Mapping[str, str | None]) -> None:
         """Set settings of a group, which need not exist yet; None gives one its default back."""
         self._alter("GROUP", group, settings)

@@ -10,6 +10,7 @@ folder then, and finds its data through a descriptor that root has opened.
 
 import os
 import shutil
+from collections.abc import Sequence
 from pathlib import Path
 
 from onceproof.harness.artifacts import postgresql
@@ -54,10 +55,10 @@ def prepare() -> Path:
     return programs
 
 
-def start(daemons: Daemons, folder: Path, host: str, port: int, password: str = "") -> None:
-    """Make an empty database in `folder`, start PostgreSQL, and wait until it accepts connections.
+def lay_out(folder: Path, host: str, port: int, password: str = "", statements: Sequence[str] = ()) -> list[str | Path]:
+    """Make an empty database in `folder`, execute `statements` as its superuser, and return the server's command.
 
-    Raises HarnessError or DeadlineError when it does not.
+    Raises HarnessError.
     """
     programs, data = prepare(), folder.absolute() / "data"
     shutil.rmtree(folder, ignore_errors=True)
@@ -71,7 +72,7 @@ def start(daemons: Daemons, folder: Path, host: str, port: int, password: str = 
     _run([*as_user, programs / "initdb", f"--pgdata={named}", *options])
     (data / "pg_hba.conf").write_text(_ACCESS.format(method="scram-sha-256" if password else "trust"))
     server: list[str | Path] = [*as_user, programs / "postgres"]
-    roles = _ROLES.format(password=password.replace("'", "''"))
+    roles = _ROLES.format(password=password.replace("'", "''")) + "".join(f"{line}\n" for line in statements)
     _run([*server, "--single", "-D", named, "-c", "exit_on_error=on", "postgres"], roles)
     settings = {
         "listen_addresses": host,
@@ -84,14 +85,22 @@ def start(daemons: Daemons, folder: Path, host: str, port: int, password: str = 
         "max_wal_senders": 10,
         "dynamic_shared_memory_type": "mmap",  # a kill leaves nothing in /dev/shm
     }
-    daemons.launch(DATABASE, [*server, "-D", named, *(f"--{name}={value}" for name, value in settings.items())])
+    return [*server, "-D", named, *(f"--{name}={value}" for name, value in settings.items())]
+
+
+def start(daemons: Daemons, folder: Path, host: str, port: int, password: str = "") -> None:
+    """Make an empty database in `folder`, start PostgreSQL, and wait until it accepts connections.
+
+    Raises HarnessError or DeadlineError when it does not.
+    """
+    daemons.launch(DATABASE, lay_out(folder, host, port, password))
 
     def check_running() -> None:
         if daemons.state(DATABASE) == "exited":
             raise HarnessError(f"PostgreSQL exited: {_last(daemons.log(DATABASE, since_s=0).decode(errors='replace'))}")
 
     def ready() -> bool:
-        return "ready" in map(str.strip, (data / "postmaster.pid").read_text().splitlines())
+        return "ready" in map(str.strip, (folder / "data" / "postmaster.pid").read_text().splitlines())
 
     until("PostgreSQL to accept connections", ready, deadline_s=_DEADLINE_S, every_s=0.05, abort=check_running)
 

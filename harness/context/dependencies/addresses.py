@@ -5,21 +5,12 @@ import re
 from collections.abc import Iterable, Iterator
 
 from onceproof.harness.model.applications.app import AppSpec
+from onceproof.harness.model.applications.server_address import DEFAULT_PORTS
 
 _HOST = r"[\w-]+(?:\.[\w-]+)*|\[[0-9a-fA-F:]+\]"
 _WITH_PORT = re.compile(rf"(?<![\w.-])({_HOST}):(\d{{1,5}})(?![\w@])")
 _WITHOUT_PORT = re.compile(rf"\b([a-z]+)(?:\+\w+)?://(?:[^\s/@]*@)?({_HOST})(?![\w.:@-])")
-_DEFAULT_PORTS = {
-    "http": 80,
-    "https": 443,
-    "mariadb": 3306,
-    "mongodb": 27017,
-    "mysql": 3306,
-    "postgres": 5432,
-    "postgresql": 5432,
-    "redis": 6379,
-    "rediss": 6379,
-}
+_READABLE = ("mongodb", "mysql", "postgresql", "redis")
 _NAMED_MAX = 3
 
 
@@ -29,8 +20,8 @@ def found_in(texts: Iterable[str]) -> Iterator[tuple[str, int]]:
         for host, port in _WITH_PORT.findall(text):
             yield host.strip("[]"), int(port)
         for scheme, host in _WITHOUT_PORT.findall(text):
-            if scheme in _DEFAULT_PORTS:
-                yield host.strip("[]"), _DEFAULT_PORTS[scheme]
+            if scheme in DEFAULT_PORTS:
+                yield host.strip("[]"), DEFAULT_PORTS[scheme]
 
 
 def origin(address: str, app: AppSpec) -> str:
@@ -47,3 +38,9 @@ def origin(address: str, app: AppSpec) -> str:
 def _has_port(value: str, port: str) -> bool:
     ports = (str(found) for _, found in found_in([value]))
     return port in re.split(r"[\s=;]", value) or port in ports
+
+
+def suggested(address: str) -> str:
+    """Return how an address may be declared: as a URL, if its port is the usual one of a server that can be read."""
+    schemes = (scheme for scheme in _READABLE if address.endswith(f":{DEFAULT_PORTS[scheme]}"))
+    return next((f"{scheme}://{address}" for scheme in schemes), address)

@@ -18,8 +18,9 @@ class UndeclaredServer(DependencyError):
     """An instance has tried to connect to a server that it may not use. `for_init` names options in place of keys."""
 
     def __init__(self, server: str, app: AppSpec) -> None:
-        super().__init__(_says(server, app, f'[dependencies.NAME] with address = "{server}"', 'connections = "any"'))
-        self.for_init = _says(server, app, f"--dependency NAME={server}", "--connections any")
+        url = addresses.suggested(server)
+        super().__init__(_says(server, app, f'[dependencies.NAME] with address = "{url}"', 'connections = "any"'))
+        self.for_init = _says(server, app, f"--dependency NAME={url}", "--connections any")
 
 
 def _says(server: str, app: AppSpec, to_declare: str, to_allow_all: str) -> str:
@@ -41,7 +42,7 @@ def config(scenario: Scenario, given: Iterable[str], routes: Sequence[Any]) -> d
     if not scenario.watches_connections:
         return None
     endpoints = [*scenario.inputs.values(), scenario.load, *scenario.outputs.values()]
-    of_stores = [address(json.dumps(each.params)) for each in endpoints if each.store_key in ("jdbc", "store")]
+    of_stores = [address(json.dumps(each.params)) for each in endpoints if not each.traits.observed]
     fixed = [f"127.0.0.1:{scenario.app.port}"] if scenario.app.port else []
     return {
         "servers": sorted(set(addresses.found_in([*given, *of_stores, *fixed]))),

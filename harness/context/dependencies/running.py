@@ -1,94 +1,157 @@
-"""The dependencies of one run.
+"""All servers of one run beside Kafka, by name: one lifecycle, one way to fail, and one way to be read."""
 
-    instance → its supervisor redirects connect(2) → Toxiproxy → tap → server
-
-Toxiproxy is a process of the run, since a container could not reach a server on this machine's loopback.
-"""
-
-import json
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack
-from dataclasses import asdict
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import TypeVar, cast
 
-from onceproof.harness.artifacts import toxiproxy
 from onceproof.harness.base import listening
-from onceproof.harness.base.errors import DependencyError
-from onceproof.harness.cluster.network.links import Proxies
-from onceproof.harness.cluster.network.topology import Link
-from onceproof.harness.context.dependencies.server import Server
-from onceproof.harness.context.dependencies.tap import Tap
+from onceproof.harness.base.deadlines import until_none
+from onceproof.harness.base.errors import DeadlineError, DependencyError, in_a_line
+from onceproof.harness.base.redaction import without_passwords
+from onceproof.harness.context.dependencies.links import Links
+from onceproof.harness.context.dependencies.protocols import Dependency, DependencyKind, Executing, Providing
+from onceproof.harness.context.dependencies.server import Server, UsersServer
 from onceproof.harness.context.failures import Failures
-from onceproof.harness.model.applications import templates
+from onceproof.harness.model import registry
+from onceproof.harness.model.applications import server_address, templates
 from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores.databases import address
+from onceproof.harness.record.events import DependencyUsed
+from onceproof.harness.record.written import Written
+
+_LOGIN_S = 15.0
+_LOGIN_TO_CONTAINER_S = 120.0  # nothing else has waited for it to listen
+Result = TypeVar("Result")
 
 
 class Dependencies:
-    """`taps`, the links of `proxies` and the `servers` that the run owns go by the dependencies' names."""
-
-    proxies: Proxies
+    """The run adds its own `servers` and those of a Compose project, and `start` adds the other declared ones."""
 
     def __init__(self, scenario: Scenario, folder: Path, supervisor: str, failures: Failures) -> None:
-        assert scenario.app is not None
         self._scenario = scenario
+        self._failures = failures
         self._states = folder.resolve() / "state" / "dependencies"
+        working = scenario.app.place if scenario.app else folder
         self._new_server = partial(
-            Server, folder=scenario.app.place, logs=folder / "processes", supervisor=supervisor, failures=failures
+            Server, folder=working, logs=folder / "processes", supervisor=supervisor, failures=failures
         )
-        self._ends = ExitStack()
-        self.servers: dict[str, Server] = {}
-        self.taps: dict[str, Tap] = {}
-        self.routes: list[tuple[str, str, int, int]] = []  # as `connection_guard` takes them
+        self._ports = ExitStack()
+        self._of_provided: dict[str, ServerAddress] = {}
+        self.servers: dict[str, Dependency] = {}
+        self.links = Links()
 
     def start(self) -> None:
-        """Start the servers in their order, and the links. Raises DependencyError if one is not there."""
-        links = []
+        """Start the servers in their order. Raises HarnessError if one is not there."""
         for name, spec in self._scenario.dependencies.items():
-            if spec.command:
-                self.servers[name] = self._of_command(name, spec)
-                self._ends.callback(self.servers[name].close)
-                self.servers[name].start()
-            elif refusal := listening.refusal(spec.address):
-                raise DependencyError(
-                    f"dependencies.{name}: {spec.address}: {refusal}; allowed: a server that runs, or a `command`"
-                )
-            self.taps[name] = Tap(spec.address)
-            self._ends.callback(self.taps[name].close)
-            port = listening.reserve_port(self._ends)
-            self.routes.append((name, *listening.split(spec.address), port))
-            links.append(Link(name=name, listen=f"127.0.0.1:{port}", upstream=self.taps[name].address))
-        if links:
-            self._start_toxiproxy(links)
+            if name not in self.servers:
+                self.servers[name] = self._declared(name, spec)
+        for server in self.servers.values():
+            server.start()
+
+    def connect(self, failing: Collection[str] = ()) -> None:
+        """Wait for the servers, and make the links to the declared ones and to those that are `failing` in this run."""
+        addresses = {name: server.addresses() for name, server in self.servers.items()}
+        linked = {name: found for name, found in addresses.items() if name in (*self._scenario.dependencies, *failing)}
+        self.links.open(linked, self._states.with_name("dependency-links.json"), self._new_server)
+        for name in self._scenario.readable_dependencies:
+            self._await_login(name)
+
+    def routes(self) -> list[tuple[str, int, int]]:
+        """Return the host and the port that the application has for each declared one, and the port of its link."""
+        routes = []
+        for name, spec in self._scenario.dependencies.items():
+            entrance = self.links.entrances[self.servers[name].addresses()[0]]
+            routes.append((spec.server.host, spec.server.port, listening.split(entrance)[1]))
+        return routes
+
+    def kind(self, name: str) -> DependencyKind:
+        """Return the kind of a declared one that has a kind."""
+        return cast("DependencyKind", registry.dependency(self._scenario.dependencies[name].kind_name))
+
+    def reader(self, name: str) -> ServerAddress:
+        """Return where and as whom onceproof reads a declared one, past all faults."""
+        return self._of_provided.get(name) or self._login(name)
+
+    def scan(self, name: str) -> list[Written]:
+        """Return the tables of a declared one. Raises DependencyError."""
+
+        def tables() -> list[Written]:
+            found = self.kind(name).scan(self.reader(name))
+            return [replace(table, items=list(table.items), is_table=True) for table in found]
+
+        return _with_name(f"dependencies.{name} cannot be read", tables)
+
+    def execute(self, name: str, script: str) -> None:
+        """Execute SQL with the account of the application. Raises DependencyError."""
+        kind = self.kind(name)
+        assert isinstance(kind, Executing)  # `setup.problems`
+        _with_name(f"dependencies.{name}", partial(kind.execute, self._login(name), script))
+
+    def usage(self) -> Iterator[DependencyUsed]:
+        """Yield the event of each declared one to which an instance has sent something."""
+        for name in self._scenario.dependencies:
+            if name in self.links.taps and self.links.taps[name].is_used:
+                is_read = name in self._scenario.readable_dependencies
+                blind_spot = str(getattr(self.kind(name), "blind_spot", "")) if is_read else ""
+                yield DependencyUsed(dependency=name, is_read=is_read, blind_spot=blind_spot)
 
     def close(self) -> None:
-        """End all that was started. This call is idempotent."""
-        self._ends.close()
+        """End every server, even if one raises an error. This call is idempotent."""
+        with ExitStack() as ends:
+            for part in (self._ports, *self.servers.values(), self.links):
+                ends.callback(part.close)
 
-    def _of_command(self, name: str, spec: DependencySpec) -> Server:
+    def _login(self, name: str) -> ServerAddress:
+        host, port = listening.split(self.servers[name].addresses()[0])
+        given = server_address.parse(self._scenario.dependencies[name].address, expands=True)
+        return replace(given, host=host, port=port)
+
+    def _await_login(self, name: str) -> None:
+        def refusal() -> str:
+            try:
+                self.scan(name)
+            except DependencyError as error:
+                return str(error)
+            return ""
+
+        app = self._scenario.app
+        deadline_s = _LOGIN_TO_CONTAINER_S if app and app.compose else _LOGIN_S
+        try:
+            until_none(f"a login to {name}", refusal, deadline_s=deadline_s, every_s=0.1, abort=self._failures.check)
+        except DeadlineError as error:
+            raise DependencyError(f"{error}; allowed: a URL whose user may read everything, or HOST:PORT") from None
+
+    def _declared(self, name: str, spec: DependencySpec) -> Dependency:
+        key = f"dependencies.{name}"
+        if not spec.is_started:
+            return UsersServer(name=key, address=spec.server.host_and_port)
         state = self._states / name
         state.mkdir(parents=True)
+        if spec.provided:
+            kind = self.kind(name)
+            assert isinstance(kind, Providing)  # `dependencies.problem`
+            given = server_address.parse(spec.address, expands=True)
+            own = replace(given, host="127.0.0.1", port=listening.reserve_port(self._ports))
+            command, self._of_provided[name] = kind.provide(own, spec.logins, state)
+            return self._new_server(name=key, address=own.host_and_port, command=command)
         of_shell = {variable: address(f"{{{variable}}}") for variable in spec.variables}
-        values: Mapping[str, str] = {"state": str(state), **of_shell}
+        values = {"state": str(state), **of_shell}
         return self._new_server(
-            name=f"dependencies.{name}",
-            address=spec.address,
+            name=key,
+            address=spec.server.host_and_port,
             command=[templates.fill(word, values) for word in spec.command],
             env={variable: templates.fill(text, values) for variable, text in spec.env.items()},
             secrets=[*self._scenario.secrets, *of_shell.values()],
         )
 
-    def _start_toxiproxy(self, links: list[Link]) -> None:
-        config = self._states.with_name("dependency-links.json")
-        config.parent.mkdir(parents=True, exist_ok=True)
-        config.write_text(json.dumps([asdict(link) | {"enabled": True} for link in links]))
-        port = listening.reserve_port(self._ends)
-        command = [str(toxiproxy.program()), "-host", "127.0.0.1", "-port", str(port), "-config", str(config)]
-        server = self._new_server(
-            name="toxiproxy", address=f"127.0.0.1:{port}", command=command, env={"LOG_LEVEL": "error"}
-        )
-        self._ends.callback(server.close)
-        server.start()
-        self.proxies = Proxies(port, links, server.restart)
+
+def _with_name(what: str, call: Callable[[], Result]) -> Result:
+    try:
+        return call()
+    except Exception as error:  # of any driver
+        raise DependencyError(f"{what}: {in_a_line(error, without_passwords)}") from None

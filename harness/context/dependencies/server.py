@@ -1,4 +1,4 @@
-"""A server that a run starts from a command, and can kill and pause. It ends with onceproof, however that ends."""
+"""A dependency at an address: the user's test server, or a process that ends with onceproof, however that ends."""
 
 import signal
 import threading
@@ -18,6 +18,26 @@ from onceproof.harness.context.process import OF_A_SERVER, Child
 
 _READY_DEADLINE_S = 90
 _END_DEADLINE_S = 20
+
+
+@dataclass(frozen=True, kw_only=True)
+class UsersServer:
+    """A test server that no run stops or empties."""
+
+    name: str
+    address: str
+
+    def start(self) -> None:
+        """Raise DependencyError unless it runs."""
+        if refusal := listening.refusal(self.address):
+            raise DependencyError(f"{self.name}: {self.address}: {refusal}; allowed: a server that runs, or a command")
+
+    def addresses(self) -> list[str]:
+        """Return its address."""
+        return [self.address]
+
+    def close(self) -> None:
+        """Leave it as it is."""
 
 
 @dataclass(kw_only=True)
@@ -75,6 +95,12 @@ class Server:
             until_none(what, self._not_ready, deadline_s=_READY_DEADLINE_S, every_s=0.05, abort=self.failures.check)
         except DeadlineError as error:
             raise DependencyError(f"{error}; its log has: {last_error(self.logs / f'{name}.log')}") from None
+
+    revive = start
+
+    def addresses(self) -> list[str]:
+        """Return its address."""
+        return [self.address]
 
     def kill(self) -> None:
         """Kill it with all that it has started. This call is idempotent."""

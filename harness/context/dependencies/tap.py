@@ -3,26 +3,43 @@
 import threading
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import dataclass, field
 
-from onceproof.harness.base.forwarding import Direction, Forwarder
+from onceproof.harness.base.forwarding import Direction
 
 
-class Tap(Forwarder):
+@dataclass
+class Hold:
+    """It holds one request, which it delivers at its end. After `widen` it holds all, and delivers none."""
+
+    is_reached: bool = False
+    is_wide: bool = False
+    ended: threading.Event = field(default_factory=threading.Event)
+
+    def widen(self) -> None:
+        """Hold every request from now on."""
+        self.is_wide = True
+
+
+class Tap:
     """It knows no protocol, so it takes each chunk of bytes for a request or a response."""
 
-    def __init__(self, server: str) -> None:
+    def __init__(self) -> None:
         self._lock = threading.Lock()
         self._passed: Counter[Direction] = Counter()
         self._due: dict[Callable[[], None], tuple[Direction, int]] = {}
-        super().__init__(("127.0.0.1", 0), server)
+        self._hold: Hold | None = None
 
     @property
-    def address(self) -> str:
-        """Where it listens."""
-        return f"127.0.0.1:{self.server_address[1]}"
+    def is_used(self) -> bool:
+        """Whether an instance has sent anything."""
+        return self._passed["request"] > 0
 
     def before(self, direction: Direction, nth: int, action: Callable[[], None]) -> Callable[[], None]:
-        """Call `action` before the nth chunk from now on is passed on, and return what cancels that."""
+        """Call `action` before the nth chunk from now on is passed on, and return what cancels that.
+
+        If the action raises OSError, the chunk is dropped and its connection is closed.
+        """
         with self._lock:
             self._due[action] = direction, self._passed[direction] + nth
 
@@ -32,6 +49,13 @@ class Tap(Forwarder):
 
         return cancel
 
+    def hold(self) -> Hold:
+        """Begin to hold requests. The tables of one server share one hold."""
+        with self._lock:
+            if self._hold is None or self._hold.ended.is_set():
+                self._hold = Hold()
+            return self._hold
+
     def on_chunk(self, direction: Direction) -> None:
         """Do what is due."""
         with self._lock:
@@ -39,3 +63,10 @@ class Tap(Forwarder):
             for action, moment in self._due.items():
                 if moment == (direction, self._passed[direction]):
                     action()
+            hold = self._hold
+            if hold is None or hold.ended.is_set() or direction != "request" or (hold.is_reached and not hold.is_wide):
+                return
+            hold.is_reached = True
+        hold.ended.wait()  # until its fault is undone
+        if hold.is_wide:
+            raise ConnectionAbortedError

@@ -295,6 +295,8 @@ class AppSpec(Extended):
       input needs no output, and one that reached the limit makes the verdict `unknown`.
     - `guarantee`: the guarantee that the application promises. `at-least-once` allows duplicates, and `at-most-once`
       allows lost inputs.
+    - `idempotent`: whether you also promise that an event has no further effect when it comes again, after a rewind or
+      at a new offset. Only then does a battery try these two.
     - `java`: the Java sources and libraries that make up `{classpath}`.
     - `python`: the Python packages that are installed for `{python}`.
     - `state`: whether the folder `{state}` is kept or emptied when an instance is restarted.
@@ -339,6 +341,7 @@ class AppSpec(Extended):
     next: NextSpec | None = None
     archived: Literal["allowed", "lost"] | None = None
     guarantee: Guarantee = "exactly-once"
+    idempotent: bool = False
     java: JavaSpec | None = None
     python: PythonSpec | None = None
     state: Literal["kept", "wiped"] = "kept"
@@ -356,6 +359,7 @@ class AppSpec(Extended):
         "authenticates",
         "compose",
         "connections",
+        "idempotent",
     )
 
     @field_validator("ready")

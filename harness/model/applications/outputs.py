@@ -30,7 +30,7 @@ from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.harness.model.pipelines.pipeline import Compare, Guarantee
 from onceproof.harness.model.spec import AS_TEXT, Extended, Strict
 from onceproof.harness.model.stores.databases import OF_THE_RUN
-from onceproof.harness.model.stores.store import Selecting, StoreSpec
+from onceproof.harness.model.stores.store import DependencyTableSpec, Selecting, StoreSpec
 
 _EACH = re.compile(r"([0-9]{1,2})(?:\.\.([0-9]{1,2}))?")
 _EACH_MAX = 20
@@ -160,6 +160,17 @@ class OutputSpec(EndpointSpec):
             "store": self.store,
         }
         return super().stores | {key: each for key, each in tables.items() if each}
+
+    @property
+    def dependency(self) -> str:
+        """The dependency of which it is a table; empty if it is elsewhere."""
+        has_key = issubclass(registry.store(self.kind).params, DependencyTableSpec)
+        return str(self.params.get("dependency", "")) if has_key else ""
+
+    @property
+    def built_in_address(self) -> str:
+        """The `HOST:PORT` from which the connections of the application are led to it; empty if there is none."""
+        return self.service.address if self.service else ""
 
     @property
     def selectors(self) -> dict[str, str]:

@@ -16,8 +16,9 @@ from dataclasses import dataclass
 from typing import Annotated, Literal
 from urllib.parse import urlsplit
 
-from pydantic import Field
+from pydantic import Field, field_validator
 
+from onceproof.harness.model.applications import server_address
 from onceproof.harness.model.spec import Extended
 from onceproof.harness.model.stores.store import StoreSpec
 
@@ -27,6 +28,7 @@ _FIELDS = re.compile(r"\$(\.[^.\[\]*\s]+)+")
 _VARIABLE = re.compile(r"\{env:[A-Za-z_]\w*\}", re.ASCII)
 _CREDENTIALS = ("authorization", "proxy-authorization", "cookie", "x-api-key")
 _RECORDS = ("one", "array", "ndjson", "lines", "elasticsearch")
+ROUTE = re.compile(r"([A-Z]+|\*) [/*]\S*")
 WITHOUT_BODY = (204, 205)
 
 
@@ -101,6 +103,10 @@ class ServiceSpec(StoreSpec, Extended):
     - `status`: the HTTP status of every response.
     - `body`: the body of every response.
     - `content_type`: the media type of that body.
+    - `responses`: other bodies for some calls, each under a method and a path in which `*` stands for any text, such as
+      `"GET /rates/*"`. The first one that fits is used.
+    - `address`: the `HOST:PORT` that the application has built in for this API, if it cannot take `{service:NAME}`. Its
+      plain HTTP connections to that address then reach this endpoint.
     - `upstream`: the URL of your own test server, to which the calls are passed on. A call then takes effect if that
       server responds with a status from 200 to 299, or 303. `{env:NAME}` reads all or part of the URL from an
       environment variable, whose value is never stored.
@@ -126,7 +132,21 @@ class ServiceSpec(StoreSpec, Extended):
     ] = ("POST", "PUT", "PATCH", "DELETE")
     reused_key: Literal["repeat", "refuse"] = "repeat"
     records: Annotated[str, Field(max_length=400)] = ""
-    _later_keys = ("reused_key", "records")
+    responses: dict[str, Annotated[str, Field(max_length=100_000)]] = Field(default={}, max_length=200)
+    address: Annotated[str, Field(max_length=260)] = ""
+    _later_keys = ("reused_key", "records", "responses", "address")
+
+    @field_validator("responses")
+    @classmethod
+    def _are_of_routes(cls, responses: dict[str, str]) -> dict[str, str]:
+        if not all(map(ROUTE.fullmatch, responses)):
+            raise ValueError('allowed as keys: a method and a path, such as "GET /rates/*"')
+        return responses
+
+    @field_validator("address")
+    @classmethod
+    def _is_host_and_port(cls, address: str) -> str:
+        return address and server_address.parse(address).host_and_port
 
     @property
     def splits(self) -> bool:
@@ -157,7 +177,11 @@ class ServiceSpec(StoreSpec, Extended):
             return f"idempotency_key: {self.idempotency_key:.80}; allowed: {allowed}"
         if problem := self._records_problem(key):
             return problem
-        canned = [name for name in ("status", "body", "content_type") if getattr(self, name) != getattr(_PLAIN, name)]
+        canned = [
+            name
+            for name in ("status", "body", "content_type", "responses")
+            if getattr(self, name) != getattr(_PLAIN, name)
+        ]
         if not self.upstream:
             empty = self.status in WITHOUT_BODY and self.body and "body" in canned
             return f"body: a response with the status {self.status} has no body" if empty else ""

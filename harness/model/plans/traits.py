@@ -8,7 +8,7 @@ plan.json has the traits of a fault by file, since no file is loaded when a run 
 """
 
 from collections.abc import Iterable
-from typing import Annotated
+from typing import Annotated, Literal
 
 from pydantic import Field
 
@@ -38,6 +38,8 @@ class FaultTraits(Strict):
     - `upgrades_to`: the Kafka release that the brokers run afterwards.
     - `raises_feature`: the feature that it raises.
     - `feature_level`: the level of that feature afterwards; None for the highest.
+    - `dependency`: the dependency whose links it acts on.
+    - `repeats_inputs`: inputs come again, at the same offsets (`rewound`) or at new ones (`resent`).
     - `topic`: the topic or table that the remaining traits are about, by the pipeline's name of it.
     - `deletes_records`: it deletes the oldest records.
     - `adds_partitions`: how many partitions it adds.
@@ -57,6 +59,8 @@ class FaultTraits(Strict):
     upgrades_to: Annotated[str, Field(pattern=f"^({versions.VERSION})?$")] = ""
     raises_feature: str = ""
     feature_level: int | None = None
+    dependency: str = ""
+    repeats_inputs: Literal["rewound", "resent"] | None = None
     topic: str = ""
     deletes_records: bool = False
     adds_partitions: Annotated[int, Field(ge=0, le=63)] = 0

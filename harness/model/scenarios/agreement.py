@@ -8,7 +8,7 @@ from typing import Any, Protocol
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import dependencies as declared
-from onceproof.harness.model.applications import templates
+from onceproof.harness.model.applications import setup, templates
 from onceproof.harness.model.applications.app import PLAIN, AppSpec
 from onceproof.harness.model.applications.description import Description
 from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
@@ -44,6 +44,14 @@ class _Scenario(Protocol):
     @property
     def dependencies(self) -> Mapping[str, declared.DependencySpec]: ...
     @property
+    def implied_dependencies(self) -> Mapping[str, bool]: ...
+    @property
+    def fallible_dependencies(self) -> Mapping[str, bool]: ...
+    @property
+    def service_addresses(self) -> Mapping[str, str]: ...
+    @property
+    def setup(self) -> Sequence[setup.SetupSpec]: ...
+    @property
     def done(self) -> DoneSpec: ...
     @property
     def load(self) -> LoadSpec: ...
@@ -76,7 +84,8 @@ def check(scenario: _Scenario, where: str, *, open_transactions: int) -> None:
     """
     _check_system(scenario, where)
     _check_described(scenario, where)
-    if problem := declared.problem(scenario.dependencies, scenario.app):
+    problem = declared.problem(scenario.dependencies, scenario.app, scenario.outputs)
+    if problem := problem or next(setup.problems(scenario.setup, scenario.app, scenario.dependencies), ""):
         raise BadInput(f"{where}: {problem}")
     work = scenario.workload
     try:
@@ -237,7 +246,8 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
     known = {*PLAIN, *named, *(place for each in pipeline.endpoints.values() for place in each.placeholders)}
     of_files = [(f"app.files.{name}", app.template(name)) for name in app.files]
     of_stores = [(f"outputs.{name}.store", text) for name, each in scenario.outputs.items() for text in each.texts()]
-    texts = [(app, key, text) for key, text in (*of_files, *of_stores)]
+    of_setup = [("setup", word) for step in scenario.setup for word in step.command]
+    texts = [(app, key, text) for key, text in (*of_files, *of_stores, *of_setup)]
     for program, key, text in (*texts, *((each, "app", text) for each in app.programs for text in each.own_texts())):
         if problem := program.misplaced(text):
             return f"{key}: {problem}"
@@ -259,7 +269,9 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
             )
     if len(set(named)) < len(named):
         return "app.files: an input or output file has the same name; allowed: different names"
-    for sink in pipeline.sinks:
+    for name in (name for name in scenario.dependencies if name in scenario.implied_dependencies):
+        return f"dependencies.{name}: a server of the run has this name; allowed: another name"
+    for sink in (sink for sink in pipeline.sinks if sink.name not in scenario.service_addresses):
         if sink.traits.provided and not any(map(app.names, (*sink.placeholders, *_of_server(app, sink)))):
             allowed = f"{{{sink.placeholders[0]}}} in [app] or a template"
             return f"outputs.{sink.name}: the application is not told where it is; allowed: {allowed}"
@@ -309,8 +321,13 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         return f"name: {spec.name} {capabilities.refusal(system, absent)}"
     if scenario.cluster.disk_mb is None and getattr(registry.fault(spec.name), "small_disk", False):
         return f"name: {spec.name}: allowed only with cluster.disk_mb"
-    if problem := spec.wrong_dependency(scenario.dependencies):
+    does = traits.of(spec)
+    if does.dependency and (problem := spec.wrong_dependency(scenario.fallible_dependencies)):
         return problem
+    if does.repeats_inputs and not scenario.pipeline.expectation.episodes:
+        return f"name: {spec.name}: allowed only if the inputs have `samples`"
+    if does.repeats_inputs and not (scenario.app and scenario.app.idempotent):
+        return f"name: {spec.name}: allowed only with app.idempotent = true, since Kafka does not promise that"
     pipeline, app = scenario.pipeline, scenario.app is not None
     if problem := spec.unfit(pipeline, app=app) or odd_loads.excluded(spec, pipeline, scenario.load, scenario.inputs):
         return problem

@@ -30,13 +30,14 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications.app import AppSpec
-from onceproof.harness.model.applications.dependencies import DEPENDENCIES_MAX, DependencySpec
+from onceproof.harness.model.applications.dependencies import DATABASE, DEPENDENCIES_MAX, DependencySpec
 from onceproof.harness.model.applications.description import Description
-from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec
+from onceproof.harness.model.applications.effects import EffectsSpec, EpisodesSpec, is_waived
 from onceproof.harness.model.applications.endpoints import Name
 from onceproof.harness.model.applications.inputs import LoadSpec
 from onceproof.harness.model.applications.outputs import ModelSpec, OutputSpec
 from onceproof.harness.model.applications.progress import DoneSpec
+from onceproof.harness.model.applications.setup import SetupSpec
 from onceproof.harness.model.pipelines import compiler
 from onceproof.harness.model.pipelines.numbering import SOURCES_MAX
 from onceproof.harness.model.pipelines.pipeline import Pipeline
@@ -140,6 +141,7 @@ class Scenario(Extended):
     - `app`: your own application, which runs instead of onceproof's built-in workers. Either `outputs` or the
       workload's name says what it must do.
     - `dependencies`: the further servers that the application connects to, by name.
+    - `setup`: the steps that seed each run.
     - `done`: how onceproof knows that the application has processed every input.
     - `load`: the input of an application that has only one. Use it together with `outputs`.
     - `inputs`: the inputs of an application, by name. Use it instead of `load` if there are several, or to give one a
@@ -166,6 +168,7 @@ class Scenario(Extended):
     workload: WorkloadSpec = WorkloadSpec()
     app: AppSpec | None = None
     dependencies: dict[Name, DependencySpec] = Field(default={}, max_length=DEPENDENCIES_MAX)
+    setup: Annotated[tuple[SetupSpec, ...], Field(strict=False, max_length=100)] = ()
     done: DoneSpec = DoneSpec()
     load: LoadSpec = LoadSpec()
     inputs: dict[Name, LoadSpec] = Field(default={}, max_length=SOURCES_MAX)
@@ -181,7 +184,7 @@ class Scenario(Extended):
     lints: LintsSpec = LintsSpec()
     expect: Expect = Expect()
     bug: BugSpec | None = None
-    _later_keys = ("episodes", "effects", "dependencies")
+    _later_keys = ("episodes", "effects", "dependencies", "setup")
 
     @property
     def client_config(self) -> Mapping[str, str | int | float | bool]:
@@ -227,7 +230,53 @@ class Scenario(Extended):
     @property
     def watches_connections(self) -> bool:
         """Whether each connection of the application is decided before it is made."""
-        return bool(self.dependencies or (self.app and self.app.connections == "declared"))
+        return self.redirects_connections or bool(self.app and self.app.connections == "declared")
+
+    @property
+    def redirects_connections(self) -> bool:
+        """Whether some connections of the application's processes are led to another address."""
+        return bool(self.service_addresses or (self.dependencies and self.app and not self.app.compose))
+
+    @property
+    def service_addresses(self) -> dict[str, str]:
+        """The built-in address of each output that is an HTTP endpoint and has one."""
+        return {name: output.built_in_address for name, output in self.outputs.items() if output.built_in_address}
+
+    @property
+    def implied_dependencies(self) -> dict[str, bool]:
+        """The dependencies that other keys ask for, each with whether a run may kill it."""
+        if self.app is None:
+            return {}
+        found = dict.fromkeys(map(str, self.app.servers(self.pipeline)), False)
+        return {DATABASE: True, **found} if self.workload.database == POSTGRESQL else found
+
+    @property
+    def fallible_dependencies(self) -> dict[str, bool]:
+        """The same of all that a fault can hit. The stub behind an HTTP endpoint fails through that output."""
+        project = self.app.project if self.app else None
+        found = {
+            name: spec.is_started or project is not None
+            for name, spec in self.dependencies.items()
+            if spec.server.host_and_port not in self.service_addresses.values()
+        }
+        found |= self.implied_dependencies
+        if project and project.go_between:
+            found.pop(DATABASE, None)
+        return found
+
+    @property
+    def readable_dependencies(self) -> list[str]:
+        """The declared dependencies that have a kind, and are not waived."""
+        of_a_kind = (name for name, spec in self.dependencies.items() if spec.kind_name)
+        return [name for name in of_a_kind if not is_waived(self.effects.waive, name)]
+
+    def outputs_in(self, dependency: str) -> list[str]:
+        """Return the outputs that a dependency is known to hold."""
+        return [
+            name
+            for name, output in self.outputs.items()
+            if dependency in (output.dependency, output.traits.node, *output.traits.servers)
+        ]
 
     @property
     def newest_release(self) -> str:

@@ -24,7 +24,8 @@ _BY_THEIR_NAMES = (
     ("app", "s3", "secret_key"),
     *((*program, key) for program in _PROGRAMS for key in ("command", "build", "env")),
     *((*endpoint, key) for endpoint in _ENDPOINTS for key in ("jdbc", "store")),
-    *(("dependencies", "*", key) for key in ("command", "env")),
+    *(("dependencies", "*", key) for key in ("address", "command", "env")),
+    ("setup",),
     ("faults",),
 )
 

@@ -130,3 +130,9 @@ def transaction(url: str) -> Iterator[Any]:
             connection.commit()
         except driver.Error as error:
             raise HarnessError(f"the database refuses: {' '.join(str(error).split())[:300]}") from None
+
+
+def execute(url: str, script: str) -> None:
+    """Execute several statements. Raises HarnessError as `transaction` does."""
+    with transaction(url) as cursor:
+        (cursor.executescript if is_sqlite(url) else cursor.execute)(script)

@@ -24,6 +24,21 @@ class StoreSpec(Strict):
         return ()
 
 
+class DependencyTableSpec(StoreSpec):
+    """The keys of a store whose output is a table of a dependency.
+
+    - `dependency`: the name of the dependency.
+    - `table`: the name of the table in it.
+    """
+
+    dependency: Annotated[str, Field(max_length=200)] = ""
+    table: Annotated[str, Field(max_length=400)] = ""
+
+    def problem(self, *, run: bool) -> str:
+        """Return why these keys name no table."""
+        return "" if self.dependency and self.table and run else "dependency: allowed only in a run, and with `table`"
+
+
 class FolderSpec(StoreSpec):
     """The key of a store that is a folder.
 

@@ -22,7 +22,15 @@ from onceproof.harness.record.events.base import (
     Scalar,
     WorkerEvent,
 )
-from onceproof.harness.record.events.of_effects import Connecting, InputsKept, RetryAwaited, WritesSeen, WrittenPlace
+from onceproof.harness.record.events.of_effects import (
+    Connecting,
+    DependencyUsed,
+    EventsResent,
+    InputsKept,
+    RetryAwaited,
+    WritesSeen,
+    WrittenPlace,
+)
 from onceproof.harness.record.events.of_faults import (
     Completed,
     DeletedTo,
@@ -138,10 +146,12 @@ __all__ = [
     "Connecting",
     "DeletedEarly",
     "DeletedTo",
+    "DependencyUsed",
     "Deployed",
     "Died",
     "Event",
     "EventTimeAdvanced",
+    "EventsResent",
     "Exited",
     "Expired",
     "FailureEvent",

@@ -32,16 +32,31 @@ class WritesSeen(Event):
 
 
 class Connecting(ProcessEvent):
-    """An instance has tried to connect to an `address`: that of a `dependency`, or of a server that nobody declared.
+    """A process has tried for the first time to connect to an `address` that nobody has declared.
 
-    The `outcome` is `no-listener` for a port of this machine on which nothing listens, and for a dependency that a
-    fault has cut off. A process reports the latter at most twice a second, and anything else once.
+    The `outcome` is `no-listener` for a port of this machine on which nothing listens.
     """
 
     kind: ClassVar = "connecting"
     address: str
     outcome: Literal["allowed", "refused", "no-listener"]
-    dependency: str = ""
+
+
+class DependencyUsed(Event):
+    """The application has sent requests to a `dependency`. If the run can read it, `blind_spot` says what it cannot."""
+
+    kind: ClassVar = "dependency-used"
+    dependency: str
+    is_read: bool
+    blind_spot: str = ""
+
+
+class EventsResent(ProcessEvent):
+    """The brokers have acknowledged so many `records` of the fault `resend-events`."""
+
+    kind: ClassVar = "events-resent"
+    fault: str
+    records: int
 
 
 class RetryAwaited(Event):

@@ -64,7 +64,7 @@ def list_all(options: argparse.Namespace) -> int:
 
 
 def _entries() -> Iterable[Row]:
-    """Yield a row for each scenario, workload, fault, check, store and system."""
+    """Yield a row for each scenario, workload, fault, check, store, kind of dependency and system."""
     from onceproof.harness.model import registry
     from onceproof.suite import catalogue
 
@@ -72,7 +72,7 @@ def _entries() -> Iterable[Row]:
         name = f"{each.folder}/{each.name}".removeprefix("./")
         told = {"pipeline": each.pipeline, "faults": each.faults, "expected": each.expected, "about": each.about}
         yield {"kind": "scenario", "name": name, **told}
-    for kind in ("workload", "fault", "check", "store", "system"):
+    for kind in ("workload", "fault", "check", "store", "dependency", "system"):
         for name in registry.names(kind):
             part = registry.part(kind, name)
             yield {"kind": kind, "name": name, "about": part.claim if kind == "check" else part.about}

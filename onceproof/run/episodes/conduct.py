@@ -80,6 +80,9 @@ class EpisodeConduct:
 
     def begin(self, *, measures: bool) -> dict[str, Any]:
         """Measure the standard if that can be done now, and return what the generator must know of it."""
+        plan = self._context.plan
+        if any(step.preload or step.when == "after-start" for step in plan.scenario.setup):
+            self._new_rig().settle(self._quiet_s)  # the program may still work on what it was seeded with
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
             self._reader = self._new_reader()
@@ -88,12 +91,14 @@ class EpisodeConduct:
             except DeadlineError as error:
                 raise WorkloadError(f"the program has not processed the samples, before any fault: {error}") from error
         groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
+        # The partitions of a spread episode would be repeated in another order.
+        repeats_inputs = any(fault.traits.repeats_inputs for fault in plan.faults)
         return {
             "sent": self._sent,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
             "shortens": self._standard is None or self._standard.allows_short_episodes,
-            "spreads": self._pace.is_quick and all(groups.values()),
+            "spreads": self._pace.is_quick and all(groups.values()) and not repeats_inputs,
         }
 
     def await_effects(self) -> None:

@@ -1,7 +1,6 @@
-"""Read all that a program has written: every table of the run's database, and every topic that it has produced to."""
+"""Read all that a program has written: every table of its database and its dependencies, and every topic."""
 
 from collections.abc import Collection, Iterator, Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +12,8 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.codecs.decoding import LenientDecoder
 from onceproof.harness.context import database_scan
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.instances import Instances
+from onceproof.harness.context.store import Scanned
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.pipelines.numbering import NUMBER
 from onceproof.harness.model.pipelines.pipeline import Sink
@@ -71,13 +72,15 @@ def scan(url: str) -> list[Written]:
     return database_scan.tables(url)
 
 
-def renamed(tables: Collection[Written], names: Mapping[str, str]) -> Iterator[Written]:
-    """Yield tables under the names that a description has for them."""
-    for table in tables:
-        references = {
-            column: (names.get(parent, parent), target) for column, (parent, target) in table.references.items()
-        }
-        yield replace(table, name=names.get(table.name, table.name), references=references)
+def of_dependencies(context: FaultContext) -> Iterator[Written]:
+    """Yield the tables of the dependencies that can be read. One that is no output is named `DEPENDENCY.TABLE`."""
+    assert isinstance(context.workers, Instances)
+    scenario = context.plan.scenario
+    for dependency in scenario.readable_dependencies:
+        tables = context.workers.dependencies.scan(dependency)
+        names = {table.name: f"{dependency}.{general_name(context, table.name)}" for table in tables}
+        names |= {scenario.outputs[name].params["table"]: name for name in scenario.outputs_in(dependency)}
+        yield from (table.renamed(names) for table in tables)
 
 
 def name_of_table(table: str, topics: Collection[str]) -> str:
@@ -108,8 +111,13 @@ class RunOutputs:
             tables = scan(self._context.workers.processes.database)
             taken = {*pipeline.endpoints, *(topic.name for topic in found)}
             names = {table.name: name_of_table(general_name(self._context, table.name), taken) for table in tables}
-            found += renamed(tables, names | scanned)
-        others = (sink for sink in pipeline.sinks if not sink.traits.log and sink.name not in scanned.values())
+            found += [table.renamed(names | scanned) for table in tables]
+        found += of_dependencies(self._context)
+        read = {
+            *scanned.values(),
+            *(name for held in scenario.readable_dependencies for name in scenario.outputs_in(held)),
+        }
+        others = (sink for sink in pipeline.sinks if not sink.traits.log and sink.name not in read)
         return found + [self._of_store(sink) for sink in others]
 
     def _of_topics(self) -> Iterator[Written]:
@@ -124,11 +132,13 @@ class RunOutputs:
                 yield self._topics.read(sink.name, sink.location, sink.key, sink.value)
 
     def _of_store(self, sink: Sink) -> Written:
+        store = self._context.stores[sink.name]
+        if isinstance(store, Scanned):
+            return store.scan()
         from onceproof.verifiers.collect import store_rows
         from onceproof.verifiers.spark.frames import rows
         from onceproof.verifiers.spark.session import session
 
-        store = self._context.stores[sink.name]
         items = []
         if store.size():
             staged = self._folder / "state" / "rows" / f"{sink.name}.parquet"

@@ -11,7 +11,7 @@ import re
 import zlib
 from urllib.parse import parse_qs, unquote, urlsplit
 
-from onceproof.harness.base import limits
+from onceproof.harness.base import limits, secret_parts
 from onceproof.harness.base.http_server import Answer, Request, Unreadable
 from onceproof.harness.model.applications.services import Part
 
@@ -22,6 +22,12 @@ def path(request: Request) -> str:
     """Return the path of a request as it was sent, without the query."""
     target = request.target
     return target.partition("?")[0] if target.startswith("/") else urlsplit(target).path
+
+
+def query(request: Request) -> dict[str, str]:
+    """Return the parameters of a request, without their secrets."""
+    parameters = parse_qs(secret_parts.in_url(request.target).partition("?")[2], keep_blank_values=True)
+    return {name: ",".join(values) for name, values in parameters.items()}
 
 
 def body(request: Request) -> bytes:

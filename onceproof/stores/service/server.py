@@ -25,6 +25,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
 from functools import partial
 from typing import Literal, get_args
 
@@ -90,6 +91,9 @@ class Service:
         product = [elasticsearch.PRODUCT] if spec.records == "elasticsearch" else []
         headers = [(b"Content-Type", spec.content_type.encode()), *product]
         self._canned = Answer(status=spec.status, headers=headers, body=body)
+        self._responses = {} if spec.status in services.WITHOUT_BODY else spec.responses
+        self.queries: dict[int, dict[str, str]] = {}  # by the number of a call
+        self.header_names: set[str] = set()
         self._effects = Effects(spec, list(selectors), self._answer)
         self._lock = threading.Lock()
         self._servers: dict[int, HttpServer] = {}
@@ -210,7 +214,12 @@ class Service:
             return Answer(status=502)
 
     def _answer(self, request: Request) -> Answer:
-        return self._upstream.answer(request, self._prefix) if self._upstream else self._canned
+        if self._upstream:
+            return self._upstream.answer(request, self._prefix)
+        for route, body in self._responses.items():
+            if fnmatchcase(f"{request.method} {call_contents.path(request)}", route):
+                return replace(self._canned, body=body.encode())
+        return self._canned
 
     def _serve(self, calls: list[Call], request: Request, client: Client) -> Answer | None:
         """Let a request take effect unless it is disturbed or a repeat, and return its answer if it gets one.
@@ -226,6 +235,9 @@ class Service:
             return self._look_up(request)
         disturbance = None if self._effects.is_repeat(write) else self._disturbance_of(calls[0])
         write, mode = self._with_calls(write, calls), calls[0].disturbed
+        self.header_names.update([name.decode("latin-1").lower() for name, _ in request.headers])
+        if query := call_contents.query(request):
+            self.queries |= {call.number: query for call in calls}
         if mode in _REFUSALS:
             return _REFUSALS[mode]
         if mode == "unreachable":

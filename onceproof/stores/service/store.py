@@ -8,12 +8,14 @@ disturbed.
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar
+from urllib.parse import unquote
 
 from onceproof.harness.context.store import Disturbance, Mode, Place, Row, StoreTraits, held_in_steps
 from onceproof.harness.model.applications import selector, services
 from onceproof.harness.model.applications.selector import Selector
 from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.harness.record.calls import Call
+from onceproof.harness.record.written import Written
 from onceproof.stores.service.server import Service
 
 if TYPE_CHECKING:
@@ -36,6 +38,7 @@ class ServiceOutput:
 
     def __init__(self, params: ServiceSpec, place: Place) -> None:
         assert place.run is not None  # `ServiceSpec.problem`
+        self._name = place.name
         self.server = Service(place.name, params, place.selectors, place.run.failed, place.run.secret)
 
     def create(self) -> None:
@@ -52,6 +55,18 @@ class ServiceOutput:
 
     def read(self, _spark: "SparkSession") -> Iterator[Row]:
         return (Row(key=each.key, value=each.value, number=each.number) for each in self.server.rows())
+
+    def scan(self) -> Written:
+        items = []
+        for call in self.server.rows():
+            item = {"method": call.method, "path": unquote(call.path), "body": call.value}
+            query = self.server.queries.get(call.number)
+            items.append(item | {"query": query} if query else item)
+        return Written(name=self._name, items=items, is_table=True)
+
+    def header_names(self) -> list[str]:
+        """Return the names of the headers that its writing calls have had."""
+        return sorted(self.server.header_names.copy())
 
     def disturb(self, mode: Mode, _fault: str) -> Disturbance:
         def begin(once: bool) -> Disturbance:

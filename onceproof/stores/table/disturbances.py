@@ -1,20 +1,23 @@
 """Disturb the writes to a table of an application, by its database's own means.
 
 On PostgreSQL a trigger acts only while a session of the harness holds an advisory lock, so the end of that session
-heals the fault. A deferred trigger runs inside COMMIT: a client that is cut off while it waits there has committed, and
-cannot know it.
+heals the fault. A deferred trigger runs inside COMMIT: while a client waits there, its responses begin to be
+lost. That counts only if its transaction then commits, which it does not after SET CONSTRAINTS ALL IMMEDIATE or in the
+first of two phases.
 
 A cut, a kill and SQLite do not show whether a write has met them. They count as met if the table has rows.
 """
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from typing import Any
 
+from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import DeadlineError
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.cluster.protocols import Cluster
+from onceproof.harness.cluster.network.links import Proxies
 from onceproof.harness.context.store import Disturbance, HarnessError, Mode, RunSite
 from onceproof.harness.model.stores.databases import SQLITE_URL, in_sql, transaction
 
@@ -23,6 +26,7 @@ _LOCK_S, _TIDY_S = 30, 2
 _STATES = {"refused": "25006", "outage": "57P03"}
 _BEFORE = "CREATE TRIGGER onceproof_{} BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON {} FOR EACH STATEMENT"
 _WAITING = "FROM pg_locks WHERE NOT granted AND locktype = 'advisory' AND objid"
+_COMMIT_S = 3
 _LOCKED: set[tuple[str, str]] = set()  # the databases of SQLite whose one lock a fault has, each with that fault
 
 
@@ -47,7 +51,7 @@ def of_node(run: RunSite, name: str, mode: Mode, fault: str) -> Disturbance:
         cluster.proxies.break_links(links, "cut", fault=fault)
         return Disturbance(end=lambda: cluster.proxies.restore_links(links, fault=fault, close=True))
     if mode == "answer-lost":
-        return _in_doubt(cluster, links, run.database, in_sql(run.database, name))
+        return in_doubt(cluster.proxies, links, run.database, name)
     return of_table(run.database, name, mode, fault)
 
 
@@ -93,7 +97,7 @@ def _held(url: str, table: str) -> Disturbance:
     first = secrets.randbits(30)
     every, gate = first + 1, "PERFORM pg_advisory_lock_shared({0}); PERFORM pg_advisory_unlock_shared({0});"
     body = f"IF nextval('onceproof_{first}') = 1 THEN {gate.format(first)} END IF; {gate.format(every)}"
-    cursor, release = _triggered(url, first, body, _BEFORE.format(first, table))
+    cursor, release = _triggered(url, first, body, _before_writes(url, first, table))
     waiting, ends = f"{_WAITING} IN ({first}, {every})", ExitStack()
     ends.callback(release)
 
@@ -115,28 +119,51 @@ def _refuses(url: str, table: str, state: str) -> Disturbance:
         f"IF NOT pg_try_advisory_xact_lock_shared({key}) THEN PERFORM nextval('{name}'); "
         f"RAISE 'the server takes no writes at the moment' USING ERRCODE = '{state}'; END IF;"
     )
-    cursor, end = _triggered(url, key, body, _BEFORE.format(key, table))
+    cursor, end = _triggered(url, key, body, _before_writes(url, key, table))
     return Disturbance(reached=lambda: cursor.execute(f"SELECT is_called FROM {name}").fetchone()[0], end=end)
 
 
-def _in_doubt(cluster: Cluster, links: list[str], url: str, table: str) -> Disturbance:
+def _before_writes(url: str, key: int, table: str) -> list[str]:
+    """Return the triggers for a table and its partitions, since a statement fires only those of the one it names."""
+    with transaction(url) as cursor:
+        partitions = cursor.execute("SELECT relid::text FROM pg_partition_tree(%s) WHERE level > 0", [table]).fetchall()
+    return [_BEFORE.format(key, name) for name in (table, *(partition for (partition,) in partitions))]
+
+
+def in_doubt(proxies: Proxies, links: Sequence[str], url: str, name: str) -> Disturbance:
+    """Lose the response to the next commit to a table. A closed connection alone would make pgx cancel the commit."""
     key = secrets.randbits(31)
-    writes = f"INSERT OR UPDATE OR DELETE ON {table}"
-    trigger = f"CREATE CONSTRAINT TRIGGER onceproof_{key} AFTER {writes} INITIALLY DEFERRED"
-    cursor, release = _triggered(url, key, f"PERFORM pg_advisory_xact_lock_shared({key});", f"{trigger} FOR EACH ROW")
-    waiting = f"SELECT 1 {_WAITING} = {key}"
+    own = f"onceproof_{key}"
+    writes = f"INSERT OR UPDATE OR DELETE ON {in_sql(url, name)}"
+    trigger = f"CREATE CONSTRAINT TRIGGER {own} AFTER {writes} INITIALLY DEFERRED FOR EACH ROW"
+    body = (
+        f"IF current_query() !~* '^ *prepare transaction' AND NOT pg_try_advisory_xact_lock_shared({key}) THEN "
+        f"PERFORM setval('{own}', txid_current()); PERFORM pg_advisory_xact_lock_shared({key}); END IF;"
+    )
+    cursor, release = _triggered(url, key, body, [trigger])
+    has_committed: bool | None = None
 
-    def end() -> None:
-        try:
-            cluster.proxies.close_connections(links)
-        finally:
-            release()
+    def is_committed() -> bool:
+        return bool(cursor.execute(f"SELECT txid_status(last_value) = 'committed' FROM {own}").fetchone()[0])
 
-    return Disturbance(reached=lambda: bool(cursor.execute(waiting).fetchone()), end=end)
+    def reached() -> bool:
+        nonlocal has_committed
+        if has_committed is None and cursor.execute(f"SELECT 1 {_WAITING} = {key}").fetchone():
+            has_committed = False
+            try:
+                proxies.break_links(links, "responses-lost", fault=own)
+                cursor.connection.commit()  # which releases the lock
+                with suppress(DeadlineError):
+                    has_committed = until("the commit", is_committed, deadline_s=_COMMIT_S, every_s=0.01)
+            finally:
+                proxies.restore_links(links, fault=own, close=True)
+        return bool(has_committed)
+
+    return Disturbance(reached=reached, end=release)
 
 
-def _triggered(url: str, key: int, body: str, trigger: str) -> tuple[Any, Callable[[], None]]:
-    """Take the advisory lock `key`, and make a trigger with a sequence of its name. Return as `_session` does."""
+def _triggered(url: str, key: int, body: str, triggers: Sequence[str]) -> tuple[Any, Callable[[], None]]:
+    """Take the advisory lock `key`, and make triggers with a sequence of their name. Return as `_session` does."""
     name = f"onceproof_{key}"
     ours = "SECURITY DEFINER SET search_path FROM CURRENT"  # the application may have another role and schema
     function = (
@@ -144,7 +171,8 @@ def _triggered(url: str, key: int, body: str, trigger: str) -> tuple[Any, Callab
     )
     cursor, commit = _session(url, _within(_LOCK_S), f"SELECT pg_advisory_xact_lock({key})")
     try:
-        _execute(url, _within(_LOCK_S), f"CREATE SEQUENCE {name}", function, f"{trigger} EXECUTE FUNCTION {name}()")
+        attached = (f"{trigger} EXECUTE FUNCTION {name}()" for trigger in triggers)
+        _execute(url, _within(_LOCK_S), f"CREATE SEQUENCE {name}", function, *attached)
     except HarnessError:
         commit()
         raise

@@ -15,20 +15,23 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, StoreSpec, StoreTraits
+from onceproof.harness.context.store import Disturbance, HarnessError, Mode, Place, StoreTraits
 from onceproof.harness.model.applications.endpoints import Jdbc
 from onceproof.harness.model.stores.databases import OF_THE_RUN, address, in_sql, is_sqlite, transaction
 from onceproof.harness.model.stores.input_store import Owner
-from onceproof.stores.table import disturbances, inputs
+from onceproof.harness.model.stores.store import DependencyTableSpec
+from onceproof.stores.table import disturbances, inputs, server
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame, SparkSession
 
 
-class TableSpec(StoreSpec):
-    """The key of the store `table`.
+class TableSpec(DependencyTableSpec):
+    """The keys of the store `table`.
 
     - `url`: as `jdbc` of an output (default: the database of the run).
+    - `dependency`: in place of `url`, a dependency that is PostgreSQL.
+    - `table`: the name of the table in that dependency.
     """
 
     url: Jdbc = ""
@@ -36,9 +39,11 @@ class TableSpec(StoreSpec):
     @property
     def of_the_run(self) -> bool:
         """Whether it is in the database of the run."""
-        return self.url in ("", OF_THE_RUN)
+        return self.url in ("", OF_THE_RUN) and not self.dependency
 
     def problem(self, *, run: bool) -> str:
+        if self.dependency or self.table:
+            return "url: cannot be combined with dependency" if self.url else super().problem(run=run)
         return "url: allowed here: the URL of a database that exists" if self.of_the_run and not run else ""
 
 
@@ -48,32 +53,41 @@ class _Table:
     place: Place
 
     @property
+    def _name(self) -> str:
+        return self.params.table or self.place.location
+
+    @property
     def _url(self) -> str:
+        if self.params.dependency and self.place.run and self.place.run.dependencies:
+            return server.jdbc_url(self.place.run.dependencies.reader(self.params.dependency))
         return self.place.run.database if self.place.run and self.params.of_the_run else self.params.url
 
     def size(self) -> int:
         """Return the number of rows; 0 if the table does not exist, or the run's database does not answer."""
         run, connected = self.place.run, False
         try:
-            table = in_sql(self._url, self.place.location)
+            table = in_sql(self._url, self._name)
             with transaction(self._url) as cursor:
                 connected = True
                 return int(cursor.execute(f"SELECT count(*) FROM {table}").fetchone()[0])
         except HarnessError:
-            if connected or self.params.of_the_run or run is None:
+            if connected or self.params.of_the_run or self.params.dependency or run is None:
                 return 0
         return self.read(run.spark()).count()  # a user's URL may have parameters that only the JDBC driver knows
 
     def read(self, spark: "SparkSession") -> "DataFrame":
         from onceproof.stores.table import rows
 
-        return rows.read(spark, self._url, self.place.location)
+        return rows.read(spark, self._url, self._name)
 
     def disturb(self, mode: Mode, fault: str) -> Disturbance:
         run = self.place.run
+        if run and run.dependencies and self.params.dependency and mode == "answer-lost":
+            links = run.dependencies.links
+            return disturbances.in_doubt(links.proxies, links.names[self.params.dependency], self._url, self._name)
         if run and run.database_is_node and self.params.of_the_run:
             return disturbances.of_node(run, self.place.location, mode, fault)
-        return disturbances.of_table(address(self._url), self.place.location, mode, fault)
+        return disturbances.of_table(address(self._url), self._name, mode, fault)
 
     def locks(self) -> bool:
         return is_sqlite(self._url)
@@ -87,6 +101,9 @@ class TableStore:
     params: ClassVar = TableSpec
 
     def traits(self, params: TableSpec) -> StoreTraits:
+        if params.dependency:  # `fail-dependency` has the other failures
+            modes: tuple[Mode, ...] = ("refused", "answer-lost", "held")
+            return StoreTraits(noun="table", row="a row of the table", shared=True, modes=modes)
         return StoreTraits(
             noun="table",
             row="a row of the table",

@@ -1,43 +1,59 @@
 """Refuse the dependencies that would fail in a run, and connections that this machine cannot watch."""
 
 import shutil
-from pathlib import Path
 
 from onceproof.harness.base import connect_calls, listening
 from onceproof.harness.base.errors import BadInput, Unavailable
 from onceproof.harness.base.redaction import data_without_passwords
+from onceproof.harness.model import registry
+from onceproof.harness.model.applications.app import AppSpec
 from onceproof.harness.model.applications.dependencies import DependencySpec
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores import databases
+from onceproof.run import setup
 
 
 def problem(scenario: Scenario) -> str:
     """Return the key that is wrong, and what is allowed; empty if none is. Raises Unavailable."""
-    if scenario.app is None or not scenario.watches_connections:
+    if scenario.app is None:
         return ""
-    if obstacle := connect_calls.obstacle(redirects=bool(scenario.dependencies)):
+    redirects = scenario.redirects_connections
+    if scenario.watches_connections and (obstacle := connect_calls.obstacle(redirects=redirects)):
         raise Unavailable(
             f"app.connections: this machine cannot watch connections ({obstacle}); allowed here: connections = "
             '"any" without [dependencies], which lets the program reach any server'
         )
+    for name in scenario.readable_dependencies:
+        try:
+            getattr(registry.dependency(scenario.dependencies[name].kind_name), "require", lambda: None)()
+        except Unavailable as error:
+            raise Unavailable(f"dependencies.{name}: {error}") from None
+    for step in scenario.setup:
+        databases.address(" ".join(step.command))
+        if step.sql:
+            setup.read_sql(step, scenario.app)
     follows_a_command = False  # whose further port it may be
     for name, spec in scenario.dependencies.items():
-        if (spec.command or not follows_a_command) and (found := _of_dependency(spec, scenario.app.place)):
+        if found := _of_dependency(spec, scenario.app, must_run=not follows_a_command):
             return f"dependencies.{name}: {found}"
         follows_a_command |= bool(spec.command)
     return ""
 
 
-def _of_dependency(spec: DependencySpec, folder: Path) -> str:
-    if not spec.command:
-        refusal = listening.refusal(spec.address)
-        return refusal and f"{spec.address}: {refusal}; allowed: a server that runs, or a command that starts it"
+def _of_dependency(spec: DependencySpec, app: AppSpec, *, must_run: bool) -> str:
     try:
         databases.address(" ".join(f"{{{name}}}" for name in spec.variables))
+        if project := app.project:
+            project.service_at(spec.server.host)
+            return ""
     except BadInput as error:
         return str(error)
+    if not spec.command:
+        address = spec.server.host_and_port
+        refusal = listening.refusal(address) if must_run and not spec.provided else ""
+        return refusal and f"{address}: {refusal}; allowed: a server that runs, or a command that starts it"
     program = spec.command[0]
-    named = str(folder / program) if "/" in program else program
+    named = str(app.place / program) if "/" in program else program
     if "{" in program or shutil.which(named, path=spec.env.get("PATH")):
         return ""
     allowed = "a file that can be executed, or a name on PATH"

@@ -45,7 +45,7 @@ def database(cluster: ClusterSpec) -> None:
 
 
 def _of_application(scenario: Scenario) -> None:
-    if scenario.dependencies:
+    if scenario.dependencies or any(traits.of(fault).dependency for fault in scenario.faults):
         toxiproxy.program()
     if app := scenario.app:
         users = {"s3": app.users_s3, "catalog": app.iceberg_catalog}

@@ -15,6 +15,7 @@ import java.util.concurrent.TimeUnit;
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.node.ObjectNode;
+import org.apache.kafka.common.protocol.ApiKeys;
 
 /**
  * A connection of a client, and the one to the broker that belongs to it.
@@ -200,10 +201,10 @@ final class Connection {
         return true;
     }
 
-    /** Let an acknowledgement wait at the stops after a commit. Returns false if its client has gone by the end. */
+    /** Let what records progress wait at the stops after a commit. Returns false if its client has gone by the end. */
     private boolean waitsAfterCommit(Frame request, DataInputStream in) throws IOException, InterruptedException {
         List<Lane.Stop> stops = lane.afterCommit();
-        if (stops.isEmpty() || !Decoder.acknowledges(request)) {
+        if (stops.isEmpty() || !(Decoder.acknowledges(request) || request.api == ApiKeys.OFFSET_COMMIT.id)) {
             return true;
         }
         for (Lane.Stop stop : stops) {

@@ -22,8 +22,8 @@ import org.apache.kafka.common.protocol.ApiKeys;
  * partly-written  the first Produce after a TxnOffsetCommit, the first TxnOffsetCommit after a Produce, or else the EndTxn
  * offsets-sent    the EndTxn after a TxnOffsetCommit was answered
  * before-commit   the EndTxn that commits
- * after-commit    the first request of the next transaction, and acknowledgements to a share group; the stop begins when
- *                 EndTxn was answered
+ * after-commit    the first request of the next transaction, OffsetCommit, and acknowledgements to a share group; the
+ *                 stop begins when EndTxn was answered
  * </pre>
  */
 final class Lane {

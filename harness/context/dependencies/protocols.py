@@ -1,0 +1,89 @@
+"""What a dependency is. As with Jepsen's `DB`, each further ability is an optional protocol.
+
+A `Dependency` is the lifecycle of one server of a run. A `DependencyKind` knows a product, whoever has started it.
+"""
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import Protocol, runtime_checkable
+
+from onceproof.harness.model.applications.server_address import ServerAddress
+from onceproof.harness.record.written import Written
+
+
+class Dependency(Protocol):
+    """A server of one run."""
+
+    def start(self) -> None:
+        """Start it, or see that it runs. Raises HarnessError."""
+        ...
+
+    def addresses(self) -> Sequence[str]:
+        """Return each `HOST:PORT` at which this machine reaches it, once it is ready."""
+        ...
+
+    def close(self) -> None:
+        """End what `start` has begun. It may be called twice, and without `start`."""
+        ...
+
+
+@runtime_checkable
+class Owned(Protocol):
+    """A dependency whose processes are the run's."""
+
+    def kill(self) -> None:
+        """Kill it with SIGKILL."""
+        ...
+
+    def revive(self) -> None:
+        """Start it again, with its files."""
+        ...
+
+    def pause(self) -> None:
+        """Freeze it."""
+        ...
+
+    def resume(self) -> None:
+        """End `pause`, if it is paused."""
+        ...
+
+
+class DependencyKind(Protocol):
+    """A kind of server, such as Redis. Its `name` is the scheme of its URLs, and `about` is one sentence.
+
+    It may also have `blind_spot`, a sentence on what `scan` leaves out, and `may_be_cache = True`, with which `init`
+    asks of each table whether it holds results. Its optional methods are `require()`, which raises `Unavailable` if a
+    driver is missing, and `execute(address, script)`, which takes the SQL of `[[setup]]`.
+    """
+
+    name: str
+    about: str
+
+    def scan(self, address: ServerAddress) -> Iterable[Written]:
+        """Return all that the server holds, as tables. What cannot be read must raise, and never be left out.
+
+        It changes nothing, gives up within a minute, and returns unchanged rows in the same order.
+        """
+        ...
+
+
+@runtime_checkable
+class Executing(Protocol):
+    """A kind that takes SQL."""
+
+    def execute(self, address: ServerAddress, script: str) -> None:
+        """Execute and commit statements."""
+        ...
+
+
+@runtime_checkable
+class Providing(Protocol):
+    """A kind of which onceproof can start an empty server. A login is `USER/DATABASE`."""
+
+    def provide(self, address: ServerAddress, logins: Sequence[str], folder: Path) -> tuple[list[str], ServerAddress]:
+        """Lay a server out in a folder. Return its command, and `address` with an account that sees everything."""
+        ...
+
+    def refused_logins(self, log: str) -> list[str]:
+        """Return the logins that a server has refused, as its log shows them."""
+        ...

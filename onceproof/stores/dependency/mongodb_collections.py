@@ -1,0 +1,52 @@
+"""All collections of MongoDB, as tables. Those outside the URL's database are named `DATABASE.COLLECTION`."""
+
+# ruff: noqa: D102  # the protocol describes the methods
+
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import Any, ClassVar
+
+from onceproof.harness.model.applications.server_address import ServerAddress
+from onceproof.harness.record.written import Written
+from onceproof.stores.dependency import drivers
+
+_OF_THE_SERVER = ("config", "local")
+
+
+class MongoDb:
+    """A single server of MongoDB, which may be a replica set of one member."""
+
+    name: ClassVar = "mongodb"
+    about: ClassVar = "MongoDB: all collections that the URL's user may see."
+    blind_spot: ClassVar = "databases that the user of its URL may not see are not compared"
+
+    def require(self) -> None:
+        drivers.load("pymongo", "mongodb")
+
+    def scan(self, address: ServerAddress) -> Iterator[Written]:
+        timeouts = {"socketTimeoutMS": 1000 * drivers.TIMEOUT_S, "serverSelectionTimeoutMS": 5_000}
+        url = replace(address, scheme="mongodb").url
+        with drivers.load("pymongo", "mongodb").MongoClient(url, directConnection=True, **timeouts) as client:
+            for database in sorted(set(client.list_database_names()).difference(_OF_THE_SERVER)):
+                prefix = "" if database == address.database else f"{database}."
+                names = client[database].list_collection_names(filter={"type": {"$ne": "view"}})
+                for name in sorted(name for name in names if not name.startswith("system.")):
+                    documents = list(map(_plain, client[database][name].find()))
+                    yield Written(name=prefix + name, items=documents, key=("_id",))
+
+
+def _plain(value: Any) -> Any:
+    """Return a value of BSON with the types that the rows of other tables have."""
+    if isinstance(value, dict):
+        return {name: _plain(member) for name, member in value.items()}
+    if isinstance(value, list):
+        return list(map(_plain, value))
+    if hasattr(value, "to_decimal"):
+        return value.to_decimal()
+    for plain_type in (bool, int, float, bytes):
+        if isinstance(value, plain_type):
+            return plain_type(value)
+    return None if value is None else str(value)
+
+
+KIND = MongoDb()

@@ -1,0 +1,111 @@
+"""All tables of MySQL or MariaDB, at one moment. Those outside the URL's database are named `DATABASE.TABLE`."""
+
+# ruff: noqa: D102  # the protocols describe the methods
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from typing import Any, ClassVar
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.model.applications.server_address import ServerAddress
+from onceproof.harness.record.written import Written
+from onceproof.stores.dependency import drivers
+
+_OF_USERS = "table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')"
+_TABLES = f"""
+SELECT table_schema, table_name FROM information_schema.tables
+WHERE {_OF_USERS} AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') ORDER BY 1, 2
+"""
+_OF_TABLE = "table_schema = %s AND table_name = %s"
+_COLUMNS = f"""
+SELECT column_name, INSTR(extra, 'auto_increment'), IF(data_type IN ('char', 'varchar'), character_maximum_length, 0)
+FROM information_schema.columns WHERE {_OF_TABLE}
+"""
+_KEYS = f"""
+SELECT constraint_name, column_name, referenced_table_schema, referenced_table_name, referenced_column_name
+FROM information_schema.key_column_usage WHERE {_OF_TABLE}
+ORDER BY constraint_name <> 'PRIMARY', constraint_name, ordinal_position
+"""
+
+
+class MySql:
+    """A server of MySQL or MariaDB."""
+
+    name: ClassVar = "mysql"
+    about: ClassVar = "MySQL or MariaDB: all tables that the URL's user may see."
+    blind_spot: ClassVar = "tables that the user of its URL may not see are not compared"
+
+    def require(self) -> None:
+        drivers.load("mysql.connector", "mysql")
+
+    def scan(self, address: ServerAddress) -> list[Written]:
+        with _session(address) as cursor:
+            cursor.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+            cursor.execute("START TRANSACTION READ ONLY")
+            return [_table(cursor, database, table, address) for database, table in _query(cursor, _TABLES)]
+
+    def execute(self, address: ServerAddress, script: str) -> None:
+        with _session(address) as cursor:
+            if address.database:
+                if (address.database,) not in _query(cursor, "SHOW DATABASES"):
+                    cursor.execute(f"CREATE DATABASE {_quoted(address.database)}")
+                cursor.execute(f"USE {_quoted(address.database)}")
+            cursor.execute(script)
+            list(cursor.fetchsets())  # an error of a later statement comes with its result
+
+
+@contextmanager
+def _session(address: ServerAddress) -> Iterator[Any]:
+    connection = drivers.load("mysql.connector", "mysql").connect(
+        host=address.host,
+        port=address.port,
+        user=address.user or "root",
+        password=address.password,
+        autocommit=True,
+        charset="utf8mb4",
+        collation="utf8mb4_general_ci",  # MariaDB lacks the driver's default
+        connection_timeout=drivers.TIMEOUT_S,
+        read_timeout=drivers.TIMEOUT_S,
+        use_pure=True,  # its C extension brings another OpenSSL into the process
+    )
+    with closing(connection):
+        yield connection.cursor()
+
+
+def _query(cursor: Any, sql: str, *parameters: str) -> list[Any]:
+    cursor.execute(sql, parameters)
+    return list(cursor.fetchall())
+
+
+def _table(cursor: Any, database: str, table: str, address: ServerAddress) -> Written:
+    def name_of(database: str, table: str) -> str:
+        return table if database == address.database else f"{database}.{table}"
+
+    columns = _query(cursor, _COLUMNS, database, table)
+    constraints = _query(cursor, _KEYS, database, table)
+    unique = grouped((name, column) for name, column, _, parent, _ in constraints if not parent)
+    rows = _query(cursor, f"SELECT * FROM {_quoted(database)}.{_quoted(table)}")
+    names = cursor.column_names
+    return Written(
+        name=name_of(database, table),
+        items=[dict(zip(names, map(_plain, row), strict=True)) for row in rows],
+        key=tuple(next(iter(unique.values()), ())),
+        numbered=tuple(name for name, is_numbered, _ in columns if is_numbered),
+        widths={name: int(width) for name, _, width in columns if width},
+        references={
+            column: (name_of(schema, parent), target) for _, column, schema, parent, target in constraints if parent
+        },
+    )
+
+
+def _plain(value: Any) -> Any:
+    if isinstance(value, set):
+        return sorted(value)
+    return bytes(value) if isinstance(value, bytearray) else value
+
+
+def _quoted(name: str) -> str:
+    return "`" + name.replace("`", "``") + "`"
+
+
+KIND = MySql()

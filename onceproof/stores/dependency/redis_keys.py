@@ -1,0 +1,114 @@
+"""All keys of Redis or Valkey, as tables. A table has the keys that begin with one word, and `keys` has the others.
+
+    SET seen:17 1              seen     key=seen:17, value=1
+    HSET order:17 cents 250    order    key=order:17, member=cents, value=250
+    RPUSH mails 17             mails    key=mails, member=17
+
+Each member is a row, since one key may hold the results of all inputs. Tables of another database begin with `db3.`.
+"""
+
+# ruff: noqa: D102  # the protocol describes the methods
+
+import re
+from collections.abc import Iterator
+from typing import Any, ClassVar
+
+from onceproof.harness.base.errors import UnreadableStore
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.model.applications.server_address import ServerAddress
+from onceproof.harness.record.written import Written
+from onceproof.stores.dependency import drivers
+
+_FAMILY = re.compile(r"([A-Za-z][A-Za-z_.-]{0,59})(:|$)")
+_READS: dict[str, tuple[str, ...]] = {
+    "string": ("GET",),
+    "none": ("GET",),  # it has expired meanwhile
+    "hash": ("HGETALL",),
+    "list": ("LRANGE", "0", "-1"),
+    "set": ("SMEMBERS",),
+    "zset": ("ZRANGE", "0", "-1", "WITHSCORES"),
+    "stream": ("XRANGE", "-", "+"),
+    "ReJSON-RL": ("JSON.GET",),
+}
+
+
+class Redis:
+    """A single server of Redis or Valkey."""
+
+    name: ClassVar = "redis"
+    about: ClassVar = "Redis or Valkey: all keys of all databases."
+    blind_spot: ClassVar = "times to live, the order within lists and streams, and published messages are not compared"
+    may_be_cache: ClassVar = True
+
+    def require(self) -> None:
+        drivers.load("redis", "redis")
+
+    def scan(self, address: ServerAddress) -> Iterator[Written]:
+        with _client(address, 0) as client:
+            databases = list(client.info("keyspace"))
+        for database in databases:
+            prefix = "" if database == f"db{address.database or 0}" else f"{database}."
+            with _client(address, int(database.removeprefix("db"))) as client:
+                families = grouped((_family(row["key"]), row) for row in _rows(client))
+            for family, rows in families.items():
+                yield Written(name=prefix + family, items=rows, key=("key", "member"))
+
+
+def _client(address: ServerAddress, database: int) -> Any:
+    redis = drivers.load("redis", "redis")
+    return redis.Redis(
+        host=address.host,
+        port=address.port,
+        db=database,
+        username=address.user or None,
+        password=address.password or None,
+        protocol=2,
+        socket_timeout=drivers.TIMEOUT_S,
+        retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
+    )
+
+
+def _family(key: str) -> str:
+    found = _FAMILY.match(key)
+    return found[1] if found else "keys"
+
+
+def _rows(client: Any) -> Iterator[dict[str, Any]]:
+    keys = sorted(set(client.scan_iter(count=10_000)))
+    client.response_callbacks.clear()  # the replies are then those of the server's manual, with any driver
+    batch = client.pipeline(transaction=False)
+    for key in keys:
+        batch.type(key)
+    types = list(map(_text, batch.execute()))
+    for key, key_type in zip(keys, types, strict=True):
+        if key_type not in _READS:
+            raise UnreadableStore(f"the key {_text(key):.100} has the type {key_type}, which onceproof cannot read")
+        command, *arguments = _READS[key_type]
+        batch.execute_command(command, key, *arguments)
+    for key, key_type, reply in zip(keys, types, batch.execute(), strict=True):
+        for member in _members(key_type, reply):
+            yield {"key": _text(key), **member}
+
+
+def _members(key_type: str, reply: Any) -> list[dict[str, Any]]:
+    if key_type in ("hash", "zset"):
+        return [{"member": member, "value": value} for member, value in _pairs(reply).items()]
+    if key_type in ("list", "set"):
+        return [{"member": _text(member)} for member in sorted(reply)]
+    if key_type == "stream":
+        return [{"member": _pairs(fields)} for _, fields in reply]
+    return [] if reply is None else [{"value": _text(reply)}]
+
+
+def _pairs(reply: list[bytes]) -> dict[str, str]:
+    return {_text(name): _text(value) for name, value in sorted(zip(reply[::2], reply[1::2], strict=True))}
+
+
+def _text(data: bytes) -> str:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return data.decode("latin-1")
+
+
+KIND = Redis()

@@ -1,0 +1,82 @@
+"""PostgreSQL as the kind of a dependency. Tables outside the URL's database are named `DATABASE/TABLE`.
+
+A provided server trusts whoever reaches its port, so none of its users is a superuser.
+"""
+
+# ruff: noqa: D102  # the protocols describe the methods
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import ClassVar
+from urllib.parse import quote, urlencode
+
+from onceproof.harness.cluster.local import local_database
+from onceproof.harness.context import database_scan
+from onceproof.harness.model.applications.server_address import ServerAddress
+from onceproof.harness.model.stores import databases
+from onceproof.harness.model.stores.databases import quoted
+from onceproof.harness.record.written import Written
+
+_DEFAULT = "postgres"
+_READER = "onceproof_reader"
+_OTHER_DATABASES = """
+SELECT datname FROM pg_database
+WHERE datallowconn AND NOT datistemplate AND datname <> current_database() AND pg_has_role(datdba, 'USAGE') ORDER BY 1
+"""
+_LOG_PREFIX = "%m [%u/%d] "
+_REFUSED = re.compile(r'\[([^/\n]+/[^/\n]+)\] FATAL: +(?:role|database) ".*" does not exist')
+
+
+def jdbc_url(address: ServerAddress) -> str:
+    """Return the URL by which Spark and psycopg reach a server."""
+    user = address.user or _DEFAULT
+    account = {"user": user, "sslmode": "prefer", **({"password": address.password} if address.password else {})}
+    database = quote(address.database or user, safe="")
+    return f"jdbc:postgresql://{address.host_and_port}/{database}?{urlencode(account, quote_via=quote)}"
+
+
+class PostgreSql:
+    """A server of PostgreSQL."""
+
+    name: ClassVar = "postgresql"
+    about: ClassVar = "PostgreSQL: all tables of the URL's database, and of the other databases of its user."
+    store: ClassVar = "table"
+
+    def scan(self, address: ServerAddress) -> Iterator[Written]:
+        yield from database_scan.tables(jdbc_url(address))
+        with databases.transaction(jdbc_url(address)) as cursor:
+            others = cursor.execute(_OTHER_DATABASES).fetchall()
+        for (database,) in others:
+            tables = database_scan.tables(jdbc_url(replace(address, database=database)))
+            names = {table.name: f"{database}/{table.name}" for table in tables}
+            yield from (table.renamed(names) for table in tables)
+
+    def execute(self, address: ServerAddress, script: str) -> None:
+        databases.execute(jdbc_url(address), script)
+
+    def provide(self, address: ServerAddress, logins: Sequence[str], folder: Path) -> tuple[list[str], ServerAddress]:
+        user = address.user or _DEFAULT
+        database = address.database or user
+        pairs = [[user, database], *(login.split("/") for login in logins)]
+        command = local_database.lay_out(folder, address.host, address.port, statements=list(_accounts(pairs)))
+        settings = [f"--log_line_prefix={_LOG_PREFIX}", "--max_connections=200", "--lc_messages=C"]
+        return [*map(str, command), *settings], replace(address, user=_READER, password="", database=database)
+
+    def refused_logins(self, log: str) -> list[str]:
+        return _REFUSED.findall(log)
+
+
+def _accounts(pairs: Sequence[Sequence[str]]) -> Iterator[str]:
+    """Yield the statements that make users and databases. All users are members of the role that owns the latter."""
+    users = list(dict.fromkeys([_DEFAULT, *(user for user, _ in pairs)]))
+    yield f"GRANT pg_read_all_data, pg_write_all_data TO {_DEFAULT}"
+    for user in users[1:]:
+        yield f"CREATE ROLE {quoted(user)} LOGIN CREATEDB REPLICATION IN ROLE {_DEFAULT}"
+    yield f"CREATE ROLE {_READER} LOGIN BYPASSRLS IN ROLE {', '.join(map(quoted, users))}"
+    for database in sorted({database for _, database in pairs} - {_DEFAULT, "template1"}):
+        yield f"CREATE DATABASE {quoted(database)} OWNER {_DEFAULT}"
+
+
+KIND = PostgreSql()
