@@ -1,48 +1,115 @@
-"""From `init` to a verdict, with a real Redis that each run starts."""
+"""From `init` to a verdict, with real servers: each mistake is found, and its fix passes."""
 
 import json
-import re
+import shlex
 import shutil
+import sys
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from onceproof.harness.artifacts import environments
 from onceproof.harness.base import listening
+from tests import servers
 from tests.chaos.test_init import onceproof
 
-REDIS = shutil.which("redis-server") or shutil.which("redis-check-rdb")  # one program, which goes by its name
-MODES = ("answer-lost", "outage", "slow", "killed", "paused")
-pytestmark = [pytest.mark.long, pytest.mark.skipif(not REDIS, reason="it needs Redis, which ci/stores.sh installs")]
+pytestmark = pytest.mark.long
 
 
-def drafted(folder, port):
-    shutil.copy(Path(__file__).with_name("notifier.py"), folder)
-    (folder / "redis-server").symlink_to(REDIS)
-    events = ({"id": f"event-{100 + number}", "title": title} for number, title in enumerate(("Login", "Due", "Full")))
-    (folder / "events.jsonl").write_text("\n".join(map(json.dumps, events)))
-    python = environments.interpreter(("redis==6.2.0", "confluent-kafka"))
-    options = {
-        "--sample": "events.jsonl",
-        "--dependency": f"cache=localhost:{port}",
-        "--start": f"cache=./redis-server --bind 127.0.0.1 --port {port} --dir {{state}}",
-        "--yes": "cache.contents",
-    }
-    variables = [f"--env=REDIS_URL=redis://localhost:{port}", "--env=DB_FILE={database_file}"]
-    done = onceproof(folder, "init", "chaos", *map("=".join, options.items()), *variables, "--", python, "notifier.py")
-    assert done.returncode == 0, done.stdout + done.stderr
-    return folder / "chaos"
+class Project:
+    def __init__(self, folder, port, monkeypatch):
+        self.folder = shutil.copytree(Path(__file__).with_name("dependent"), folder / "shop")
+        self.draft = self.folder / "chaos"
+        self._port = port
+        self._monkeypatch = monkeypatch
+
+    def server(self, scheme):
+        table = servers.dependency(scheme, self._port)
+        address = table["address"]
+        return f"--dependency=db={address}", f"--start=db={shlex.join(table['command'])}"
+
+    def url(self, scheme):
+        return f"--env=SERVER={scheme}://localhost:{self._port}"
+
+    def init(self, program, *options):
+        done = onceproof(self.folder, "init", self.draft, "--sample=payments.jsonl", *options, "--", "python", program)
+        sys.stdout.write(done.stdout + done.stderr)
+        assert done.returncode == 0
+        return (self.draft / "app.toml").read_text()
+
+    def fix(self):
+        self._monkeypatch.setenv("FIXED", "yes")
+
+    def findings(self, plan):
+        """Return the cause of each class of finding under a plan."""
+        assert "FAILED" in self._battery(plan)
+        results = max(self.draft.glob("runs/**/results.json"), key=lambda path: path.stat().st_mtime)
+        findings = (found for check in json.loads(results.read_text())["checks"] for found in check["findings"])
+        return {found["cls"]: (found.get("cause") or {}).get("name") for found in findings}
+
+    def passes(self, *plans):
+        return self._battery(*plans).splitlines()[-1].startswith("PASSED")
+
+    def _battery(self, *plans):
+        done = onceproof(self.draft, "battery", "app.toml", *(f"--only={plan}" for plan in plans))
+        sys.stdout.write(done.stdout + done.stderr)
+        return done.stdout
 
 
-def test_a_mark_before_its_effect_is_found_and_the_fix_survives_each_failure(tmp_path, monkeypatch):
+@pytest.fixture
+def project(tmp_path, monkeypatch):
     with ExitStack() as held:
         port = listening.reserve_port(held)
-        folder = drafted(tmp_path, port)
-        wrong = onceproof(folder, "battery", "app.toml", "--only=dependency-answer-lost")
-        assert re.search(r"FAILED: \d+ inputs? lacks? an output", wrong.stdout), wrong.stdout + wrong.stderr
-        monkeypatch.setenv("FIXED", "yes")
-        fixed = onceproof(folder, "battery", "app.toml", *(f"--only=dependency-{mode}" for mode in MODES))
-        assert fixed.stdout.splitlines()[-1].startswith("PASSED"), fixed.stdout + fixed.stderr
-        assert "5 plans passed" in fixed.stdout
+        yield Project(tmp_path, port, monkeypatch)
         assert listening.refusal(f"localhost:{port}")
+
+
+def test_a_built_in_database_with_deduplication_by_offset(project):
+    draft = project.init("ledger.py", "--idempotent", "--after-start=fees.sql", "--waive=postgres.booked")
+    assert 'address = "postgresql://clerk@localhost:5432/books"' in draft
+    assert "workers = 2" in draft
+    assert project.findings("resend-events") == {"duplicate": "not-idempotent"}
+    assert set(project.findings("dependency-outage-at-shutdown")) == {"lost"}
+    project.fix()
+    of_server = ("dependency-outage-at-shutdown", "dependency-killed", "answer-lost", "slow-handler")
+    assert project.passes("resend-events", "rewind-group", *of_server)
+
+
+def test_a_payment_without_an_idempotency_key(project):
+    options = ("--env=BANK_URL=https://bank.invalid/v1", "--responses=bank-api=bank.json")
+    assert 'BANK_URL = "{service:bank-api}/v1"' in project.init("charger.py", *options, "--no=bank-api.repeats")
+    assert set(project.findings("kill-worker")) == {"duplicate"}
+    project.fix()
+    project.draft = project.folder / "fixed"
+    built_in = ("--env=BANK_URL=http://localhost:18734/v1", "--dependency=bank=http://localhost:18734")
+    project.init("charger.py", *built_in, "--responses=bank=bank.json", "--yes=bank.idempotency-key")
+    assert project.passes("kill-worker", "answer-lost", "outage-at-shutdown")
+
+
+def test_a_counter_that_is_retried_after_a_lost_response(project):
+    project.init("counter.py", *project.server("mariadb"), project.url("mysql"), "--before-start=counter.sql")
+    assert project.findings("dependency-answer-lost") == {"wrong-aggregate": "retry-after-lost-answer"}
+    project.fix()
+    assert project.passes("dependency-answer-lost", "dependency-killed", "commit-ahead")
+
+
+def test_ordered_inserts_that_stop_at_a_duplicate(project):
+    project.init("archive.py", *project.server("mongodb"), project.url("mongodb"))
+    assert set(project.findings("dependency-answer-lost")) == {"lost"}
+    project.fix()
+    assert project.passes("dependency-answer-lost", "dependency-paused")
+
+
+def test_a_mark_before_its_effect(project):
+    options = (project.url("redis"), "--env=DB_FILE={database_file}", "--yes=db.seen.disposable")
+    project.init("notifier.py", *project.server("redis"), *options)
+    assert project.findings("dependency-answer-lost") == {"lost": "skipped-after-dependency-failure"}
+    project.fix()
+    assert project.passes("dependency-answer-lost", "dependency-slow")
+
+
+def test_a_sink_that_skips_a_failed_write(project):
+    project.init("hash_sink.py", *project.server("valkey"), project.url("redis"), "--no=db.paid.disposable")
+    assert project.findings("dependency-outage") == {"lost": "commit-after-failed-write"}
+    project.fix()
+    assert project.passes("dependency-outage", "commit-at-shutdown")

@@ -71,8 +71,9 @@ _HELP = CommandHelp(
     headings={
         "what to write": "folder --for",
         "your program": "program --env --env-file --instances --port",
-        "its other servers": "--dependency --start --connections",
-        "what you promise": "--guarantee --yes --no --waive",
+        "its other servers": "--dependency --start --responses --kind --connections",
+        "what seeds a run": "--before-start --after-start",
+        "what you promise": "--guarantee --idempotent --yes --no --waive",
         "your Compose project": "--compose --service --beside",
         "samples in a file": "--sample --sample-format --key-separator --key-field",
         "their encoding": "--schema --message --key-format --key-schema --key-message --avro-decimals --no-registry",

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
-from onceproof.cli.applications import dependency_options, init_environment, sample_options
+from onceproof.cli.applications import dependency_options, init_environment, sample_options, setup_options
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
@@ -29,7 +29,9 @@ OF_A_PROGRAM = (
     "instances",
     "port",
     "beside",
+    "idempotent",
     *dependency_options.NAMES,
+    *setup_options.NAMES,
 )
 
 
@@ -53,6 +55,11 @@ def add(init: argparse.ArgumentParser) -> None:
         metavar="[OUTPUT=]GUARANTEE",
         help=f"what your program promises, for all outputs or for one: {', '.join(_GUARANTEES)} (default: "
         "exactly-once); may be repeated",
+    )
+    add_one(
+        "--idempotent",
+        action="store_true",
+        help="promise too that an event has no further effect when it is sent or read again",
     )
     for option, metavar, says in (
         ("--yes", "QUESTION", "answer the question of this name with yes: what the trial showed is intended"),
@@ -90,6 +97,7 @@ def add(init: argparse.ArgumentParser) -> None:
         "start; may be repeated",
     )
     dependency_options.add(init)
+    setup_options.add(init)
     sample_options.add(init)
     add_one("--keep", action="store_true", help="leave the run's cluster up for the next run")
     add_one(
@@ -122,6 +130,7 @@ def start(options: argparse.Namespace) -> "Start":
         command = ["sh", "-c", command[0]]
     guarantees = dict(options.guarantee)
     of_all = guarantees.pop("", None)
+    dependencies, apis = dependency_options.servers(options)
     return Start(
         command=tuple(command),
         env=env,
@@ -134,7 +143,11 @@ def start(options: argparse.Namespace) -> "Start":
         instances=options.instances,
         compose=_compose(options),
         connections=getattr(options, "connections", None) or "declared",
-        dependencies=dependency_options.dependencies(options),
+        dependencies=tuple(dependencies.items()),
+        apis=tuple(apis),
+        setup=setup_options.steps(options),
+        preloaded=tuple(text.partition("=")[0] for text in setup_options.records(options)),
+        idempotent=getattr(options, "idempotent", False),
     )
 
 
@@ -163,4 +176,4 @@ def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
 
 def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
     """Return the samples of each input. Schemas from a registry are written into `scratch`. Raises BadInput."""
-    return sample_options.samples(options, scratch)
+    return sample_options.samples(options, scratch, setup_options.records(options))

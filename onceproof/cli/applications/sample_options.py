@@ -59,7 +59,7 @@ def add(init: argparse.ArgumentParser) -> None:
     init.add_argument("--schema-registry", default="", metavar="URL", help="the URL of that cluster's Schema Registry")
 
 
-def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
+def samples(options: argparse.Namespace, scratch: Path, seeds: Sequence[str] = ()) -> "list[Samples]":
     """Return the samples of each input. Schemas from a registry are written into `scratch`. Raises BadInput."""
     from onceproof.suite.drafting import topic_reads
 
@@ -73,7 +73,7 @@ def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":
         raise BadInput(
             "--bootstrap: missing, but --sample-topic needs it; allowed: both, or neither of these two options"
         )
-    files = [(topic, Path(name)) for topic, name in map(_split_topic, options.sample)]
+    files = [(topic, Path(name)) for topic, name in map(_split_topic, [*options.sample, *seeds])]
     values = {name: _value_for_each_file(name, getattr(options, name), files) for name in OF_A_FILE}
     found = []
     for number, (topic, path) in enumerate(files):

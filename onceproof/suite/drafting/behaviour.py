@@ -7,8 +7,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from onceproof.harness.base import listening
-from onceproof.harness.model.applications.dependencies import DependencySpec
-from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.record import memberships
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
@@ -47,10 +45,10 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
         app.set("port", seen.taken.ports[0], "its built-in broker address has this port")
     if start.is_guarded:
         app.set("connections", "declared", "any server that this file does not name is refused")
-    for name, dependency in start.dependencies:
-        _dependency(tables.of("dependencies", name), dependency)
     app.set("names", "fixed", "the topics and tables have the names that it asked for")
     app.set("guarantee", start.guarantee, "what you promise; the others are at-least-once and at-most-once")
+    if start.idempotent:
+        app.set("idempotent", True, "you promise that a repeated event has no further effect")
     for question in (*_progress(app, seen, has_files=bool(kept) or start.names("state")), *_leftovers(seen, kept)):
         answers.decide(question, tables)
     _environment(tables.of("app", "env"), start, seen)
@@ -63,15 +61,6 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     work.set("partitions", PARTITIONS)
     if seen.has_database:
         work.set("database", "postgresql", "each run gets an empty one")
-
-
-def _dependency(table: Table, dependency: DependencySpec) -> None:
-    table.set("address", dependency.address, "" if dependency.command else "your test server, which no run empties")
-    if dependency.command:
-        hidden, exported = without_secrets(Start(command=dependency.command))
-        table.set("command", list(hidden.command), "each run starts it afresh")
-        if exported:
-            table.note(f"Secrets are not written here. Before a run, export {', '.join(exported)}.")
 
 
 def _compose(table: Table, start: Start) -> None:
@@ -93,9 +82,7 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> Iterator[Que
     topics = list(seen.topics)
     transactional = bool(traffic.in_transactions.intersection(topics))
     if not transactional:
-        app.set(
-            "transactional", False, "it wrote its outputs without a Kafka transaction" * bool(topics or seen.tables)
-        )
+        app.set("transactional", False, "it wrote its outputs without a Kafka transaction" * bool(seen.written))
     elif outside := [each for each in topics if each not in traffic.in_transactions]:
         yield Question(
             name="outside-transactions",
@@ -171,8 +158,9 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
     of_shared_id = f"two would share the transactional id {shared_id}; use {{instance}} to make it differ"
     if len(seen.traffic.transactional_ids) > 1:
         of_shared_id = f"two may share the transactional id {shared_id}; write 2 if each input partition has its own"
+    moves_ports = seen.start.is_guarded and seen.start.can_redirect
     reasons = {
-        f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens,
+        f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens and not moves_ports,
         "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING,
         of_shared_id: shared_id,
         "two would be the same static member of its group": seen.traffic.static_members
@@ -207,15 +195,6 @@ def _leftovers(seen: Observation, kept: list[Path]) -> Iterator[Question]:
             if_yes=[waiver("its files", "It only logs there.")],
             if_no=None,
         )
-    for name, _ in seen.start.dependencies:
-        if not is_waived(seen.start.waivers, name):
-            yield Question(
-                name=f"{name}.contents",
-                text=f"What it writes to {name} is not compared, so a lost or repeated write there would pass. Does it "
-                "only read there, or keep nothing but a cache or marks?",
-                if_yes=[waiver(name, "It holds no results.")],
-                if_no=None,
-            )
     if seen.calls:
         servers = ", ".join(f"{host}:{port}" for host, port in seen.calls[:5])
         yield Question(

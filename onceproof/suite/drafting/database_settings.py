@@ -8,7 +8,7 @@ Parameters that choose the server or log in to it are dropped. The others stay, 
 """
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.suite.drafting.kafka_settings import words_of
@@ -86,8 +86,10 @@ def _redirect_url(found: re.Match[str]) -> str:
     return f"{url}?{'&'.join(kept)}" if kept else url
 
 
-def redirect_families(settings: Mapping[str, str]) -> Iterator[dict[str, str]]:
-    """Yield the new values of each family of settings, such as DB_HOST, DB_PORT and DB_USER.
+def redirect_families(
+    settings: Mapping[str, str], stays: Callable[..., bool] = lambda *_: False
+) -> Iterator[dict[str, str]]:
+    """Yield the new values of each family of settings, such as DB_HOST, DB_PORT and DB_USER, unless it `stays`.
 
     Raises BadInput for a host without a setting for the port, since the program would then use its default port.
     """
@@ -102,6 +104,8 @@ def redirect_families(settings: Mapping[str, str]) -> Iterator[dict[str, str]]:
         has_our_url = any(re.search(r"\{database(_port)?\}", redirect("", url)) for url in urls)
         hints = " ".join([family, *(settings[name] for name in parts if name in hosts or name not in new)])
         if _OTHER_ENGINE.search(hints) and not _POSTGRESQL.search(family) and not has_our_url:
+            continue
+        if stays(*(settings[name] for name in parts if new.get(name) != "{secret}")):
             continue
         if not (hosts or has_our_url or (family in _OFFERED and not urls)):
             continue

@@ -17,7 +17,7 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.model.applications.effects import EpisodesSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.suite.drafting import behaviour, effect_questions, endpoints, learned, trial
+from onceproof.suite.drafting import behaviour, effect_questions, endpoints, http_apis, learned, servers, trial
 from onceproof.suite.drafting.endpoints import SAMPLES
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.questions import Answers, Question
@@ -61,8 +61,10 @@ def observe(runner: Runner, start: Start, given: Sequence[Samples], folder: Path
             "this machine cannot watch connections (%s), so your program can reach any server", obstacle
         )
         start = replace(start, connections="any")
+    start = replace(start, can_redirect=not connect_calls.obstacle(redirects=True))
+    start = http_apis.with_endpoints(with_placeholders(start))
     with runner:
-        seen = trial.observe(runner, with_placeholders(start), given, folder / LOG)
+        seen = trial.observe(runner, start, given, folder / LOG)
         runner.progress.phase("down")
     return seen
 
@@ -75,8 +77,14 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     if lines := list(learned.lines(seen.experiment, given)):
         say("\n".join(["What each sample caused. Please check it, since every run takes this for right:", *lines, ""]))
     tables = _beginning(seen)
+    servers.describe(seen.start, tables, folder)
     named_files = endpoints.describe_inputs(seen, tables, folder, answers)
-    endpoints.describe_outputs(seen, tables, answers)
+    disposable = Tables()
+    for question in servers.questions(seen):
+        answers.decide(question, disposable)
+    waivers |= disposable.of("effects", "waive").keys
+    given = replace(given, waivers=list(waivers))
+    endpoints.describe_outputs(seen, tables, answers, given.waivers)
     if seen.experiment.settle_s != EpisodesSpec().settle_s:
         tables.of("episodes").set("settle_s", seen.experiment.settle_s, "some effects came seconds after their input")
     tables.of("effects").set("complete", True, "all that the program writes must be compared or waived")
@@ -108,7 +116,7 @@ def _beginning(seen: Observation) -> Tables:
     )
     name = re.sub(r"[^a-z0-9]+", "-", seen.start.folder.resolve().name.lower()).strip("-")[:40]
     top.set("name", name or "application")
-    writes = ", ".join([*seen.topics, *seen.tables]) or "elsewhere"
+    writes = ", ".join(seen.written) or "elsewhere"
     top.set("about", words.shortened(f"It reads {', '.join(seen.inputs)}, and writes {writes}.", _SENTENCE_MAX))
     for path in (("app",), ("app", "compose"), ("app", "env"), ("workload",)):
         tables.of(*path)

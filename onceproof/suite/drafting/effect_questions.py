@@ -49,8 +49,8 @@ def _without_copies(experiment: Experiment) -> Question:
         return Question(name="rename", text=text, if_yes=None, if_no=None)
     text = (
         "It wrote to no topic and to no table. Check that it can use the samples, in this order. If it writes to "
-        "SQLite, run `onceproof init` again, and pass it {database_file} as the path. If it calls an HTTP service, "
-        'set service = true in [outputs.output] and give it {service:output}; for a folder, file = "jsonl" and '
+        "SQLite, run `onceproof init` again, and pass it {database_file} as the path. If it writes to another server, "
+        'give its URL with --dependency. For a folder, set file = "jsonl" in [outputs.output] and give it '
         "{file:output}. If it writes only when a window closes, episodes cannot test it. "
     )
     return Question(name="outputs", text=text + _QUERY, if_yes=None, if_no=None)

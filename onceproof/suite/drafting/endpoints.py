@@ -1,12 +1,14 @@
 """The tables `[inputs]` and `[outputs]` of a draft, and the promises that the user has made for them."""
 
 import re
+from collections.abc import Collection
 from pathlib import Path
 
 from onceproof.harness.base.errors import BadInput, suggestion
 from onceproof.harness.codecs import decoding
+from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.scenarios.scenario import OUTPUTS_MAX
-from onceproof.suite.drafting import sample_formats
+from onceproof.suite.drafting import http_apis, sample_formats, servers
 from onceproof.suite.drafting.observation import PARTITIONS, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.text import Table, Tables
@@ -24,8 +26,10 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
         files[path] = samples.jsonl().encode()
         if topic in seen.preloaded:
             table.set("value", path)
-            table.set("preload", True, "no group assigned it, as with a global table")
-            table.set("offsets", "none")
+            is_seed = topic in seen.start.preloaded
+            table.set("preload", True, "" if is_seed else "no group assigned it, as with a global table")
+            if topic not in seen.assigned:
+                table.set("offsets", "none")
         else:
             table.set("samples", path, "the load consists of copies of these records")
             renamed = sorted(field for source, field in seen.experiment.fields if source == topic)
@@ -42,11 +46,15 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
     return files
 
 
-def describe_outputs(seen: Observation, tables: Tables, answers: Answers) -> None:
+def describe_outputs(seen: Observation, tables: Tables, answers: Answers, waivers: Collection[str]) -> None:
     """Fill `[outputs]`. A run also compares what is not listed there, but aims faults only at what is."""
     unwritten = [topic for topic in seen.given_topics if topic not in (*seen.inputs, *seen.topics)]
+    stores = {name: store for name, store in servers.stores(seen).items() if not is_waived(waivers, name)}
+    apis = {api.name: api for api in sorted(seen.start.apis, key=lambda api: api.name not in seen.written)}
     # A plan that names no output aims at the first, so that must be one which the program writes.
-    names = [name for name in (*seen.topics, *seen.tables, *unwritten) if _NAME.fullmatch(name)][:OUTPUTS_MAX]
+    names = [name for name in (*seen.topics, *seen.tables, *stores, *apis, *unwritten) if _NAME.fullmatch(name)][
+        :OUTPUTS_MAX
+    ]
     for name in names:
         table = tables.of("outputs", name)
         if name in seen.tables:
@@ -55,6 +63,10 @@ def describe_outputs(seen: Observation, tables: Tables, answers: Answers) -> Non
             )
             if seen.tables[name] != name:
                 table.set("table", seen.tables[name], "a topic has this name too")
+        elif name in stores:
+            table.set("store", stores[name])
+        elif name in apis:
+            http_apis.describe(seen, apis[name], tables, answers)
         else:
             _describe_topic(table, name, seen)
         if name in unwritten:

@@ -31,7 +31,10 @@ def inputs(samples: Sequence[Samples], read: Sequence[str]) -> dict[str, Samples
         alike = [
             topic for topic in left if each.stem.lower() in re.split(r"[._-]", topic.lower()) or topic == each.stem
         ]
-        chosen = sorted(alike or (left if len(samples) == 1 else ()), key=lambda it: bool(_OF_FAILURES.search(it)))
+        chosen = sorted(
+            alike or (left if sum(not given.topic for given in samples) == 1 == len(left) or len(samples) == 1 else ()),
+            key=lambda it: bool(_OF_FAILURES.search(it)),
+        )
         if not chosen:
             raise BadInput(
                 f"--sample: it is not clear which topic {each.stem} is for; allowed: TOPIC=FILE, with {', '.join(read)}"

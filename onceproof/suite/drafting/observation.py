@@ -25,7 +25,8 @@ class Observation:
     topics that the samples reached, and `tables` the name in its database of each table that they changed.
     `given_topics` were created because it asked for them, and `assigned` are those that a group assigned to it.
     `has_database` is whether it used PostgreSQL, and `has_temporary_stores` whether it kept state among its
-    temporary files.
+    temporary files. `in_dependencies` has the tables of dependencies that the samples changed, and `called` each API
+    that it called, with the names of the headers.
     """
 
     start: Start
@@ -47,6 +48,14 @@ class Observation:
     protocols: Set[str]
     has_database: bool
     has_temporary_stores: bool
+    in_dependencies: Sequence[str] = ()
+    called: Sequence[tuple[str, Sequence[str]]] = ()
+
+    @property
+    def written(self) -> list[str]:
+        """The names of the outputs that the samples have changed."""
+        apis = [name for name, _ in self.called if name in self.experiment.outputs]
+        return [*self.topics, *self.tables, *self.in_dependencies, *apis]
 
     @property
     def steps(self) -> list[str]:

@@ -24,7 +24,6 @@ Server = Literal["kafka", "database", "registry"]
 _HOST = "127.0.0.1"
 _KAFKA = (
     "KAFKA_BOOTSTRAP_SERVERS",  # also Quarkus and Micronaut
-    "SPRING_KAFKA_BOOTSTRAP_SERVERS",
     "SPRING_CLOUD_STREAM_KAFKA_BINDER_BROKERS",
     "SPRING_CLOUD_STREAM_KAFKA_STREAMS_BINDER_BROKERS",
     "QUARKUS_KAFKA_STREAMS_BOOTSTRAP_SERVERS",
@@ -37,9 +36,11 @@ _REGISTRY = (
     "SCHEMA_REGISTRY_URL",
     "SCHEMA_REGISTRY",
     "KAFKA_SCHEMA_REGISTRY_URL",
-    "SPRING_KAFKA_PROPERTIES_SCHEMA_REGISTRY_URL",
     "MP_MESSAGING_CONNECTOR_SMALLRYE_KAFKA_SCHEMA_REGISTRY_URL",
 )
+# In Spring, a setting of one client in the application's own file would beat the common variable.
+_SPRING_CLIENTS = ("", "CONSUMER_", "PRODUCER_", "STREAMS_")
+_SPRING_PROPERTIES = tuple(f"{client}PROPERTIES_" for client in _SPRING_CLIENTS)
 _DATABASE = (
     {"SPRING_DATASOURCE_URL": "{database}", "SPRING_DATASOURCE_USERNAME": "postgres"},
     {"QUARKUS_DATASOURCE_JDBC_URL": "{database}", "QUARKUS_DATASOURCE_USERNAME": "postgres"},
@@ -49,6 +50,11 @@ _DATABASE = (
 )
 _OFFERS: tuple[tuple[Server, Mapping[str, str]], ...] = (
     *(("kafka", {name: "{bootstrap}"}) for name in _KAFKA),
+    (
+        "kafka",
+        {f"SPRING_KAFKA_{scope}BOOTSTRAP_SERVERS": "{bootstrap}" for scope in (*_SPRING_CLIENTS, *_SPRING_PROPERTIES)},
+    ),
+    ("registry", {f"SPRING_KAFKA_{scope}SCHEMA_REGISTRY_URL": "{schema_registry}" for scope in _SPRING_PROPERTIES}),
     *(("registry", {name: "{schema_registry}"}) for name in _REGISTRY),
     *(("database", each) for each in _DATABASE),
 )
@@ -59,6 +65,7 @@ _SERVERS: Mapping[str, Server] = {
     "schema_registry": "registry",
 }
 _BUILT_IN = re.compile(r"(?i)(?:bootstrap|broker)[^\n]{0,40}?(?:localhost|127\.0\.0\.1):([1-9]\d{3,4})\b")
+_DATABASES = ("mongodb", "mysql", "postgresql")  # an offer would hide the address of such a dependency
 _SETTINGS_BYTES_MAX = 200_000
 
 
@@ -162,7 +169,10 @@ def _offers(start: Start) -> list[tuple[Server, Mapping[str, str]]]:
         )
     offers = []
     addressed = set(start.env)
-    for server, env in (*_offers_for_shell(start), *_OFFERS):
+    has_database = any(spec.kind_name in _DATABASES for _, spec in start.dependencies)
+    usual = [offer for offer in _OFFERS if offer[0] != "database" or not has_database]
+    for server, family in (*_offers_for_shell(start), *usual):
+        env = family if server == "database" else {name: family[name] for name in family if name not in addressed}
         addresses = {name for name, value in env.items() if _server_of(value)}
         if addresses and addressed.isdisjoint(addresses):
             offers.append((server, env))
@@ -173,10 +183,12 @@ def _offers(start: Start) -> list[tuple[Server, Mapping[str, str]]]:
 def _offers_for_shell(start: Start) -> Iterator[tuple[Server, Mapping[str, str]]]:
     """Yield offers for the further variables of the shell that name a broker, a database or a registry."""
     usual = {name for _, env in _OFFERS for name in env}
-    for family in database_settings.redirect_families({**os.environ, **start.env}):
+    for family in database_settings.redirect_families({**os.environ, **start.env}, start.leads_to_dependency):
         yield "database", family
     for name, value in os.environ.items():
         if name in usual or name in start.env or not name.isidentifier() or any(templates.placeholders(value)):
+            continue
+        if start.leads_to_dependency(value):
             continue
         new = kafka_settings.redirect(name, database_settings.redirect(name, value), "{bootstrap}")
         if server := _server_of(new):

@@ -6,14 +6,16 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal
+from typing import Any, Literal
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.applications import templates
+from onceproof.harness.context.dependencies import addresses
+from onceproof.harness.model.applications import server_address, templates
 from onceproof.harness.model.applications.app import PLAIN
 from onceproof.harness.model.applications.compose import project as projects
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
 from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.harness.model.applications.setup import SetupSpec, taking_sql
 from onceproof.harness.model.pipelines.pipeline import Guarantee
 from onceproof.suite.drafting import database_settings, kafka_settings
 from onceproof.suite.drafting.kafka_settings import HOST, words_of
@@ -27,12 +29,28 @@ _LISTENING = ("0.0.0.0", "[::]")
 
 
 @dataclass(frozen=True, kw_only=True)
+class Api:
+    """An HTTP API, with the `keys` of its output's `service`. `origin` is what its placeholder has replaced."""
+
+    name: str
+    keys: Mapping[str, Any] = field(default_factory=dict)
+    origin: str = ""
+
+    @property
+    def is_placed(self) -> bool:
+        """Whether it is known where the program calls it."""
+        return bool(self.origin) or "address" in self.keys
+
+
+@dataclass(frozen=True, kw_only=True)
 class Start:
     """What the user says of a program. `command` and `env` have placeholders, as in `[app]`.
 
     `folder` is its working folder. `port` is the port of its built-in broker address, if the user names one.
     `instances` is None unless the user says how many can run. With `compose`, it is a service and has no command.
     `is_promised` is whether the user has named the `guarantee`, and `guarantees` has those of single outputs.
+    `preloaded` are the topics that its `setup` fills, and `unwatched` the services of its project that are no
+    dependencies. `can_redirect` is whether this machine can lead its connections and its own ports elsewhere.
     """
 
     command: tuple[str, ...] = ()
@@ -47,6 +65,35 @@ class Start:
     compose: ComposeSpec | None = None
     connections: Literal["any", "declared"] = "declared"
     dependencies: tuple[tuple[str, DependencySpec], ...] = ()
+    apis: tuple[Api, ...] = ()
+    setup: tuple[SetupSpec, ...] = ()
+    preloaded: tuple[str, ...] = ()
+    unwatched: tuple[str, ...] = ()
+    idempotent: bool = False
+    can_redirect: bool = False
+
+    @property
+    def setup_steps(self) -> list[SetupSpec]:
+        """Its `setup`, in which SQL goes to its only database unless a step says where."""
+        databases = taking_sql(dict(self.dependencies))
+        if len(databases) != 1 or self.names("database", "database_port", "database_file"):
+            return list(self.setup)
+        aimed = {"dependency": databases[0]}
+        return [step.model_copy(update=aimed) if step.sql and not step.dependency else step for step in self.setup]
+
+    def declares(self, host: str, port: int) -> bool:
+        """Return whether a dependency or an API is at an address."""
+        servers = [spec.server for _, spec in self.dependencies]
+        servers += [server_address.parse(api.keys["address"]) for api in self.apis if "address" in api.keys]
+        return any(server.is_at(server_address.ServerAddress(host=host, port=port)) for server in servers)
+
+    def leads_to_dependency(self, *values: str) -> bool:
+        """Return whether some settings have the address of a dependency, or its host and no other port."""
+        words = {word for value in values for word in re.split(r"[\s=;]", value)}
+        ports = {int(word) for word in words if re.fullmatch(r"[0-9]{4,5}", word)}
+        ports = ports or {dict(self.dependencies)[name].server.port for name in taking_sql(dict(self.dependencies))}
+        apart = ((word, port) for word in words for port in ports)
+        return any(self.declares(*server) for server in (*addresses.found_in(values), *apart))
 
     @property
     def is_guarded(self) -> bool:
@@ -128,7 +175,7 @@ def _redirect_database_families(start: Start) -> Start:
     env = {name: value for name, value in start.env.items() if name != "PGSERVICE"}  # it would win over PGHOST
     start = replace(start, env=env)
     settings = {name: value for name, value in start.settings() if _label(name) == name and not _is_option(name, value)}
-    for family in database_settings.redirect_families({**os.environ, **settings}):
+    for family in database_settings.redirect_families({**os.environ, **settings}, start.leads_to_dependency):
         if family.keys().isdisjoint(settings):  # only the shell has it, so it is offered
             continue
         for name, value in family.items():
@@ -157,6 +204,8 @@ def _redirect_values(start: Start) -> Start:
             return "localhost"
         if words_of(name) in ports:
             return str(port)
+        if start.leads_to_dependency(value):
+            return kafka_settings.redirect(name, value, brokers)
         return kafka_settings.redirect(name, database_settings.redirect(name, value), brokers)
 
     command = []

@@ -11,31 +11,34 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, DeadlineError, DependencyError, WorkloadError
-from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.context import databases
 from onceproof.harness.context.dependencies import addresses
 from onceproof.harness.context.dependencies.guard import UndeclaredServer
+from onceproof.harness.context.dependencies.of_run import ClusterDatabase
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error, tail
 from onceproof.harness.judge import contradictions
 from onceproof.harness.model.applications.effects import EpisodesSpec
+from onceproof.harness.model.applications.setup import Moment
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_sqlite_file
 from onceproof.harness.record.events import Connecting
-from onceproof.run import ready
+from onceproof.run import ready, setup
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
-from onceproof.suite.drafting import feeding
+from onceproof.suite.drafting import built_in_database, feeding, http_apis
+from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
@@ -66,24 +69,35 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
     """
     search = Search()
     waits_s = list(_SETTLE_S)
-    while True:  # each turn uses up a wait, a refusal, or the one change of the database
+    while True:  # each turn uses up a wait, a refusal, a login, or the one change of the database
         with _trial(runner, start) as trial:
             try:
-                return trial.observe(samples, search, waits_s[0], is_patient=len(waits_s) == 1)
+                with _explained(trial, log):
+                    return trial.observe(samples, search, waits_s[0], is_patient=len(waits_s) == 1)
             except StartAfresh as error:
-                trial.check_servers()
                 runner.progress.say(f"{error}; so the program is started afresh")
-                start = trial.start
+                start = error.start if isinstance(error, NeedsDatabase) else trial.start
                 if isinstance(error, EffectsCameLate):
                     del waits_s[0]
                     search.tried.clear()
-            except (WorkloadError, DeadlineError) as error:
-                trial.check_servers()
-                if not trial.has_started:  # a service around it has failed, whose last words the error has
-                    raise BadInput(str(error)) from None
-                log.parent.mkdir(parents=True, exist_ok=True)
-                shutil.copyfile(trial.log, log)
-                raise BadInput(f"{error}{trial.absent_server()}; its output is in {log}") from None
+
+
+@contextmanager
+def _explained(trial: "_Trial", log: Path) -> Iterator[None]:
+    """Turn a failure of the program into BadInput, unless a server that it lacks explains it."""
+    try:
+        yield
+    except StartAfresh:
+        trial.check_servers()
+        raise
+    except (WorkloadError, DeadlineError) as error:
+        trial.check_servers()
+        if not trial.has_started:  # a service around it has failed, whose last words the error has
+            raise BadInput(str(error)) from None
+        log.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copyfile(trial.log, log)
+        hint = trial.absent_server() or http_apis.hint(trial.start, trial.called)
+        raise BadInput(f"{error}{hint}; its output is in {log}") from None
 
 
 @contextmanager
@@ -112,9 +126,18 @@ def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
     work = {"workers": 1, "partitions": 1, "observer": False}
     has_database = start.names("database", "database_port") or (start.project and start.project.postgresql)
     work |= {"database": POSTGRESQL} if has_database else {}  # type: ignore[dict-item]
-    unused = {"load": {"topic": "{prefix}-no-input"}, "outputs": {"output": {"topic": "{prefix}-no-output"}}}
-    tables = {"name": "init", "about": "A trial.", "app": app, "workload": work, **unused}
-    return scenario.parse({**tables, "dependencies": dict(start.dependencies)}, where="init")
+    tables = {
+        "name": "init",
+        "about": "A trial.",
+        "app": app,
+        "workload": work,
+        "load": {"topic": "{prefix}-no-input"},
+        "outputs": {"output": {"topic": "{prefix}-no-output"}, **http_apis.outputs(start)},
+        "dependencies": dict(start.dependencies),
+        "setup": start.setup_steps,
+        "effects": {"waive": {name: "It is not read." for name, _ in start.dependencies if name in start.waivers}},
+    }
+    return scenario.parse(tables, where="init")
 
 
 class _Trial:
@@ -125,6 +148,7 @@ class _Trial:
         self._events: queue.SimpleQueue[Mapping[str, Any]] = queue.SimpleQueue()
         run.on_request = self._events.put
         self._instances.offered = [f"127.0.0.1:{port}" for port in offers.ports]
+        self._instances.on_prepared = partial(self._set_up, "before-start")
         self._named = TopicNames(self._admin.topic_names).named
         self._traffic, self._footprint = Traffic(), Footprint()
         self._topics: list[str] = []  # those that were created for the program
@@ -143,6 +167,12 @@ class _Trial:
     def log(self) -> Path:
         return self._instances.incarnations.process(0).log
 
+    @property
+    def called(self) -> dict[str, list[str]]:
+        """The APIs that the program has called, each with the names of the headers."""
+        stores: Mapping[str, Any] = self._run.context.stores
+        return {api.name: stores[api.name].header_names() for api in self._start.apis if stores[api.name].calls()}
+
     def address(self, server: Server) -> str:
         """Return where a server is. PostgreSQL is started only for a program that asks for it."""
         cluster, lane = self._run.cluster, topology.lane_of_worker(0)
@@ -153,7 +183,9 @@ class _Trial:
         with self._starting:
             if not self._database:
                 provision.database(self._run.plan.scenario.cluster)
-                protocols.database(cluster).put_database()
+                database = ClusterDatabase(self._run.plan, cluster, self._run.folder)
+                self._run.dependencies.servers["offered database"] = database
+                database.start()
                 self._database = topology.database(cluster.address.ports, topology.OBSERVER_LANE)
         return topology.database(cluster.address.ports, lane).split("/")[2]
 
@@ -170,9 +202,11 @@ class _Trial:
         self._wait("the program to read a topic", self._not_reading, _START_S)
         inputs = feeding.in_order(feeding.inputs(samples, self._read_topics()))
         self._say(f"it reads {', '.join(inputs)}")
+        self._set_up("after-start")
         run.progress.phase("work")
         assigned = self._assigned()
         preloaded = {topic: inputs[topic] for topic in inputs.keys() - assigned if assigned & inputs.keys()}
+        preloaded |= {topic: inputs[topic] for topic in self._start.preloaded}
         program = TrialProgram(run.context, self._traffic, inputs, database=lambda: self._database, pump=self._pump)
         partitions = {topic: len(self._admin.partitions(topic)) for topic in inputs}
         partitions |= dict.fromkeys(filter(self._traffic.reads_only_first_partition, inputs), 1)
@@ -198,12 +232,18 @@ class _Trial:
         experiment = experimenter.conclude(spreads=program.pace.is_quick)
         seen = self._observation(inputs, preloaded.keys(), experiment, program)
         self.check_servers()
-        self._say(f"it writes {', '.join([*seen.topics, *seen.tables]) or 'no topic and no table'}")
+        self._say(f"it writes {', '.join(seen.written) or 'no topic and no table'}")
         return seen
 
+    def _set_up(self, moment: Moment) -> None:
+        if any(step.when == moment and step.sql and not step.dependency for step in self._start.setup_steps):
+            self.address("database")
+        setup.execute(self._run.context, self._run.folder, moment, self._database)
+
     def check_servers(self) -> None:
-        """Raise BadInput if the program has tried to reach a server that it may not use, or a dependency has failed."""
+        """Raise BadInput if the program has tried a server that it may not use, or NeedsDatabase if it can get one."""
         error = self._instances.failures.fatal
+        built_in_database.check(self._start, self._instances.unknown_servers.copy(), self._run.folder / "processes")
         if isinstance(error, UndeclaredServer):
             raise BadInput(error.for_init) from None
         if isinstance(error, DependencyError):
@@ -218,7 +258,7 @@ class _Trial:
             return ""
         return (
             f"; it tried {absent[-1]}, where nothing listens ({addresses.origin(absent[-1], app)}); unless that is "
-            f"Kafka, add --dependency NAME={absent[-1]} --start 'NAME=COMMAND'"
+            f"Kafka, add --dependency NAME={addresses.suggested(absent[-1])} --start 'NAME=COMMAND'"
         )
 
     @property
@@ -347,10 +387,10 @@ class _Trial:
         ours = {*self._offers.ports, *([int(self._registry.rpartition(":")[2])] if self._registry else [])}
         calls = self._footprint.others_called()
         if self._run.plan.scenario.watches_connections:
-            reached = self._run.history.events().of(Connecting, outcome="allowed", dependency="")
+            reached = self._run.history.events().of(Connecting, outcome="allowed")
             calls = {listening.split(event.address) for event in reached if ":" in event.address}
         return Observation(
-            start=self._start,
+            start=http_apis.without_uncalled(self._start, self.called),
             taken=self._offers.taken(),
             traffic=traffic,
             footprint=self._footprint,
@@ -369,4 +409,6 @@ class _Trial:
             protocols=set(self._tracker.memberships.protocols.values()),
             has_database=bool(self._database) and not is_sqlite(self._database),
             has_temporary_stores=has_stores,
+            in_dependencies=[name for name in program.in_dependencies if name in experiment.outputs],
+            called=list(self.called.items()),
         )

@@ -12,6 +12,7 @@ from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.logged_errors import last_error
 from onceproof.harness.context.process import Child
+from onceproof.harness.context.store import Scanned
 from onceproof.harness.record import memberships
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.written import Written
@@ -28,7 +29,7 @@ class TrialProgram:
     """`database` returns the URL of its database, if it has one, and `pump` takes its requests.
 
     `formats` has the codecs of the key and the value of each topic that it has written, and `table_names` the name of
-    each table as an output.
+    each table as an output. `in_dependencies` has those names for the tables of its dependencies.
     """
 
     def __init__(
@@ -55,6 +56,7 @@ class TrialProgram:
         self.pace = CommitPace(self._tracker.profile)
         self.formats: dict[str, dict[str, Codec]] = {}
         self.table_names: dict[str, str] = {}
+        self.in_dependencies: list[str] = []
         self._has_written = False
 
     def look(self) -> Look:
@@ -65,7 +67,11 @@ class TrialProgram:
         tables = outputs.scan(self._database())
         taken = {*self._inputs, *traffic.asked, *written}
         self.table_names = {table.name: outputs.name_of_table(table.name, taken) for table in tables}
-        found += outputs.renamed(tables, self.table_names)
+        found += [table.renamed(self.table_names) for table in tables]
+        of_dependencies = list(outputs.of_dependencies(self._context))
+        self.in_dependencies = [table.name for table in of_dependencies]
+        found += of_dependencies
+        found += [store.scan() for store in self._context.stores.values() if isinstance(store, Scanned)]
         if self._last is not None and found != self._last:
             self._has_written = True
         self._last = found

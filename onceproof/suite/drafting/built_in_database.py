@@ -1,0 +1,53 @@
+"""Provide a PostgreSQL to a program that has `localhost:5432` built in, with the users and databases that it tries."""
+
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+from onceproof.harness.context.dependencies.protocols import Providing
+from onceproof.harness.model import registry
+from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.suite.drafting.experiment.conduct import StartAfresh
+from onceproof.suite.drafting.start import Start
+
+_NAME = "postgres"
+_PROVIDED = DependencySpec(address="postgresql://localhost:5432", provided=True)
+_TRIED = ("127.0.0.1:5432", "[::1]:5432")
+_LOGINS_MAX = 5  # a program may make up a new database at each start
+
+
+class NeedsDatabase(StartAfresh):
+    """The program needs what `start` has."""
+
+    def __init__(self, says: str, start: Start) -> None:
+        super().__init__(says)
+        self.start = start
+
+
+def check(start: Start, tried: Iterable[str], logs: Path) -> None:
+    """Raise NeedsDatabase if a program has `tried` that address, or a login that a provided server does not have."""
+    dependencies = dict(start.dependencies)
+    is_open = start.is_guarded and start.can_redirect and _NAME not in dependencies
+    if is_open and any(address in _TRIED for address in tried):
+        says = "it has tried localhost:5432, in whose place onceproof provides an empty PostgreSQL"
+        raise NeedsDatabase(says, replace(start, dependencies=(*start.dependencies, (_NAME, _PROVIDED))))
+    for name, spec in start.dependencies:
+        log = logs / f"dependencies.{name}.1.log"
+        if spec.provided and log.exists() and len(spec.logins) < _LOGINS_MAX and (login := _new_login(spec, log)):
+            dependencies[name] = _with_login(spec, login)
+            says = f"it logs in to {name} as {login} (user/database), which onceproof now creates"
+            raise NeedsDatabase(says, replace(start, dependencies=tuple(dependencies.items())))
+
+
+def _new_login(spec: DependencySpec, log: Path) -> str:
+    kind = registry.dependency(spec.kind_name)
+    assert isinstance(kind, Providing)
+    known = (f"{spec.server.user}/{spec.server.database}", *spec.logins)
+    return next((login for login in kind.refused_logins(log.read_text(errors="replace")) if login not in known), "")
+
+
+def _with_login(spec: DependencySpec, login: str) -> DependencySpec:
+    user, _, database = login.partition("/")
+    if spec.server.user or spec.server.database not in ("", database):
+        return spec.model_copy(update={"logins": (*spec.logins, login)})
+    return spec.model_copy(update={"address": replace(spec.server, user=user, database=database).url})

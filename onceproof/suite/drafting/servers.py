@@ -1,0 +1,93 @@
+"""The tables `[dependencies]` and `[[setup]]` of a draft, and the questions about what its servers hold."""
+
+import os
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from glob import escape
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.base import secret_parts
+from onceproof.harness.model import registry
+from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.harness.model.applications.effects import is_waived
+from onceproof.suite.drafting.observation import Observation
+from onceproof.suite.drafting.questions import Question, waiver
+from onceproof.suite.drafting.secret_settings import without_secrets
+from onceproof.suite.drafting.start import Start
+from onceproof.suite.drafting.text import Table, Tables
+
+
+def describe(start: Start, tables: Tables, folder: Path) -> None:
+    """Fill `[dependencies]` and `setup` of a description in a folder."""
+    for name, dependency in start.dependencies:
+        _describe_dependency(tables.of("dependencies", name), name, dependency, start)
+        if kind := dependency.kind:
+            tables.of("dependencies", name).set("kind", os.path.relpath(kind, folder) if ":" in kind else kind)
+    steps = [step.model_dump(exclude_defaults=True) for step in start.setup_steps]
+    for step in (step for step in steps if "command" in step):
+        step["command"] = _without_secrets(step["command"], tables.of())
+    if steps:
+        tables.of().set("setup", steps, "what seeds each run")
+
+
+def _describe_dependency(table: Table, name: str, dependency: DependencySpec, start: Start) -> None:
+    address = dependency.address
+    if dependency.provided or (start.project and dependency.server.password in start.project.secrets):
+        address = replace(dependency.server, password="").url if dependency.server.scheme else address
+    variable = re.sub(r"\W|^(?=\d)", "_", name).upper() + "_PASSWORD"
+    hidden = secret_parts.in_url(address, lambda _: f"{{env:{variable}}}")
+    if hidden != address:
+        table.note(f"Secrets are not written here. Before a run, export {variable}.")
+    is_theirs = not (dependency.is_started or start.compose)
+    table.set("address", hidden, "your test server, which no run empties" if is_theirs else "")
+    if dependency.command:
+        table.set("command", _without_secrets(dependency.command, table), "each run starts it afresh")
+    if dependency.provided:
+        table.set("provided", True, "each run gets an empty one in place of that address")
+    if dependency.logins:
+        table.set("logins", dependency.logins)
+
+
+def _without_secrets(command: tuple[str, ...], table: Table) -> list[str]:
+    hidden, exported = without_secrets(Start(command=command))
+    if exported:
+        table.note(f"Secrets are not written here. Before a run, export {', '.join(exported)}.")
+    return list(hidden.command)
+
+
+def stores(seen: Observation) -> dict[str, dict[str, Any]]:
+    """Return the key `store` of each table of a dependency that the samples have changed, by its name as an output."""
+    found = {}
+    dependencies = dict(seen.start.dependencies)
+    for name in seen.in_dependencies:
+        dependency, _, table = name.partition(".")
+        store = getattr(registry.dependency(dependencies[dependency].kind_name), "store", "dependency")
+        found[name] = {"name": store, "dependency": dependency, "table": table}
+    return found
+
+
+def questions(seen: Observation) -> Iterator[Question]:
+    """Yield those about servers that cannot be read, and about tables that may rightly lose their rows."""
+    start = seen.start
+    stubs = [api.name for api in start.apis]
+    unread = [name for name, spec in start.dependencies if not spec.kind_name and name not in stubs]
+    for name in (name for name in (*unread, *start.unwatched) if not is_waived(start.waivers, name)):
+        yield Question(
+            name=f"{name}.contents",
+            text=f"What it writes to {name} is not compared, so a lost or repeated write there would pass. A URL in "
+            "--dependency lets onceproof read Redis, MySQL, MongoDB and PostgreSQL, and record HTTP calls. Does it "
+            "only read there, or keep nothing but a cache or marks?",
+            if_yes=[waiver(name, "It holds no results.")],
+            if_no=None,
+        )
+    for name, store in stores(seen).items():
+        kind = registry.dependency(dict(start.dependencies)[store["dependency"]].kind_name)
+        if getattr(kind, "may_be_cache", False) and not is_waived(start.waivers, name):
+            yield Question(
+                name=f"{name}.disposable",
+                text=f"Does {name} hold only a cache, locks or the marks of a deduplication, which need no comparison? "
+                "If it holds results, answer no.",
+                if_yes=[waiver(escape(name), "It holds no results.")],
+            )
