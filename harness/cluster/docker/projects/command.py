@@ -14,12 +14,18 @@ from typing import Any
 from onceproof.harness.base import docker_engine, host
 
 _POLL_S = 0.05
+_VARIABLES_FILE = "variables.json"
 
 
 def write(path: Path, document: Mapping[str, Any]) -> Path:
     """Write a Compose file into a folder that only this user may read, since it has secrets. Return its path."""
     path.write_text(json.dumps(document), encoding="utf-8")
     return path
+
+
+def write_variables(folder: Path, variables: Mapping[str, str]) -> None:
+    """Store the variables that Compose gets for each file in `folder`, also when another process calls it."""
+    write(folder / _VARIABLES_FILE, variables)
 
 
 def problem(file: Path, *arguments: str, deadline_s: float, abort: Callable[[], None] = lambda: None) -> str:
@@ -29,6 +35,8 @@ def problem(file: Path, *arguments: str, deadline_s: float, abort: Callable[[], 
     """
     command = ["docker", "compose", "--ansi", "never", "--file", str(file), *arguments]
     environment = docker_engine.environment() | {"BUILDX_CONFIG": str(file.parent)}
+    with suppress(FileNotFoundError):
+        environment |= json.loads(file.with_name(_VARIABLES_FILE).read_text(encoding="utf-8"))
     with tempfile.TemporaryFile() as printed:
         process = subprocess.Popen(
             host.ending_with_parent(command),

@@ -50,7 +50,9 @@ class RunningProject:
     @cached_property
     def _folder(self) -> Path:
         """It is not in the run's folder, since its files have secrets, and the path of a socket must be short."""
-        return Path(self._ending.enter_context(work.folder()))
+        folder = Path(self._ending.enter_context(work.folder()))
+        command.write_variables(folder, self.project.variables)
+        return folder
 
     @cached_property
     def _documents(self) -> Documents:

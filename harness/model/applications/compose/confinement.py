@@ -60,6 +60,8 @@ def confined(name: str, service: Service) -> dict[str, Any]:
     found = {key: each for key, each in service.items() if key in _KEPT | _HARMLESS.keys() and each is not None}
     if "build" in found:
         found["build"] = {key: each for key, each in found["build"].items() if key not in _OF_BUILD_LEFT_OUT}
+    if found.get("memswap_limit") == "-1":
+        found["memswap_limit"] = -1  # Compose 2 prints a string, but reads only the number
     if limits := service.get("deploy", {}).get("resources", {}).get("limits"):
         found["deploy"] = {"resources": {"limits": limits}}
     if service.get("restart", "no") != "no":

@@ -18,29 +18,83 @@ from onceproof.harness.base.redaction import data_without_passwords
 Service = Mapping[str, Any]
 _DEADLINE_S = 60
 _SAID_MAX = 300
+_VARIABLES = "x-onceproof-variables"
+_SSH_KEYS = re.compile(r"^( {4}build:\n(?: {6}.*\n|\n)*? {6}ssh:\n)((?: {8}- .*\n)+)", re.MULTILINE)
+_DEFAULT_NAME = re.compile(r"(docker-)?compose\.ya?ml")
+_OVERRIDE_NAMES = (
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml",
+)
 
 
 def read(files: Sequence[Path]) -> dict[str, Any]:
     """Return the project of these files. Raises BadInput with Compose's words, and Unavailable without Compose."""
-    from onceproof.harness.base import docker_engine  # Docker's client takes a tenth of a second to import
-
     for path in files:
         if not path.is_file():
             raise BadInput(f"{path}: no such file")
-    named = [word for path in files for word in ("--file", str(path))]
-    said = ""
-    for profiles in (["--profile", "*"], []):  # a service of a profile that nobody uses may lack its `env_file`
-        done = programs.run(
-            "docker compose config",
-            ["docker", "compose", *named, *profiles, "config", "--format", "json"],
-            deadline_s=_DEADLINE_S,
-            environment=docker_engine.environment(),
-            failure=Unavailable,
-        )
-        if not done.returncode:
-            return dict(json.loads(done.stdout))
-        said = " ".join(line for line in done.stderr.splitlines() if "level=warning" not in line)
+    project = _project(files)
+    mounted = [*project.get("secrets", {}).values(), *project.get("configs", {}).values()]
+    variables = [source["environment"] for source in mounted if "environment" in source]
+    if not variables:
+        return project
+    # Compose prints only the names of these variables. Have it expand them, so that its own rules for `.env` apply.
+    references = {name: f"${{{name}-}}" for name in variables if name.isidentifier()}
+    return _project(files, overlay=json.dumps({_VARIABLES: references}))
+
+
+def _project(files: Sequence[Path], overlay: str = "") -> dict[str, Any]:
+    options = [word for path in files for word in ("--file", str(path))]
+    if overlay:
+        options += ["--file", "-"]
+    try:
+        return _config([*options, "--profile", "*"], overlay)
+    except Unavailable:
+        raise
+    except BadInput:  # a service of a profile that nobody uses may lack its `env_file`
+        return _config(options, overlay)
+
+
+def _config(options: Sequence[str], stdin: str) -> dict[str, Any]:
+    try:
+        return dict(json.loads(_compose([*options, "config", "--format", "json"], stdin)))
+    except BadInput as error:
+        if "SSHKey" not in str(error):
+            raise
+    # Compose cannot print a `build.ssh` of the form ID=PATH as JSON, and misprints it in YAML as 'ID: PATH'.
+    # With --no-interpolate it converts the mended YAML without that bug.
+    misprinted = _compose([*options, "config"], stdin)
+    mended = _SSH_KEYS.sub(lambda keys: keys[1] + re.sub(r": (.*)", r"=\1", keys[2]), misprinted)
+    conversion = ["--file", "-", "--profile", "*", "config", "--no-interpolate", "--format", "json"]
+    return dict(json.loads(_compose(conversion, mended)))
+
+
+def _compose(arguments: Sequence[str], stdin: str) -> str:
+    from onceproof.harness.base import docker_engine  # Docker's client takes a tenth of a second to import
+
+    done = programs.run(
+        "docker compose config",
+        ["docker", "compose", *arguments],
+        deadline_s=_DEADLINE_S,
+        stdin=stdin,
+        environment=docker_engine.environment(),
+        failure=Unavailable,
+    )
+    if not done.returncode:
+        return done.stdout
+    said = " ".join(line for line in done.stderr.splitlines() if "level=warning" not in line)
     raise BadInput(f"docker compose config: {str(data_without_passwords(' '.join(said.split())))[-_SAID_MAX:]}")
+
+
+def unread_override(files: Sequence[Path]) -> Path | None:
+    """Return the override file that `docker compose up` reads by default, if it is not among `files`."""
+    if not _DEFAULT_NAME.fullmatch(files[0].name):
+        return None
+    for override in map(files[0].with_name, _OVERRIDE_NAMES):
+        if override.is_file():
+            return None if any(map(override.samefile, files)) else override
+    return None
 
 
 def plain(text: str) -> str:
@@ -97,11 +151,17 @@ def names(service: Service, hosts: Sequence[str]) -> bool:
     return any(ports_named(service, hosts)) or not {*by_itself, *in_urls}.isdisjoint(hosts)
 
 
+def variable(project: Mapping[str, Any], name: str) -> str:
+    """Return the value of a variable that a secret or config names, from the environment or `.env`."""
+    expanded = project.get(_VARIABLES, {})
+    return plain(expanded[name]) if name in expanded else os.environ.get(name, "")
+
+
 def secret(project: Mapping[str, Any], name: str) -> str:
     """Return the value of one of the project's `secrets`; empty if it cannot be read."""
     given = project.get("secrets", {}).get(name, {})
     if "environment" in given:
-        return os.environ.get(given["environment"], "")
+        return variable(project, given["environment"])
     try:
         path = Path(plain(given["file"]))
         return path.read_text(encoding="utf-8").rstrip("\r\n") if path.is_file() else ""

@@ -1,7 +1,7 @@
 """What a run makes of a Compose project: which services start, which it replaces, and which it leaves out."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -16,6 +16,7 @@ from onceproof.harness.model.applications.compose.spec import ComposeSpec
 
 KEY = "app.compose"
 _MOUNTED = ("secrets", "configs")
+_VARIABLE_PREFIX = "ONCEPROOF_VALUE_"  # so that no variable of the user's changes what Compose or Docker does
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,6 +30,8 @@ class Project:
     `left_out`           the remaining services, each with the reason
     `built_in_registry`  the ports at which the hosts of `kafka` are a Schema Registry
     `postgresql`         the services that may be the run's database; more than one if it is not clear which
+    `variables`          the values of the variables that `mounted` names
+    `notes`              where the run differs from plain Compose, in lines for the user
     """
 
     tested: str
@@ -41,6 +44,8 @@ class Project:
     built_in_registry: tuple[int, ...]
     postgresql: tuple[Database, ...]
     secrets: tuple[str, ...] = field(repr=False)
+    variables: Mapping[str, str] = field(default_factory=dict, repr=False)
+    notes: tuple[str, ...] = ()
 
     @property
     def others(self) -> dict[str, Service]:
@@ -52,7 +57,7 @@ class Project:
         """What becomes of the other services, in lines for the user."""
         starts = [f"{', '.join(self.others)}: started afresh for each run"] if self.others else []
         by_reason = grouped((why, name) for name, why in self.left_out.items())
-        return [*starts, *(f"{', '.join(names)}: {why}" for why, names in by_reason.items())]
+        return [*starts, *(f"{', '.join(names)}: {why}" for why, names in by_reason.items()), *self.notes]
 
     @property
     def has_registry(self) -> bool:
@@ -85,11 +90,16 @@ def of(table: ComposeSpec, folder: Path) -> Project:
 
     Raises BadInput when it cannot be read or is refused, and Unavailable without Compose.
     """
+    files = [folder / name for name in table.file]
     try:
-        read = file.read([folder / each for each in table.file])
+        read = file.read(files)
     except BadInput as error:
         raise type(error)(f"{KEY}.file: {error}") from None
-    return planned(table, read)
+    project = planned(table, read)
+    if override := file.unread_override(files):
+        note = f"{override.name}: not read, although `docker compose up` reads it; to use it, add it to {KEY}.file"
+        return replace(project, notes=(*project.notes, note))
+    return project
 
 
 def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
@@ -120,6 +130,7 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
         services=confined,
         hosts={name: file.host_names(name, services) for name in started},
         mounted=mounted,
+        variables=_variables(read, mounted),
         left_out=left_out,
         kafka=kafka,
         registry=roles.registry(registries, services, tested),
@@ -213,9 +224,17 @@ def _mounted(kind: str, read: Mapping[str, Any], services: Iterable[Service]) ->
                 "Compose project that it starts; allowed: file, environment or content "
                 "in place of external"
             )
+        if "environment" in given:
+            found[name] = {"environment": _VARIABLE_PREFIX + given["environment"]}
         if "file" in given:
             confinement.check_path(f"{kind}.{name}.file", Path(file.plain(given["file"])))
     return found
+
+
+def _variables(read: Mapping[str, Any], mounted: Mapping[str, Mapping[str, Any]]) -> dict[str, str]:
+    sources = [source for table in mounted.values() for source in table.values()]
+    names = [source["environment"] for source in sources if "environment" in source]
+    return {name: file.variable(read, name.removeprefix(_VARIABLE_PREFIX)) for name in names}
 
 
 def _postgresql(table: ComposeSpec, services: Mapping[str, Service], started: Sequence[str]) -> list[str]:
