@@ -22,7 +22,7 @@ from onceproof.harness.model.applications.compose.project import Project
 
 SERVICE_NODE = "service "  # with this begins the node's name in an exit of one of the project's other services
 _JAVA = ("java", "-Xmx32m", "-Xss256k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData")
-_QUICK_CHECKS = {"start_period": "60s", "start_interval": "250ms"}
+_START_PERIOD = "60s"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -31,7 +31,7 @@ class Documents:
 
     `database`      the service that is a node of the cluster, and `database_container` the name that this needs
     `user`          the user of the `onceproof` command, as a container has it
-    `quick_checks`  whether the engine can check the health of a container more often while it starts
+    `quick_checks`  whether the engine knows a health check's `start_interval`
     """
 
     project: Project
@@ -58,7 +58,7 @@ class Documents:
             if name == self.database:
                 service["restart"] = "no"  # an exit that no fault has caused must be seen
             if self.quick_checks and "healthcheck" in given:
-                service["healthcheck"] = _QUICK_CHECKS | given["healthcheck"]
+                service["healthcheck"] = _with_start_period(given["healthcheck"])
             services[name] = service
         return self._document(services)
 
@@ -162,6 +162,16 @@ class Documents:
             "volumes": volumes,
             **self.project.mounted,
         }
+
+
+def _with_start_period(check: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Forgive a slow start on a busy machine, but check no sooner than the file says.
+
+    An early `pg_isready` succeeds against the temporary server that runs PostgreSQL's init scripts.
+    """
+    if "start_period" in check or "interval" not in check:
+        return check
+    return {**check, "start_period": _START_PERIOD, "start_interval": check["interval"]}
 
 
 def _volumes(services: Iterable[Mapping[str, Any]]) -> set[str]:

@@ -88,7 +88,8 @@ class RunningProject:
             apps = engine().networks.get(f"{self._cluster}_apps")  # as in compose/cluster.yaml
             apps.connect(self._container(self.database.service), aliases=[topology.DATABASE])
         awaited = self.project.services[self.project.tested]["depends_on"]
-        self.wait("the services on which it depends", lambda: "; ".join(self._unmet(awaited)), awaited)
+        required = [name for name, dependency in awaited.items() if dependency.get("required", True)]
+        self.wait("the services on which it depends", lambda: "; ".join(self._unmet(awaited)), required)
 
     def wait(
         self, what: str, remaining: Callable[[], str], services: Iterable[str], *, deadline_s: float = DEADLINE_S
@@ -107,6 +108,8 @@ class RunningProject:
 
     def _unmet(self, dependencies: Mapping[str, Mapping[str, Any]]) -> Iterable[str]:
         for name, dependency in dependencies.items():
+            if not dependency.get("required", True) and self._failure(name):
+                continue
             state, condition = self._container(name).attrs["State"], dependency.get("condition")
             if condition == "service_healthy" and (health := state.get("Health", {}).get("Status")) != "healthy":
                 yield f"{name} is {health or 'without a health check'}"
