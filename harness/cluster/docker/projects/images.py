@@ -1,7 +1,5 @@
-"""Build or pull the images of a project. What is built gets a name of ours, so that no tag of the user's moves."""
+"""Build or pull the images of a project."""
 
-import hashlib
-import json
 import logging
 from collections.abc import Mapping
 from pathlib import Path
@@ -12,7 +10,6 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster.docker import app_container
 from onceproof.harness.cluster.docker.projects import command
-from onceproof.harness.model.applications.compose.file import Service
 from onceproof.harness.model.applications.compose.project import KEY, Project
 
 _BUILD_DEADLINE_S = 1800
@@ -30,29 +27,21 @@ def of(project: Project) -> Mapping[str, str]:
     Each process of onceproof builds once, so that the runs of a campaign test the same program. Docker's cache decides
     what has to be done again.
     """
-    built = {each.get("image"): _tag(each) for each in project.services.values() if "build" in each}
-    found: dict[str, str] = {}
-    for name, service in project.services.items():
-        found[name] = _tag(service) if "build" in service else built.get(service["image"]) or service["image"]
-        if "build" in service and found[name] not in _built:
+    for name, recipe in project.builds.items():
+        if recipe["image"] not in _built:
             _build(project, name)
-            _built.add(found[name])
-        elif found[name] not in built.values():
-            app_container.ready(found[name], key=f"{KEY}: services.{name}.image")
-    return found
-
-
-def _tag(service: Service) -> str:
-    how = json.dumps([service["build"], service.get("platform")], sort_keys=True)
-    return f"onceproof/compose:{hashlib.sha256(how.encode()).hexdigest()[:12]}"
+            _built.add(recipe["image"])
+    for name, service in project.services.items():
+        if name not in project.builds:
+            app_container.ready(service["image"], key=f"{KEY}: services.{name}.image")
+    return {name: project.builds.get(name, service)["image"] for name, service in project.services.items()}
 
 
 def _build(project: Project, name: str) -> None:
-    service = project.services[name]
     logging.getLogger(__name__).info("building the image of %s", name)
-    own = {"image": _tag(service), **{key: service[key] for key in ("build", "platform") if key in service}}
     with work.folder() as folder:
-        document = {"name": "onceproof", "services": {name: own}, **project.mounted}
+        command.write_variables(Path(folder), project.variables)
+        document = {"name": "onceproof", "services": {name: project.builds[name]}, **project.mounted}
         file = command.write(Path(folder) / "build.json", document)
         said = command.problem(file, "build", deadline_s=_BUILD_DEADLINE_S)
     if said:

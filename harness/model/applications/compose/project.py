@@ -9,7 +9,7 @@ from typing import Any
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.redaction import secrets_in
-from onceproof.harness.model.applications.compose import confinement, file, roles
+from onceproof.harness.model.applications.compose import builds, confinement, file, roles
 from onceproof.harness.model.applications.compose.file import Service
 from onceproof.harness.model.applications.compose.roles import Database, Replaced
 from onceproof.harness.model.applications.compose.spec import ComposeSpec
@@ -30,6 +30,7 @@ class Project:
     `left_out`           the remaining services, each with the reason
     `built_in_registry`  the ports at which the hosts of `kafka` are a Schema Registry
     `postgresql`         the services that may be the run's database; more than one if it is not clear which
+    `builds`             the services whose images are built, in the order of their builds
     `variables`          the values of the variables that `mounted` names
     `notes`              where the run differs from plain Compose, in lines for the user
     """
@@ -44,6 +45,7 @@ class Project:
     built_in_registry: tuple[int, ...]
     postgresql: tuple[Database, ...]
     secrets: tuple[str, ...] = field(repr=False)
+    builds: Mapping[str, Service] = field(default_factory=dict, repr=False)
     variables: Mapping[str, str] = field(default_factory=dict, repr=False)
     notes: tuple[str, ...] = ()
 
@@ -119,17 +121,20 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
     started = [name for name in services if name not in left_out]
     try:
         confined = {name: _confined(name, services, started) for name in started}
-        mounted = {kind: _mounted(kind, read, confined.values()) for kind in _MOUNTED}
+        recipes = builds.planned(started, services)
+        for name in recipes.keys() & confined.keys():
+            confined[name]["build"] = recipes[name]["build"]
+        used = [*confined.values(), *recipes.values()]
+        mounted = {kind: _mounted(kind, read, used) for kind in _MOUNTED}
     except BadInput as error:
         raise BadInput(f"{KEY}: {error}") from None
-    told = [
-        [file.environment(each), file.command(each), each.get("build", {}).get("args")] for each in confined.values()
-    ]
+    told = [[file.environment(part), file.command(part), part.get("build", {}).get("args")] for part in used]
     return Project(
         tested=table.service,
         services=confined,
         hosts={name: file.host_names(name, services) for name in started},
         mounted=mounted,
+        builds=recipes,
         variables=_variables(read, mounted),
         left_out=left_out,
         kafka=kafka,
