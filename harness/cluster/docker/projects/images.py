@@ -10,7 +10,8 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster.docker import app_container
 from onceproof.harness.cluster.docker.projects import command
-from onceproof.harness.model.applications.compose.project import KEY, Project
+from onceproof.harness.model.applications.compose.project import Project
+from onceproof.harness.model.applications.compose.spec import KEY
 
 _BUILD_DEADLINE_S = 1800
 _built: set[str] = set()

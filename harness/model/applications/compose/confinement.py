@@ -67,7 +67,7 @@ def confined(name: str, service: Service) -> dict[str, Any]:
     if service.get("restart", "no") != "no":
         found["restart"] = "on-failure"  # with `always`, what a killed run left would start with the machine
     found["volumes"] = [_mount(name, service, each) for each in service.get("volumes", ())]
-    return _with_lasting_data(found) if roles.is_postgresql(service) else found
+    return found
 
 
 def _reaching_out(service: Service) -> dict[str, Any]:
@@ -133,7 +133,7 @@ def _is_empty(folder: Path) -> bool:
         return False
 
 
-def _with_lasting_data(service: dict[str, Any]) -> dict[str, Any]:
+def with_lasting_data(service: dict[str, Any]) -> dict[str, Any]:
     """Put the data of PostgreSQL on a volume. On a tmpfs, a fault that kills it would lose what it has committed."""
     given = service.get("tmpfs", [])
     short = {each.partition(":")[0]: each for each in ([given] if isinstance(given, str) else given)}

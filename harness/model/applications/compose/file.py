@@ -7,7 +7,7 @@ again.
 import json
 import os
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -125,6 +125,37 @@ def texts(service: Service) -> list[str]:
 def image_name(service: Service) -> str:
     """Return the name of a service's image without its tag, such as `confluentinc/cp-kafka`."""
     return re.sub(r"(:[^/]*)?(@.*)?$", "", str(service.get("image", "")).partition("@")[0], count=1).lower()
+
+
+def base_image_name(service: Service) -> str:
+    """Return the name of the image in the last `FROM` of a service's Dockerfile; empty if it cannot be read."""
+    build = service.get("build")
+    if not build:
+        return ""
+    path = Path(plain(build.get("context", ".")), plain(build.get("dockerfile", "Dockerfile")))
+    try:
+        text = build.get("dockerfile_inline") or path.read_text(encoding="utf-8")
+    except (OSError, ValueError):
+        return ""
+    images = re.findall(r"^FROM\s+(?:--\S+\s+)*(\S+)", text, re.IGNORECASE | re.MULTILINE)
+    return image_name({"image": images[-1]}) if images else ""
+
+
+def jobs(services: Mapping[str, Service]) -> set[str]:
+    """Return the services for whose completion another one waits."""
+    return {
+        name
+        for service in services.values()
+        for name, dependency in service.get("depends_on", {}).items()
+        if dependency.get("condition") == "service_completed_successfully"
+    }
+
+
+def with_dependencies(roots: set[str], services: Mapping[str, Service], *, without: Collection[str] = ()) -> set[str]:
+    """Return `roots` and all that they depend on, other than through the services `without`."""
+    direct = {name for root in roots for name in services[root].get("depends_on", ())}
+    more = {name for name in direct - roots if name in services and name not in without}
+    return with_dependencies(roots | more, services, without=without) if more else roots
 
 
 def host_names(name: str, services: Mapping[str, Service]) -> list[str]:

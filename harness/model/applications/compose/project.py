@@ -9,12 +9,11 @@ from typing import Any
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.redaction import secrets_in
-from onceproof.harness.model.applications.compose import builds, confinement, file, roles
+from onceproof.harness.model.applications.compose import builds, confinement, file, roles, selection
 from onceproof.harness.model.applications.compose.file import Service
 from onceproof.harness.model.applications.compose.roles import Database, Replaced
-from onceproof.harness.model.applications.compose.spec import ComposeSpec
+from onceproof.harness.model.applications.compose.spec import KEY, ComposeSpec
 
-KEY = "app.compose"
 _MOUNTED = ("secrets", "configs")
 _VARIABLE_PREFIX = "ONCEPROOF_VALUE_"  # so that no variable of the user's changes what Compose or Docker does
 
@@ -109,15 +108,15 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
     services: Mapping[str, Service] = read.get("services", {})
     _check_names(table, services)
     tested, others = services[table.service], [name for name in services if name != table.service]
-    brokers = list(table.kafka) or [name for name in others if roles.is_broker(services[name])]
+    brokers = list(table.kafka) or roles.brokers(services, table.service)
     if not brokers:
         allowed = ", ".join(others) or "a project with a Kafka service"
         raise BadInput(f"{KEY}.kafka: missing, and no service has a broker's image or settings; allowed: {allowed}")
-    registries = [name for name in others if name not in brokers and roles.is_registry(services[name])]
+    registries = [name for name in others if name not in brokers and roles.is_registry(services[name], services)]
     kafka, built_in_registry = roles.kafka(brokers, services, tested)
     left_out = dict.fromkeys(brokers, "replaced by the run's cluster")
     left_out |= dict.fromkeys(registries, "replaced by the run's Schema Registry")
-    left_out = _left_out(table, services, left_out, kafka)
+    left_out = selection.left_out(table, services, left_out, kafka)
     started = [name for name in services if name not in left_out]
     try:
         confined = {name: _confined(name, services, started) for name in started}
@@ -129,12 +128,14 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
     except BadInput as error:
         raise BadInput(f"{KEY}: {error}") from None
     told = [[file.environment(part), file.command(part), part.get("build", {}).get("args")] for part in used]
+    notes = selection.notes(table.service, started, services, brokers)
     return Project(
         tested=table.service,
         services=confined,
         hosts={name: file.host_names(name, services) for name in started},
         mounted=mounted,
         builds=recipes,
+        notes=tuple(notes),
         variables=_variables(read, mounted),
         left_out=left_out,
         kafka=kafka,
@@ -155,45 +156,6 @@ def _check_names(table: ComposeSpec, services: Collection[str]) -> None:
             raise BadInput(f"{KEY}.{key}: {unknown}; allowed: {', '.join(others)}")
 
 
-def _left_out(
-    table: ComposeSpec, services: Mapping[str, Service], replaced: Mapping[str, str], kafka: Replaced
-) -> dict[str, str]:
-    """Return the services that do not start, each with the reason."""
-    listed = {*(table.services or ()), *filter(None, [table.database])}
-    if both := sorted(listed & replaced.keys()):
-        raise BadInput(
-            f"{KEY}.services: {both[0]}: {replaced[both[0]]}, so onceproof does not start this service; allowed: the "
-            "other services"
-        )
-    tested, found = services[table.service], dict(replaced)
-    for name, each in services.items():
-        if name in (table.service, *found, *listed):
-            continue
-        is_called = file.names(tested, file.host_names(name, services))
-        if roles.is_tool(each):
-            found[name] = "left out because it is a part of Kafka or a tool for it"
-        elif file.names(each, kafka.hosts) and not is_called and not roles.is_postgresql(each):
-            found[name] = "left out because it is another client of Kafka"
-        elif is_called and table.services is None and not each.get("profiles"):
-            listed.add(name)
-    needed = _with_dependencies({table.service, *listed}, services, without=found)
-    for name in (name for name in services if name not in needed and name not in found):
-        dependencies = _with_dependencies({name}, services, without=())
-        if table.services is not None:
-            found[name] = f"left out by {KEY}.services"
-        elif services[name].get("profiles"):
-            found[name] = "left out because it belongs to a profile"
-        elif unmet := sorted(dependencies & {table.service, *found}):
-            found[name] = f"left out because it depends on {unmet[0]}"
-    return found
-
-
-def _with_dependencies(names: set[str], services: Mapping[str, Service], *, without: Collection[str]) -> set[str]:
-    direct = {each for name in names for each in services[name].get("depends_on", ())}
-    more = {each for each in direct - names if each in services and each not in without}
-    return _with_dependencies(names | more, services, without=without) if more else names
-
-
 def _confined(name: str, services: Mapping[str, Service], started: Collection[str]) -> dict[str, Any]:
     service = confinement.confined(name, services[name])
     for other in (each.partition(":")[0] for each in service.pop("volumes_from", ())):
@@ -205,6 +167,8 @@ def _confined(name: str, services: Mapping[str, Service], started: Collection[st
                     "shared; allowed: named volumes"
                 )
             service["volumes"] += [] if each["target"] in own else [each]
+    if roles.is_postgresql(name, services):
+        service = confinement.with_lasting_data(service)
     return service | {"depends_on": _awaited(name, services, started)}
 
 
@@ -245,5 +209,9 @@ def _variables(read: Mapping[str, Any], mounted: Mapping[str, Mapping[str, Any]]
 def _postgresql(table: ComposeSpec, services: Mapping[str, Service], started: Sequence[str]) -> list[str]:
     if table.database:
         return [table.database]
-    found = [name for name in started if name != table.service and roles.is_postgresql(services[name])]
-    return [name for name in found if file.names(services[table.service], file.host_names(name, services))] or found
+    tested = services[table.service]
+    candidates = [name for name in started if name != table.service and roles.is_postgresql(name, services)]
+    addressed = [name for name in candidates if file.names(tested, file.host_names(name, services))]
+    for preferred in (addressed, tested.get("depends_on", ()), file.with_dependencies({table.service}, services)):
+        candidates = [name for name in candidates if name in preferred] or candidates
+    return candidates

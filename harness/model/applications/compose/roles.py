@@ -15,7 +15,9 @@ from urllib.parse import quote, unquote
 from onceproof.harness.model.applications.compose import file
 from onceproof.harness.model.applications.compose.file import Service
 
-_BROKER_IMAGE = re.compile(r"(^|/)(kafka(-native|-kraft)?|cp-(enterprise-)?kafka|cp-server|confluent-local|redpanda)$")
+_BROKER_IMAGE = re.compile(
+    r"(^|/)(kafka(-native|-kraft|-zookeeper)?|fast-data-dev|cp-(enterprise-)?kafka|cp-server|confluent-local|redpanda)$"
+)
 _BROKER_SETTING = re.compile(r"KAFKA_(CFG_)?((ADVERTISED_)?LISTENERS|ADVERTISED_HOST_NAME|PROCESS_ROLES)")
 _SCRIPT = re.compile(r"kafka-(topics|configs|acls|console-\w+)|\brpk (topic|cluster|acl)|\bcub |zookeeper-server-start")
 _SERVER = re.compile(r"kafka-server-start|docker/run|/run\.sh|redpanda start")
@@ -29,6 +31,12 @@ _POSTGRESQL_IMAGE = re.compile(
     r"(^|[/-])(postgres(ql)?|postgis|pgvector|timescaledb)(?!-(exporter|backup|client|meta))(-\w+)?$"
 )
 _POSTGRESQL_FOLDER = re.compile(r"/var/lib/postgresql|/bitnami/postgresql|/home/postgres/pgdata")
+_POSTGRESQL_SETTING = re.compile(r"POSTGRES(QL)?_(PASSWORD(_FILE)?|HOST_AUTH_METHOD)")
+_POOLER_IMAGE = re.compile(r"pgbouncer|pgpool|pgcat|odyssey|haproxy")
+_STORE_IMAGE = re.compile(
+    r"(^|/)(redis(-stack(-server)?)?|valkey|keydb|dragonfly|memcached|mongo(db)?|mysql|mariadb|minio|seaweedfs|neo4j"
+    r"|cassandra|scylla|cockroach|couchdb|clickhouse-server|elasticsearch|opensearch|influxdb|etcd|nats|rabbitmq)$"
+)
 _LISTENER = re.compile(r"://([\w.-]*):(\d{1,5})")
 _NO_NAMES = re.compile(r"|localhost|[\d.]+")
 KAFKA_PORT, REGISTRY_PORT, POSTGRESQL_PORT = 9092, 8081, 5432
@@ -61,18 +69,47 @@ class Database:
         return f"jdbc:postgresql://127.0.0.1:{port}/{quote(self.name, safe='')}?{query}"
 
 
-def is_broker(service: Service) -> bool:
-    """Return whether a service is a node of Kafka or Redpanda."""
-    if any(map(_BROKER_SETTING.fullmatch, file.environment(service))):
+def brokers(services: Mapping[str, Service], tested: str) -> list[str]:
+    """Return the nodes of Kafka or Redpanda."""
+    certain = []
+    possible = []
+    jobs = file.jobs(services)
+    for name, service in services.items():
+        if name == tested or name in jobs:
+            continue
+        command = " ".join(file.command(service))
+        has_image = _BROKER_IMAGE.search(file.image_name(service))
+        if _has_broker_settings(name, services) or (has_image and _SERVER.search(command)):
+            certain.append(name)
+        elif has_image and not _SCRIPT.search(command):
+            is_addressed = service.get("ports") or file.names(services[tested], file.host_names(name, services))
+            if is_addressed or not command:
+                certain.append(name)
+            else:
+                possible.append(name)  # a script of the user's, which may start a broker or only use one
+    return certain or possible
+
+
+def _has_broker_settings(name: str, services: Mapping[str, Service]) -> bool:
+    if any(map(_BROKER_SETTING.fullmatch, _own_environment(services[name], services))):
         return True
-    command = " ".join(file.command(service))
-    is_script = _SCRIPT.search(command) and not _SERVER.search(command)
-    return bool(_BROKER_IMAGE.search(file.image_name(service))) and not is_script
+    settings = [value for key, value in file.environment(services[name]).items() if _BROKER_SETTING.fullmatch(key)]
+    return any(host in file.host_names(name, services) for host, _ in _LISTENER.findall(",".join(settings)))
 
 
-def is_registry(service: Service) -> bool:
-    """Return whether a service is a Schema Registry."""
-    stores_in_kafka = any(name.startswith("SCHEMA_REGISTRY_KAFKASTORE_") for name in file.environment(service))
+def _own_environment(service: Service, services: Mapping[str, Service]) -> dict[str, str]:
+    """Return the variables that no service with another image has too, as it would from a shared `env_file`."""
+    variables = set(file.environment(service).items())
+    for other in services.values():
+        if (file.image_name(other), other.get("build")) != (file.image_name(service), service.get("build")):
+            variables -= set(file.environment(other).items())
+    return dict(variables)
+
+
+def is_registry(service: Service, services: Mapping[str, Service]) -> bool:
+    """Return whether one of `services` is a Schema Registry."""
+    variables = _own_environment(service, services)
+    stores_in_kafka = any(name.startswith("SCHEMA_REGISTRY_KAFKASTORE_") for name in variables)
     return stores_in_kafka or bool(_REGISTRY_IMAGE.search(file.image_name(service)))
 
 
@@ -82,11 +119,42 @@ def is_tool(service: Service) -> bool:
     return bool(_TOOL_IMAGE.search(image) or _BROKER_IMAGE.search(image) or _SCRIPT.search(command))
 
 
-def is_postgresql(service: Service) -> bool:
+def is_store(service: Service) -> bool:
+    """Return whether a service has the image of a well-known database, cache or object store other than PostgreSQL."""
+    return _has_image(service, _STORE_IMAGE)
+
+
+def _has_image(service: Service, pattern: re.Pattern[str]) -> bool:
+    return bool(pattern.search(file.image_name(service)) or pattern.search(file.base_image_name(service)))
+
+
+def is_postgresql(name: str, services: Mapping[str, Service]) -> bool:
     """Return whether a service is a server of PostgreSQL, and no script that has its image for `psql`."""
-    keeps_data = any(is_data_folder(service, each["target"]) for each in service.get("volumes", ()))
+    service = services[name]
     is_script = re.search(r"\b(psql|pg_isready|pg_restore|pg_dump|createdb)\b", " ".join(file.command(service)))
-    return bool(keeps_data or _POSTGRESQL_IMAGE.search(file.image_name(service))) and not is_script
+    if is_script or name in file.jobs(services):
+        return False
+    keeps_data = any(is_data_folder(service, mount["target"]) for mount in service.get("volumes", ()))
+    if keeps_data or _POSTGRESQL_IMAGE.search(file.image_name(service)):
+        return True
+    dependencies = services.keys() & service.get("depends_on", ())
+    if _has_image(service, _POOLER_IMAGE) or any(is_postgresql(other, services) for other in dependencies):
+        return False
+    has_account = any(map(_POSTGRESQL_SETTING.fullmatch, file.environment(service)))
+    return _has_image(service, _POSTGRESQL_IMAGE) or (has_account and _is_addressed_as_postgresql(name, services))
+
+
+def _is_addressed_as_postgresql(name: str, services: Mapping[str, Service]) -> bool:
+    if any(port["target"] == POSTGRESQL_PORT for port in services[name].get("ports", ())):
+        return True
+    url = _postgresql_url(file.host_names(name, services))
+    return any(url.search(text) for service in services.values() for text in file.texts(service))
+
+
+def _postgresql_url(hosts: Sequence[str]) -> re.Pattern[str]:
+    """Return a pattern whose groups are the name of the database and the rest of the URL."""
+    host = "|".join(map(re.escape, hosts))
+    return re.compile(rf"postgres(?:ql)?(?:\+\w+)?://(?:[^/\s]*@)?(?:{host})(?::\d+)?/([\w%.-]+)(\S*)")
 
 
 def is_data_folder(service: Service, target: str) -> bool:
@@ -141,7 +209,7 @@ def database(name: str, project: Mapping[str, Any], tested: Service) -> Database
         return next(filter(None, map(variables.get, names)), "")
 
     user = setting("POSTGRES_USER", "POSTGRESQL_USERNAME", "POSTGRESQL_USER") or "postgres"
-    url = re.compile(rf"postgres(?:ql)?://(?:[^/\s]*@)?(?:{'|'.join(map(re.escape, hosts))})(?::\d+)?/([\w%.-]+)(\S*)")
+    url = _postgresql_url(hosts)
     used = next(filter(None, map(url.search, file.texts(tested))), None)
     schema = re.search(r"[?&](?:currentSchema|search_path|schema)=(\w+)", used[2]) if used else None
     return Database(

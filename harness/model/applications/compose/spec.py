@@ -6,6 +6,7 @@ from pydantic import Field, field_validator
 
 from onceproof.harness.model.spec import Strict
 
+KEY = "app.compose"
 Service = Annotated[str, Field(pattern=r"^[A-Za-z0-9._-]{1,100}$")]
 Services = Annotated[tuple[Service, ...], Field(strict=False, max_length=100)]
 File = Annotated[str, Field(min_length=1, max_length=4_000, pattern=r"^[^\x00]*$")]
