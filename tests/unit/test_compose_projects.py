@@ -153,7 +153,7 @@ def test_a_key_names_a_service_that_fits(keys, says):
         {"devices": [{"source": "ours", "target": "/ours"}]},
         {"volumes_from": ["container:theirs"]},
         {"external_links": ["theirs"]},
-        {"extra_hosts": ["theirs=127.0.0.1"]},
+        {"extra_hosts": ["theirs=192.0.2.1"]},
         {"use_api_socket": True},
         {"a_key_of_a_later_compose": "x"},
         {"build": {"context": ".", "privileged": True}},

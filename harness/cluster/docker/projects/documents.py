@@ -79,9 +79,10 @@ class Documents:
         """Return the keys with which a relay stands for an instance in the network. `hosts` has names and addresses."""
         given = self.project.services[self._tested]
         hostname = given.get("hostname", self._tested)
+        aliases = [entry for entry in given.get("extra_hosts", ()) if entry.partition(":")[0] not in hosts]
         return {
             "hostname": hostname if alone else f"{hostname:.60}-{worker}",
-            "extra_hosts": [f"{name}:{address}" for name, address in hosts.items()],
+            "extra_hosts": [f"{name}:{address}" for name, address in hosts.items()] + aliases,
             "networks": {"default": {"aliases": list(self.project.hosts[self._tested])}},
             "sysctls": {key: each for key, each in given.get("sysctls", {}).items() if key.startswith("net.")},
         }
@@ -105,7 +106,7 @@ class Documents:
     ) -> dict[str, Any]:
         """Return the file of one start of an instance, as the service `name`. The arguments override the project's."""
         given = self.project.services[self._tested]
-        of_relay = ("hostname", "domainname", "depends_on", "restart")
+        of_relay = ("hostname", "domainname", "extra_hosts", "depends_on", "restart")
         service = {key: each for key, each in given.items() if key not in of_relay}
         service |= self._own(name, image or self.images[self._tested], "")
         service |= {

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.applications.compose import file, roles
+from onceproof.harness.model.applications.compose import file, host_addresses, roles
 from onceproof.harness.model.applications.compose.file import Service
 
 _KEPT = frozenset((
@@ -30,7 +30,7 @@ _LEFT_OUT = frozenset((
     "expose", "label_file", "labels", "links", "logging", "mac_address", "networks", "oom_kill_disable",
     "oom_score_adj", "ports", "profiles", "pull_policy", "scale",
 ))  # fmt: skip
-_REWRITTEN = frozenset(("deploy", "restart", "volumes"))
+_REWRITTEN = frozenset(("deploy", "extra_hosts", "restart", "volumes"))
 # The values with which these keys stay inside the project.
 _HARMLESS: Mapping[str, str] = {
     "cap_add": "(CAP_)?(CHOWN|DAC_OVERRIDE|FOWNER|FSETID|IPC_LOCK|KILL|NET_BIND_SERVICE|SETGID|SETUID|SYS_NICE)",
@@ -62,6 +62,9 @@ def confined(name: str, service: Service) -> dict[str, Any]:
         found["build"] = {key: each for key, each in found["build"].items() if key not in _OF_BUILD_LEFT_OUT}
     if found.get("memswap_limit") == "-1":
         found["memswap_limit"] = -1  # Compose 2 prints a string, but reads only the number
+    aliases = host_addresses.extra_hosts(service)
+    if loopback := [f"{host}:{address}" for host, address in aliases if host_addresses.is_loopback(address)]:
+        found["extra_hosts"] = loopback
     if limits := service.get("deploy", {}).get("resources", {}).get("limits"):
         found["deploy"] = {"resources": {"limits": limits}}
     if service.get("restart", "no") != "no":
@@ -79,6 +82,9 @@ def _reaching_out(service: Service) -> dict[str, Any]:
         for each in given if isinstance(given, list) else [given]:
             if key not in _HARMLESS or not re.fullmatch(_HARMLESS[key], str(each), re.IGNORECASE):
                 found[key] = each
+    for host, address in host_addresses.extra_hosts(service):
+        if address not in host_addresses.GATEWAYS and not host_addresses.is_loopback(address):
+            found["extra_hosts"] = f"{host}={address}"
     found |= {f"build.{key}": {} for key in _OF_BUILD_REFUSED if service.get("build", {}).get(key)}
     if service.get("deploy", {}).get("resources", {}).get("reservations", {}).get("devices"):
         found["deploy.resources.reservations.devices"] = {}

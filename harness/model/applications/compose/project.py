@@ -9,7 +9,7 @@ from typing import Any
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.redaction import secrets_in
-from onceproof.harness.model.applications.compose import builds, confinement, file, roles, selection
+from onceproof.harness.model.applications.compose import builds, confinement, file, host_addresses, roles, selection
 from onceproof.harness.model.applications.compose.file import Service
 from onceproof.harness.model.applications.compose.roles import Database, Replaced
 from onceproof.harness.model.applications.compose.spec import KEY, ComposeSpec
@@ -107,11 +107,13 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
     """Return the project of what `file.read` has returned. Raises BadInput when it is refused."""
     services: Mapping[str, Service] = read.get("services", {})
     _check_names(table, services)
-    tested, others = services[table.service], [name for name in services if name != table.service]
+    others = [name for name in services if name != table.service]
     brokers = list(table.kafka) or roles.brokers(services, table.service)
     if not brokers:
         allowed = ", ".join(others) or "a project with a Kafka service"
         raise BadInput(f"{KEY}.kafka: missing, and no service has a broker's image or settings; allowed: {allowed}")
+    services = host_addresses.redirect(services, brokers)
+    tested = services[table.service]
     registries = [name for name in others if name not in brokers and roles.is_registry(services[name], services)]
     kafka, built_in_registry = roles.kafka(brokers, services, tested)
     left_out = dict.fromkeys(brokers, "replaced by the run's cluster")
@@ -129,6 +131,7 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
         raise BadInput(f"{KEY}: {error}") from None
     told = [[file.environment(part), file.command(part), part.get("build", {}).get("args")] for part in used]
     notes = selection.notes(table.service, started, services, brokers)
+    notes += host_addresses.notes(table.service, tested, kafka.hosts, kafka.ports)
     return Project(
         tested=table.service,
         services=confined,

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote, unquote
 
-from onceproof.harness.model.applications.compose import file
+from onceproof.harness.model.applications.compose import file, host_addresses
 from onceproof.harness.model.applications.compose.file import Service
 
 _BROKER_IMAGE = re.compile(
@@ -167,6 +167,7 @@ def is_data_folder(service: Service, target: str) -> bool:
 def kafka(brokers: Sequence[str], services: Mapping[str, Service], tested: Service) -> tuple[Replaced, tuple[int, ...]]:
     """Return where the brokers listen, and the ports of a Schema Registry that they have built in, as Redpanda has."""
     hosts = [host for name in brokers for host in file.host_names(name, services)]
+    machine = host_addresses.machine_names(tested)  # its other ports are not Kafka's
     ports, of_registry = [KAFKA_PORT], list[int]()
     for service in (services[name] for name in brokers):
         command, variables = " ".join(file.command(service)), file.environment(service)
@@ -174,10 +175,13 @@ def kafka(brokers: Sequence[str], services: Mapping[str, Service], tested: Servi
         for host, port in _LISTENER.findall(",".join((*settings, *_option(command, "(?:advertise-)?kafka-addr")))):
             hosts += [] if _NO_NAMES.fullmatch(host) else [host]
             ports.append(int(port))
+        if set(hosts) & set(machine):
+            published = [str(port.get("published")) for port in service.get("ports", ()) if port["target"] in ports]
+            ports += map(int, filter(str.isdecimal, published))
         if file.image_name(service).endswith("redpanda"):
             given = _LISTENER.findall(",".join(_option(command, "schema-registry-addr")))
             of_registry += [int(port) for _, port in given] or [REGISTRY_PORT]
-    ports += file.ports_named(tested, hosts)
+    ports += file.ports_named(tested, [host for host in hosts if host not in machine])
     own = sorted(port for port in set(ports) - set(of_registry) if 0 < port < 1 << 16)
     return Replaced(hosts=tuple(dict.fromkeys(hosts)), ports=tuple(own)), tuple(sorted(set(of_registry)))
 
