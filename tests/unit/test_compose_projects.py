@@ -179,14 +179,14 @@ def test_a_socket_is_refused_although_it_is_read_only(tmp_path, monkeypatch):
         planned({"secrets": [{"source": "key"}]}, top={"secrets": {"key": {"file": str(tmp_path / "link")}}})
 
 
-def test_nothing_of_the_users_can_be_written_and_no_data_of_theirs_is_read(tmp_path):
+def test_nothing_of_the_users_can_be_written(tmp_path):
     (tmp_path / "file").write_text("theirs")
 
     def mounted(*given, **more):
         [mount] = planned(bind(*given, **more)).services["app"]["volumes"]
         return mount["type"], mount.get("read_only", False)
 
-    assert mounted(tmp_path, "/flyway/sql") == mounted(tmp_path / "file", "/data/file") == ("bind", True)
+    assert mounted(tmp_path / "file", "/data/file") == ("bind", True)
     assert mounted(tmp_path, "/data", read_only=True) == ("bind", True)
     for source, target in ((tmp_path, "/var/lib/mysql"), (tmp_path, "/app/logs"), (tmp_path / "absent", "/out")):
         assert mounted(source, target) == ("volume", False)

@@ -18,6 +18,7 @@ from onceproof.harness.artifacts.images import BASE_IMAGE
 from onceproof.harness.cluster.docker.containers import NODE_LABEL
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.model.applications.compose.file import escaped
+from onceproof.harness.model.applications.compose.mounts import COPY, Mount
 from onceproof.harness.model.applications.compose.project import Project
 
 SERVICE_NODE = "service "  # with this begins the node's name in an exit of one of the project's other services
@@ -115,7 +116,7 @@ class Documents:
             "healthcheck": {"disable": True},
             "environment": given.get("environment", {}) | {key: escaped(each) for key, each in env.items()},
             "volumes": [
-                *(self._of_worker(each, worker, wiped=wiped) for each in given["volumes"]),
+                *(self._of_instance(mount, name, worker, wiped=wiped) for mount in given["volumes"]),
                 *(_bind(each, str(each), writes=each in writes) for each in (*reads, *writes)),
             ],
         }
@@ -128,6 +129,18 @@ class Documents:
     @property
     def _tested(self) -> str:
         return self.project.tested
+
+    def _of_instance(self, mount: Mount, instance: str, worker: int, *, wiped: bool) -> Mount:
+        """Give each instance its own copy of a file or folder that no other service has."""
+        if COPY not in mount:
+            return self._of_worker(mount, worker, wiped=wiped)
+        shared = [other.get(COPY) for service in self.project.others.values() for other in service["volumes"]]
+        if mount[COPY] in shared:
+            return mount
+        owner = instance if wiped else f"worker-{worker}"
+        name = f"{mount[COPY]['name']}-of-{owner}"
+        source = name if mount["type"] == "volume" else mount["source"]
+        return {**mount, "source": source, COPY: {**mount[COPY], "name": name}}
 
     def _of_worker(self, mount: Mapping[str, Any], worker: int, *, wiped: bool) -> Mapping[str, Any]:
         """Give each instance a volume of its own in the place of one that no other service has."""

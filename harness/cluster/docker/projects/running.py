@@ -19,6 +19,7 @@ from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster.docker import app_container, containers
 from onceproof.harness.cluster.docker.containers import engine
 from onceproof.harness.cluster.docker.projects import command, images
+from onceproof.harness.cluster.docker.projects.copies import Copies
 from onceproof.harness.cluster.docker.projects.documents import Documents
 from onceproof.harness.cluster.network import topology
 from onceproof.harness.model.applications.compose.project import Project
@@ -71,6 +72,10 @@ class RunningProject:
             quick_checks=version_gte(engine().api.api_version, "1.44"),
         )
 
+    @cached_property
+    def _copies(self) -> Copies:
+        return Copies(self._folder, self._abort)
+
     def start(self) -> None:
         """Start the other services, and wait for what the service under test depends on.
 
@@ -80,7 +85,7 @@ class RunningProject:
         containers.remove_labelled(engine(), f"{containers.LABEL}={self._cluster}", _PROJECT_LABEL)  # of a killed run
         if not self.project.others:
             return
-        file = command.write(self._folder / "others.json", self._documents.of_others())
+        file = command.write(self._folder / "others.json", self._copies.provide(self._documents.of_others()))
         if said := command.problem(file, "up", "--detach", deadline_s=DEADLINE_S, abort=self._abort):
             failed = next(filter(None, map(self._failure, self.project.others)), "")
             raise WorkloadError(failed or f"docker compose up: {self._last_words(said)}")
@@ -183,7 +188,7 @@ class RunningProject:
         document["services"][name]["labels"][app_container.RUN_LABEL] = (
             self._run
         )  # it is removed as other instances are
-        file = command.write(self._folder / f"{name}.json", document)
+        file = command.write(self._folder / f"{name}.json", self._copies.provide(document))
         return {"name": self._documents.container(name), "file": str(file), "sockets": self._sockets[worker]}
 
     def save_logs(self, folder: Path) -> None:

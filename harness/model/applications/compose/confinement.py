@@ -1,11 +1,9 @@
 """Make a service of the user's into one that can touch nothing outside a run's own project.
 
-A key is kept, left out or refused, and one that is not known here is refused. What a service has mounted is changed:
+A key is kept, left out or refused, and one that is not known here is refused.
 
-    a volume, also an external one                        a new, empty volume
-    a folder for data or logs, an empty or missing one    the same
-    any other file or folder                              read-only
-    a socket, a device, or a folder with them             refused
+Each volume, also an external one, becomes a new, empty volume. A bind mount of a socket, a device or a folder with them
+is refused; the others become read-only, until `mounts` puts copies in their place.
 """
 
 import re
@@ -17,6 +15,7 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.applications.compose import file, host_addresses, roles
 from onceproof.harness.model.applications.compose.file import Service
 
+WANTS_TO_WRITE = "x-onceproof-writable"  # marks a bind mount that is writable in the user's file
 _KEPT = frozenset((
     "build", "cap_drop", "command", "configs", "cpu_count", "cpu_percent", "cpu_period", "cpu_quota", "cpu_shares",
     "cpus", "cpuset", "domainname", "entrypoint", "environment", "group_add", "healthcheck", "hostname", "image",
@@ -40,7 +39,6 @@ _HARMLESS: Mapping[str, str] = {
     "volumes_from": "(?!container:).*",
 }
 _OF_BUILD_LEFT_OUT, _OF_BUILD_REFUSED = ("tags", "cache_to", "labels"), ("privileged", "entitlements")
-_DATA = re.compile(r"/(data|bitnami|var/lib|var/opt|var/log|usr/share/\w+/data)(/|$)|.*/logs?/?$")
 _OF_THE_MACHINE = tuple(map(Path, ("/run", "/var/run", "/dev", "/proc", "/sys", "/var/lib/docker")))
 _REMOVABLE_DISKS = Path("/run/media")
 _REMEDY = (
@@ -69,7 +67,7 @@ def confined(name: str, service: Service) -> dict[str, Any]:
         found["deploy"] = {"resources": {"limits": limits}}
     if service.get("restart", "no") != "no":
         found["restart"] = "on-failure"  # with `always`, what a killed run left would start with the machine
-    found["volumes"] = [_mount(name, service, each) for each in service.get("volumes", ())]
+    found["volumes"] = [_mount(name, each) for each in service.get("volumes", ())]
     return found
 
 
@@ -91,17 +89,16 @@ def _reaching_out(service: Service) -> dict[str, Any]:
     return found
 
 
-def _mount(name: str, service: Service, mount: Mapping[str, Any]) -> dict[str, Any]:
+def _mount(name: str, mount: Mapping[str, Any]) -> dict[str, Any]:
     if mount["type"] in ("volume", "tmpfs"):
         return dict(mount)
     source, target = Path(file.plain(mount.get("source", ""))), mount["target"]
     if mount["type"] != "bind":
         raise BadInput(f"services.{name}.volumes: {target}: type {mount['type']}; allowed: volume, bind, tmpfs")
     check_path(f"services.{name}.volumes", source)
-    is_data = _DATA.match(target) or roles.is_data_folder(service, target)
-    if not source.is_file() and (_is_empty(source) or (is_data and not mount.get("read_only"))):
-        return {"type": "volume", "source": "bind-" + re.sub(r"[^A-Za-z0-9_.-]", "-", str(source)), "target": target}
     confined = {"type": "bind", "source": mount["source"], "target": target, "read_only": True}
+    if not mount.get("read_only"):
+        confined[WANTS_TO_WRITE] = True
     if label := mount.get("bind", {}).get("selinux"):
         confined["bind"] = {"selinux": label, "create_host_path": True}  # as Compose writes the short form
     return confined
@@ -127,15 +124,6 @@ def _has_socket(folder: Path) -> bool:
     try:
         return any(each.is_socket() for each in folder.iterdir())
     except OSError:
-        return False
-
-
-def _is_empty(folder: Path) -> bool:
-    try:
-        return all(each.name in (".gitkeep", ".gitignore") for each in folder.iterdir())
-    except FileNotFoundError:
-        return True
-    except OSError:  # it is another user's
         return False
 
 

@@ -9,7 +9,15 @@ from typing import Any
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.redaction import secrets_in
-from onceproof.harness.model.applications.compose import builds, confinement, file, host_addresses, roles, selection
+from onceproof.harness.model.applications.compose import (
+    builds,
+    confinement,
+    file,
+    host_addresses,
+    mounts,
+    roles,
+    selection,
+)
 from onceproof.harness.model.applications.compose.file import Service
 from onceproof.harness.model.applications.compose.roles import Database, Replaced
 from onceproof.harness.model.applications.compose.spec import KEY, ComposeSpec
@@ -130,11 +138,12 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
     except BadInput as error:
         raise BadInput(f"{KEY}: {error}") from None
     told = [[file.environment(part), file.command(part), part.get("build", {}).get("args")] for part in used]
-    notes = selection.notes(table.service, started, services, brokers)
+    private, notes = mounts.with_copies(confined, table.service)
+    notes += selection.notes(table.service, started, services, brokers)
     notes += host_addresses.notes(table.service, tested, kafka.hosts, kafka.ports)
     return Project(
         tested=table.service,
-        services=confined,
+        services=private,
         hosts={name: file.host_names(name, services) for name in started},
         mounted=mounted,
         builds=recipes,
