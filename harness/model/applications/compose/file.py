@@ -29,22 +29,25 @@ _OVERRIDE_NAMES = (
 )
 
 
-def read(files: Sequence[Path]) -> dict[str, Any]:
-    """Return the project of these files. Raises BadInput with Compose's words, and Unavailable without Compose."""
+def read(files: Sequence[Path], tested: str = "") -> dict[str, Any]:
+    """Return the project of these files. Raises BadInput with Compose's words, and Unavailable without Compose.
+
+    An error in a service with a profile counts only if the service `tested`, or every service, has a profile.
+    """
     for path in files:
         if not path.is_file():
             raise BadInput(f"{path}: no such file")
-    project = _project(files)
+    project = _project(files, tested)
     mounted = [*project.get("secrets", {}).values(), *project.get("configs", {}).values()]
     variables = [source["environment"] for source in mounted if "environment" in source]
     if not variables:
         return project
     # Compose prints only the names of these variables. Have it expand them, so that its own rules for `.env` apply.
     references = {name: f"${{{name}-}}" for name in variables if name.isidentifier()}
-    return _project(files, overlay=json.dumps({_VARIABLES: references}))
+    return _project(files, tested, overlay=json.dumps({_VARIABLES: references}))
 
 
-def _project(files: Sequence[Path], overlay: str = "") -> dict[str, Any]:
+def _project(files: Sequence[Path], tested: str, overlay: str = "") -> dict[str, Any]:
     options = [word for path in files for word in ("--file", str(path))]
     if overlay:
         options += ["--file", "-"]
@@ -53,7 +56,10 @@ def _project(files: Sequence[Path], overlay: str = "") -> dict[str, Any]:
     except Unavailable:
         raise
     except BadInput:  # a service of a profile that nobody uses may lack its `env_file`
-        return _config(options, overlay)
+        project = _config(options, overlay)
+        if not project.get("services") or (tested and tested not in project["services"]):
+            raise
+        return project
 
 
 def _config(options: Sequence[str], stdin: str) -> dict[str, Any]:

@@ -25,7 +25,7 @@ COPY = "x-onceproof-copy"
 _COPY_BYTES_MAX = 500_000_000
 _COPY_FILES_MAX = 50_000
 _STATE = re.compile(r"/(bitnami|var/lib|var/opt|data/db|usr/share/\w+/data)(/|$)|.*/kafka-streams/?$")
-_STATE_OF_STORE = re.compile(r"/data(/|$)|.*data/?$")
+_STATE_OF_STORE = re.compile(r"/data(/|$)|.*/(cockroach|couchdb|etcd|minio|redis)[/_-]data/?$")
 _STATE_FILES = ("PG_VERSION", "ibdata1", "WiredTiger", "dump.rdb", "appendonlydir", "appendonly.aof", ".minio.sys")
 _LOGS = re.compile(r"/var/log(/|$)|.*/logs?/?$")
 Mount = Mapping[str, Any]
@@ -95,11 +95,11 @@ def _copy(source: str, uses: Sequence[tuple[Service, Mount]]) -> Copy:
 def _holds_state(service: Service, folder: Path, target: str) -> bool:
     if _STATE.match(target) or roles.is_data_folder(service, target):
         return True
-    if not _STATE_OF_STORE.match(target):
-        return False
-    if any(_exists(folder / name) for name in _STATE_FILES):
-        return True
-    return roles.is_store(service) and not service["depends_on"]  # a script that fills a store depends on it
+    has_state_files = any(_exists(folder / name) for name in _STATE_FILES)
+    is_server = roles.is_store(service) and not service["depends_on"]  # a script that fills a store depends on it
+    if _STATE_OF_STORE.match(target):
+        return is_server or has_state_files
+    return is_server and has_state_files
 
 
 def _nested_targets(service: Service, outer: Mount) -> set[str]:

@@ -101,7 +101,7 @@ def of(table: ComposeSpec, folder: Path) -> Project:
     """
     files = [folder / name for name in table.file]
     try:
-        read = file.read(files)
+        read = file.read(files, table.service)
     except BadInput as error:
         raise type(error)(f"{KEY}.file: {error}") from None
     project = planned(table, read)

@@ -79,7 +79,7 @@ def brokers(services: Mapping[str, Service], tested: str) -> list[str]:
             continue
         command = " ".join(file.command(service))
         has_image = _BROKER_IMAGE.search(file.image_name(service))
-        if _has_broker_settings(name, services) or (has_image and _SERVER.search(command)):
+        if _has_broker_settings(name, services, tested) or (has_image and _SERVER.search(command)):
             certain.append(name)
         elif has_image and not _SCRIPT.search(command):
             is_addressed = service.get("ports") or file.names(services[tested], file.host_names(name, services))
@@ -90,8 +90,9 @@ def brokers(services: Mapping[str, Service], tested: str) -> list[str]:
     return certain or possible
 
 
-def _has_broker_settings(name: str, services: Mapping[str, Service]) -> bool:
-    if any(map(_BROKER_SETTING.fullmatch, _own_environment(services[name], services))):
+def _has_broker_settings(name: str, services: Mapping[str, Service], tested: str) -> bool:
+    own = _own_environment(services[name], services).items() - file.environment(services[tested]).items()
+    if any(_BROKER_SETTING.fullmatch(key) for key, _ in own):
         return True
     settings = [value for key, value in file.environment(services[name]).items() if _BROKER_SETTING.fullmatch(key)]
     return any(host in file.host_names(name, services) for host, _ in _LISTENER.findall(",".join(settings)))
