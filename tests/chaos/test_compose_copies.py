@@ -79,7 +79,7 @@ def test_a_copy_runs_beside_the_users_project_and_leaves_it_alone(tmp_path):
         "ports": ["127.0.0.1::6379"],
         "working_dir": "/data",
         "volumes": ["data:/data"],
-        "healthcheck": {"test": "redis-cli ping"},
+        "healthcheck": {"test": "redis-cli ping", "interval": "1s"},
     }
     app = {
         "image": IMAGE,
@@ -103,7 +103,7 @@ def test_a_copy_runs_beside_the_users_project_and_leaves_it_alone(tmp_path):
             script = f"""
                 for at in kafka/9092 {broker.replace(":", "/")} registry/8081; do head -1 </dev/tcp/$at; done
                 redis-cli -h {name} dbsize; redis-cli -h cache set owner us
-                cat /config/file /note; (echo ours >/config/file) 2>/dev/null || echo "$PRICE"
+                cat /config/file /note; echo ours >/config/file && echo "$PRICE"
             """
             assert printed(copy, script) == ["broker", "broker", "registry", "0", "OK", "theirs", "hi", "5$"]
         after = engine().containers.get(name)
@@ -158,3 +158,92 @@ def test_an_image_is_built_again_from_changed_sources_and_moves_no_tag(tmp_path,
         assert engine().containers.run(built, ["cat", "/source"], remove=True, network_mode="none") == text.encode()
     engine().images.remove(built)
     assert engine().images.list(theirs) == []
+
+
+def run_job(folder: Path, script: str, keys: dict, others: dict | None = None, **top) -> None:
+    """Start a project whose job must succeed."""
+    job = {"image": IMAGE, "command": ["bash", "-ecx", script], **keys}
+    app = {"image": IMAGE, "depends_on": {"job": {"condition": "service_completed_successfully"}}}
+    with closing(copy := copy_of(folder, {"app": app, "job": job, **(others or {})}, **top)):
+        copy.start()
+    assert left(copy) == []
+
+
+def test_a_user_who_is_not_root_writes_logs(tmp_path):
+    (tmp_path / "logs").mkdir()
+    (tmp_path / "logs" / "old").touch()
+    run_job(tmp_path, "test ! -e /app/logs/old; touch /app/logs/new", {"user": "1234", "volumes": ["./logs:/app/logs"]})
+    assert not (tmp_path / "logs" / "new").exists()
+
+
+def test_a_volume_can_be_nested_in_a_bind_mount(tmp_path):
+    run_job(tmp_path, "rm /app/compose.json; touch /app/modules/a", {"volumes": [".:/app", "/app/modules"]})
+    assert [path.name for path in tmp_path.iterdir()] == ["compose.json"]
+
+
+def test_a_database_starts_in_an_empty_folder_that_it_owns(tmp_path):
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data" / "PG_VERSION").write_text("9")
+    database = {
+        "image": compose_images.MIRROR + "postgres:17",
+        "environment": dict.fromkeys(("POSTGRES_USER", "POSTGRES_PASSWORD", "POSTGRES_DB"), "shop"),
+        "volumes": ["./data:/var/lib/postgresql/data"],
+        "healthcheck": {"test": "/usr/lib/postgresql/*/bin/pg_isready -h /tmp", "interval": "1s"},
+    }
+    run_job(tmp_path, "true", {"depends_on": {"db": {"condition": "service_healthy"}}}, {"db": database})
+    assert [path.name for path in (tmp_path / "data").iterdir()] == ["PG_VERSION"]
+
+
+def test_a_health_check_does_not_pass_before_its_interval(tmp_path):
+    slow = {
+        "image": IMAGE,
+        "command": ["sh", "-c", "sleep 3; redis-server --protected-mode no"],
+        "healthcheck": {"test": "true", "interval": "8s"},
+    }
+    run_job(tmp_path, "redis-cli -h db ping", {"depends_on": {"db": {"condition": "service_healthy"}}}, {"db": slow})
+
+
+def test_an_optional_dependency_may_fail(tmp_path):
+    app = {"image": IMAGE, "depends_on": {"job": {"condition": "service_completed_successfully", "required": False}}}
+    with closing(copy_of(tmp_path, {"app": app, "job": {"image": IMAGE, "command": ["false"]}})) as copy:
+        copy.start()
+
+
+def test_an_instance_has_its_secret_its_addresses_and_writable_copies(tmp_path):
+    (tmp_path / ".env").write_text("SHOP_KEY='made$up'\n")
+    (tmp_path / "rates").mkdir()
+    originals = [tmp_path / "rates" / "eur", tmp_path / "seen"]
+    for path in originals:
+        path.write_text("theirs\n")
+    app = {
+        "image": IMAGE,
+        "secrets": ["key"],
+        "volumes": ["./rates:/rates", "./seen:/seen"],
+        "extra_hosts": ["self:127.0.0.1"],
+        "environment": {"CACHE": "redis://host.docker.internal:16379"},
+    }
+    services = {"app": app, "cache": {"image": IMAGE, "ports": ["16379:6379"]}}
+    copy = copy_of(tmp_path, services, secrets={"key": {"environment": "SHOP_KEY"}})
+    assert copy.project.services["app"]["environment"] == {"CACHE": "redis://cache:6379"}
+    script = """
+        cat /run/secrets/key; echo; grep -c self /etc/hosts; redis-cli -u $CACHE ping
+        for path in /rates/eur /seen; do echo ours >>$path; cat $path; done
+    """
+    with closing(copy), answering("broker") as broker:
+        copy.start()
+        copy.connect([(broker, "", [])], "")
+        assert printed(copy, script) == ["made$up", "1", "PONG", "theirs", "ours", "theirs", "ours"]
+    assert [path.read_text() for path in originals] == ["theirs\n", "theirs\n"]
+    assert left(copy) == []
+
+
+def test_an_image_is_built_from_that_of_another_service(tmp_path):
+    base = {"build": {"dockerfile_inline": f"FROM {IMAGE}\nRUN echo base >/source"}, "scale": 0}
+    build = {"dockerfile_inline": "FROM base\nRUN echo app >>/source", "additional_contexts": {"base": "service:base"}}
+    read = copy_of(tmp_path, {"app": {"build": build}, "base": base}).project
+    built = images.of(read)["app"]
+    try:
+        assert engine().containers.run(built, ["cat", "/source"], remove=True, network_mode="none") == b"base\napp\n"
+    finally:
+        for recipe in read.builds.values():
+            engine().images.remove(recipe["image"])
