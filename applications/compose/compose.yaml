@@ -25,7 +25,7 @@ services:
     environment: {POSTGRES_DB: shop, POSTGRES_USER: shop, POSTGRES_PASSWORD: *password}
     ports: ["5432:5432"]
     volumes: [shop-data:/var/lib/postgresql/data]
-    healthcheck: {test: pg_isready --host 127.0.0.1 --username shop, interval: 10s}
+    healthcheck: {test: pg_isready --host 127.0.0.1 --username shop, interval: 2s}
 
   migrations:
     image: ${MIRROR:-}flyway/flyway:11
@@ -37,7 +37,7 @@ services:
 
   redis:
     image: ${MIRROR:-}redis:7
-    healthcheck: {test: redis-cli ping, interval: 10s}
+    healthcheck: {test: redis-cli ping, interval: 2s}
 
   kafka:
     image: ${MIRROR:-}apache/kafka:4.1.0

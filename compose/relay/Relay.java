@@ -1,32 +1,47 @@
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.SocketAddress;
 import java.net.StandardProtocolFamily;
 import java.net.StandardSocketOptions;
 import java.net.UnixDomainSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.channels.SocketChannel;
+import java.security.Security;
 
 /**
  * Passes TCP connections on to Unix sockets, which are the only way out of the network of a Compose project's run.
- * Each argument is HOST:PORT=PATH. It prints "ready" when it listens at all of them.
+ * Each argument is HOST:PORT=PATH, or PATH=HOST:PORT for a way in. It prints "ready" when it listens at all of them.
  */
 public final class Relay {
     public static void main(String[] routes) throws IOException {
+        // A service that is started again may get another address.
+        Security.setProperty("networkaddress.cache.ttl", "0");
+        Security.setProperty("networkaddress.cache.negative.ttl", "0");
         for (String route : routes) {
-            String[] parts = route.split("[:=]", 3);
-            ServerSocketChannel server = ServerSocketChannel.open(StandardProtocolFamily.INET);
-            server.bind(new InetSocketAddress(parts[0], Integer.parseInt(parts[1])), 1024);
-            new Thread(() -> serve(server, UnixDomainSocketAddress.of(parts[2]))).start();
+            String[] ends = route.split("=", 2);
+            boolean leadsIn = ends[0].startsWith("/");
+            var server = ServerSocketChannel.open(leadsIn ? StandardProtocolFamily.UNIX : StandardProtocolFamily.INET);
+            server.bind(address(ends[0]), 1024);
+            new Thread(() -> serve(server, ends[1])).start();
         }
         System.out.println("ready");
     }
 
-    private static void serve(ServerSocketChannel server, UnixDomainSocketAddress path) {
+    private static SocketAddress address(String text) throws IOException {
+        if (text.startsWith("/")) {
+            return UnixDomainSocketAddress.of(text);
+        }
+        String[] parts = text.split(":");
+        return new InetSocketAddress(InetAddress.getByName(parts[0]), Integer.parseInt(parts[1]));
+    }
+
+    private static void serve(ServerSocketChannel server, String target) {
         try {
             while (true) {
                 SocketChannel client = server.accept();
-                new Thread(() -> pass(client, path)).start();
+                new Thread(() -> pass(client, target)).start();
             }
         } catch (IOException error) {
             error.printStackTrace();
@@ -34,9 +49,9 @@ public final class Relay {
         }
     }
 
-    private static void pass(SocketChannel client, UnixDomainSocketAddress path) {
-        try (client; SocketChannel outside = SocketChannel.open(path)) {
-            client.setOption(StandardSocketOptions.TCP_NODELAY, true);
+    private static void pass(SocketChannel client, String target) {
+        try (client; SocketChannel outside = SocketChannel.open(address(target))) {
+            (target.startsWith("/") ? client : outside).setOption(StandardSocketOptions.TCP_NODELAY, true);
             new Thread(() -> copy(client, outside)).start();
             copy(outside, client);
         } catch (IOException nobodyListens) {

@@ -48,7 +48,16 @@ from onceproof.harness.model.pipelines.pipeline import Stage
 from onceproof.harness.model.plans.plan import Plan
 from onceproof.harness.model.spec import When
 from onceproof.harness.model.stores.databases import address, variables_in
-from onceproof.harness.record.events import Connecting, Event, FaultBegins, FaultHealed, FaultNotDone, Spawned, parse
+from onceproof.harness.record.events import (
+    Connecting,
+    ConnectionsUnwatched,
+    Event,
+    FaultBegins,
+    FaultHealed,
+    FaultNotDone,
+    Spawned,
+    parse,
+)
 from onceproof.harness.record.history import History
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 
@@ -220,6 +229,11 @@ class Instances(WorkerSet):
             self.project.connect(lanes, self.processes.schema_registry, self.dependencies.routes())
         if self._app.port:
             self._port = FixedPort(self._app.port, self._bootstrap_of_caller)
+        if not (self.project or self._plan.scenario.watches_connections):
+            remedy = (
+                "a Compose project would confine it" if self._app.image else 'set connections = "declared" in [app]'
+            )
+            self._history.append("harness", ConnectionsUnwatched(remedy=remedy))
         self.on_prepared()
 
     def _bootstrap_of_caller(self, port: int) -> str:

@@ -47,7 +47,7 @@ def test_a_drafted_project_loses_orders_until_it_is_fixed(tmp_path, request):
     shop = shutil.copytree(paths.applications_dir() / "compose", tmp_path / "shop")
     subprocess.run(["mvn", "--batch-mode", "--quiet", "package"], cwd=shop, check=True, timeout=600)
     wrong = {"BILLING_MARK_SEEN": "before-commit"}
-    project = ["--compose", "compose.yaml", "--service", "billing"]
+    project = ["--compose", "compose.yaml", "--service", "billing", "--yes", "redis.*.disposable"]
     drafted = onceproof(shop, "init", "chaos", *project, "--sample", "orders.jsonl", "--keep", **wrong)
     assert drafted.returncode == 0 and "warning" not in drafted.stderr, drafted.stdout + drafted.stderr
     description = (shop / "chaos" / "app.toml").read_text()
@@ -65,6 +65,9 @@ def test_a_drafted_project_loses_orders_until_it_is_fixed(tmp_path, request):
         return results["verdict"], [each["cls"] for each in results["findings"]]
 
     assert verdict("wrong", "--keep", **wrong) == ("invalid", ["lost"])
+    of_servers = [f"--only=dependency-{mode}:{name}" for mode in ("killed", "paused") for name in ("redis", "database")]
+    failed = onceproof(shop / "chaos", "battery", "app.toml", "--keep", *of_servers)
+    assert failed.returncode == 0, failed.stdout + failed.stderr
     keep = ["--keep"] * request.config.getoption("--chaos-keep")
     assert verdict("right", *keep) == ("valid", [])
     assert not [each for each in shop.glob("chaos/**/*") if each.is_file() and PASSWORD.encode() in each.read_bytes()]

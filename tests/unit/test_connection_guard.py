@@ -76,9 +76,9 @@ def test_an_unknown_server_gets_no_connection(tmp_path, listen, command, source)
 def test_a_dependency_is_reached_only_through_its_proxy(tmp_path, listen, command, source):
     server = listen()
     proxy = listen()
-    route = ("cache", "localhost", port_of(server), port_of(proxy))
+    route = ("localhost", port_of(server), port_of(proxy))
     reported = guarded(tmp_path, port_of(server), command, source, dependencies=[route])
-    assert reported == {(f"localhost:{port_of(server)}", "allowed")}
+    assert reported == set()
     assert (received(server), received(proxy)) == (None, b"hello")
 
 
@@ -108,9 +108,17 @@ def test_a_program_may_connect_to_itself(tmp_path):
 
 
 @pytest.mark.parametrize("source", [PYTHON, ASYNCIO], ids=["blocking", "asyncio"])
-def test_a_client_that_meets_an_outage_gets_the_error_and_is_reported(tmp_path, listen, source):
+def test_a_client_that_meets_an_outage_gets_the_error(tmp_path, listen, source):
     port = port_of(listen())
     with ExitStack() as held:
-        route = ("cache", "localhost", port, listening.reserve_port(held))
-        assert guarded(tmp_path, port, source=source, dependencies=[route]) == {(f"localhost:{port}", "no-listener")}
+        route = ("localhost", port, listening.reserve_port(held))
+        assert guarded(tmp_path, port, source=source, dependencies=[route]) == set()
     assert "ConnectionRefusedError" in (tmp_path / "worker-0.1.log").read_text()
+
+
+def test_a_program_whose_port_is_taken_gets_another_and_reaches_itself_there(tmp_path, listen):
+    taken = listen()
+    source = f"import socket\nown = socket.create_server(('127.0.0.1', PORT))\n{PYTHON}\n"
+    source += "open('received', 'wb').write(own.accept()[0].recv(9))"
+    guarded(tmp_path, port_of(taken), source=source)
+    assert (received(taken), (tmp_path / "received").read_bytes()) == (None, b"hello")

@@ -2,6 +2,7 @@
 
 import sys
 from contextlib import ExitStack, closing
+from pathlib import Path
 
 import psutil
 import pytest
@@ -34,11 +35,13 @@ def described(dependencies, faults=(), **app):
     [
         ({"a": {"address": "localhost"}}, "allowed: HOST:PORT"),
         ({"a": {"address": "localhost:70000"}}, "allowed: HOST:PORT"),
-        ({"a": {"address": "redis://:hush@localhost:6379"}}, "without a scheme or a password"),
+        ({"a": {"address": "redis://:hush@a:1,b:2"}}, "a URL with one host"),
+        ({"a": {"address": "amqp://:hush@localhost:5672"}}, "for a server that is not read, write HOST:PORT"),
+        ({"a": {"address": "redis://localhost", "provided": True}}, "no such server of its own"),
         ({"a": OURS | {"address": "cache.invalid:6379"}}, "a port of localhost"),
         ({"a": OURS | {"command": ["x", "{port}"]}}, "unknown placeholder"),
         ({"a": OURS | {"command": ["docker", "run", "redis"]}}, "would outlive a kill"),
-        ({"a": THEIRS, "b": {"address": "127.0.0.1:6379"}}, "another address than that of a"),
+        ({"a": THEIRS, "b": {"address": "127.0.0.1:6379"}}, "another one than that of a"),
     ],
 )
 def test_a_bad_dependency_is_refused(dependencies, says):
@@ -50,7 +53,7 @@ def test_a_bad_dependency_is_refused(dependencies, says):
 @pytest.mark.parametrize(
     ("options", "says"),
     [
-        (["--dependency", "localhost:6379"], "allowed: NAME=HOST:PORT"),
+        (["--dependency", "localhost:6379"], "allowed: NAME=URL"),
         (["--dependency", "cache=6379"], "allowed: HOST:PORT"),
         (["--start", "cache=redis-server"], "allowed only with --dependency cache="),
         (["--dependency", "cache=localhost:6379", "--start", "cache=echo 'a"], "quoted as in a shell"),
@@ -73,12 +76,17 @@ def test_the_users_server_is_never_killed_or_paused():
     of_links = {(name, mode) for name in ("theirs", "ours") for mode in ("outage", "answer-lost", "slow")}
     assert found == {*of_links, ("ours", "killed"), ("ours", "paused")}
     kill = {"name": "fail-dependency", "dependency": "theirs", "mode": "killed", "at_s": 1}
-    with pytest.raises(BadInput, match="since it is your server"):
+    with pytest.raises(BadInput, match="which no run may stop"):
         described({"theirs": THEIRS}, [kill])
 
 
 @pytest.mark.parametrize(
-    "keys", [{"env": {"ROOT_PASSWORD": "hush-hush"}}, {"command": ["x", "--requirepass", "hush-hush"]}]
+    "keys",
+    [
+        {"env": {"ROOT_PASSWORD": "hush-hush"}},
+        {"command": ["x", "--requirepass", "hush-hush"]},
+        {"address": "redis://:hush-hush@localhost"},
+    ],
 )
 def test_a_password_of_a_dependency_is_not_stored(keys):
     loaded = described({"db": OURS | keys})
@@ -134,3 +142,20 @@ def test_a_pause_reaches_every_process_and_a_closed_server_stays_down(server, tm
 
 def test_an_undeclared_address_of_a_dependency_is_refused(server, tmp_path):
     assert (server.address, "refused") in guarded(tmp_path, listening.split(server.address)[1])
+
+
+def test_a_kind_in_one_file_gets_its_plans(tmp_path):
+    page = (Path(__file__).parents[2] / "docs/how-to/dependencies.md").read_text()
+    (tmp_path / "etcd_kind.py").write_text(page.partition('"etcd_kind.py"')[2].partition("```")[0])
+    loaded = described({"state": OURS | {"kind": f"{tmp_path}/etcd_kind.py:KIND"}})
+    assert loaded.readable_dependencies == ["state"]
+    assert len([name for name in plans.suited(loaded) if name.startswith("dependency-")]) == 6
+
+
+@pytest.mark.parametrize("name", ["rewind-group", "resend-events"])
+def test_events_are_repeated_only_if_idempotence_is_promised(name):
+    samples = str(Path(__file__).parents[1] / "chaos/dependent/payments.jsonl")
+    tables = {"name": "a", "about": "b", "inputs": {"payments": {"samples": samples}}, "outputs": {"out": {}}}
+    for is_promised in (False, True):
+        app = {"command": ["true"], "idempotent": is_promised}
+        assert (name in plans.suited(scenario.parse({**tables, "app": app}, where="app.toml"))) == is_promised

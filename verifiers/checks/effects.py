@@ -21,7 +21,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.pipelines.pipeline import Sink
-from onceproof.harness.record.events import Connecting, DependencyUsed, WritesSeen
+from onceproof.harness.record.events import Connecting, ConnectionsUnwatched, DependencyUsed, WritesSeen
 from onceproof.verifiers.evidence import model_groups, reference_runs, unread_fields
 from onceproof.verifiers.evidence.check import Check, Judged, Limit, Need, Reason, Tables
 from onceproof.verifiers.evidence.unread_fields import FieldPath, Reading
@@ -47,9 +47,7 @@ def _judge(tables: Tables) -> Judged:
             reasons.append(Reason(kind="indeterminate", code="not-compared", says=says))
         else:
             limits.append(Limit(kind="blind-spot", says=gap))
-    for used in tables.events.of(DependencyUsed):
-        if used.blind_spot:
-            limits.append(Limit(kind="blind-spot", says=f"in {used.dependency}, {used.blind_spot}"))
+    limits += [Limit(kind="blind-spot", says=says) for says in _blind_spots_of_servers(tables)]
     if tables.pipeline.expectation.episodes:
         return Judged(compared=compared, reasons=reasons, limits=limits)
     recorded = tables.events.first(WritesSeen)
@@ -88,6 +86,14 @@ def _servers(tables: Tables) -> Iterator[str]:
     for name in sorted(reached):
         if not is_waived(tables.plan.scenario.effects.waive, name):
             yield f"the application connected to {name}, whose contents are compared only if an output reads them"
+
+
+def _blind_spots_of_servers(tables: Tables) -> Iterator[str]:
+    for used in tables.events.of(DependencyUsed):
+        if used.blind_spot:
+            yield f"in {used.dependency}, {used.blind_spot}"
+    for unwatched in tables.events.of(ConnectionsUnwatched):
+        yield f"the application's connections were not watched, so it may write to other servers; {unwatched.remedy}"
 
 
 def _undescribed(tables: Tables, seen: WritesSeen) -> Iterator[str]:

@@ -29,8 +29,8 @@ def servers(
     """Yield them in the order in which they start. A name with a space is of a group of servers, which cannot fail."""
     scenario = plan.scenario
     yield "store servers", _Group(start=stores.start, close=stores.close)
-    for name in scenario.app.servers(scenario.pipeline) if scenario.app else ():
-        yield name, _StoreServer(stores.s3 if name == "s3" else stores.catalog, scenario.workload.workers)
+    for server in scenario.app.servers(scenario.pipeline) if scenario.app else ():
+        yield server, _StoreServer(stores.s3 if server == "s3" else stores.catalog, scenario.workload.workers)
     if project:
         yield "Compose project", _Group(start=project.start, close=project.close)
         for name, spec in scenario.dependencies.items():

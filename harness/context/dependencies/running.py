@@ -17,6 +17,7 @@ from onceproof.harness.context.dependencies.server import Server, UsersServer
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import server_address, templates
+from onceproof.harness.model.applications.compose.servers import with_account
 from onceproof.harness.model.applications.dependencies import DependencySpec
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.model.scenarios.scenario import Scenario
@@ -103,12 +104,16 @@ class Dependencies:
     def close(self) -> None:
         """End every server, even if one raises an error. This call is idempotent."""
         with ExitStack() as ends:
-            for part in (self._ports, *self.servers.values(), self.links):
-                ends.callback(part.close)
+            ends.callback(self._ports.close)
+            for server in self.servers.values():
+                ends.callback(server.close)
+            ends.callback(self.links.close)
 
     def _login(self, name: str) -> ServerAddress:
         host, port = listening.split(self.servers[name].addresses()[0])
         given = server_address.parse(self._scenario.dependencies[name].address, expands=True)
+        if self._scenario.app and (project := self._scenario.app.project):
+            given = with_account(project, given)
         return replace(given, host=host, port=port)
 
     def _await_login(self, name: str) -> None:

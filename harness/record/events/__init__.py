@@ -24,6 +24,7 @@ from onceproof.harness.record.events.base import (
 )
 from onceproof.harness.record.events.of_effects import (
     Connecting,
+    ConnectionsUnwatched,
     DependencyUsed,
     EventsResent,
     InputsKept,
@@ -144,6 +145,7 @@ __all__ = [
     "ClusterSample",
     "Completed",
     "Connecting",
+    "ConnectionsUnwatched",
     "DeletedEarly",
     "DeletedTo",
     "DependencyUsed",

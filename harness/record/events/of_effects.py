@@ -42,6 +42,13 @@ class Connecting(ProcessEvent):
     outcome: Literal["allowed", "refused", "no-listener"]
 
 
+class ConnectionsUnwatched(Event):
+    """The application could reach any server unseen. `remedy` says how to change that."""
+
+    kind: ClassVar = "connections-unwatched"
+    remedy: str
+
+
 class DependencyUsed(Event):
     """The application has sent requests to a `dependency`. If the run can read it, `blind_spot` says what it cannot."""
 

@@ -164,11 +164,13 @@ def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
             "--compose: cannot be combined with a command or --port; allowed: the command and the port that the "
             "Compose service has, so set them in the Compose file"
         )
-    services = list(file.read(options.compose).get("services", {}))
+    override = file.unread_override(options.compose) if len(options.compose) == 1 else None
+    files = [*options.compose, override] if override else options.compose  # as `docker compose up` reads them
+    services = list(file.read(files).get("services", {}))
     for option, name in (("service", options.service), *(("beside", each) for each in options.beside or ())):
         if name not in services:
             raise BadInput(f"--{option}: {name or 'missing':.100}; allowed: {', '.join(services)}")
-    relative = tuple(map(os.path.relpath, options.compose))
+    relative = tuple(map(os.path.relpath, files))
     spec = ComposeSpec(file=relative, service=options.service, services=options.beside)
     project.of(spec, Path.cwd())
     return spec

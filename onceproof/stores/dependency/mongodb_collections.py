@@ -43,10 +43,9 @@ def _plain(value: Any) -> Any:
         return list(map(_plain, value))
     if hasattr(value, "to_decimal"):
         return value.to_decimal()
-    for plain_type in (bool, int, float, bytes):
-        if isinstance(value, plain_type):
-            return plain_type(value)
-    return None if value is None else str(value)
+    if isinstance(value, int) and not isinstance(value, bool):
+        return int(value)  # in place of Int64
+    return value if isinstance(value, bool | float | bytes | None) else str(value)
 
 
 KIND = MongoDb()

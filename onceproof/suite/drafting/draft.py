@@ -62,7 +62,7 @@ def observe(runner: Runner, start: Start, given: Sequence[Samples], folder: Path
         )
         start = replace(start, connections="any")
     start = replace(start, can_redirect=not connect_calls.obstacle(redirects=True))
-    start = http_apis.with_endpoints(with_placeholders(start))
+    start = http_apis.with_endpoints(with_placeholders(servers.with_services(start)))
     with runner:
         seen = trial.observe(runner, start, given, folder / LOG)
         runner.progress.phase("down")

@@ -10,13 +10,31 @@ from typing import Any
 
 from onceproof.harness.base import secret_parts
 from onceproof.harness.model import registry
-from onceproof.harness.model.applications.dependencies import DependencySpec
+from onceproof.harness.model.applications.compose.servers import proposed
+from onceproof.harness.model.applications.dependencies import DATABASE, DependencySpec
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.questions import Question, waiver
 from onceproof.suite.drafting.secret_settings import without_secrets
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.text import Table, Tables
+
+
+def with_services(start: Start) -> Start:
+    """Return a start that has the services of its Compose project as dependencies, unless the user has named them."""
+    if (project := start.project) is None:
+        return start
+    dependencies = dict(start.dependencies)
+    named = {project.service_at(spec.server.host) for spec in dependencies.values()}
+    proposals = {service: found for service, found in proposed(project) if service not in named}
+    for service, addresses in proposals.items():
+        for address in addresses:
+            name = service.replace(".", "-").lstrip("_-")
+            if name in (*dependencies, DATABASE):
+                name += f"-{address.port}"
+            dependencies[name] = DependencySpec(address=address.url if address.scheme else address.host_and_port)
+    unwatched = tuple(service for service, addresses in proposals.items() if not addresses)
+    return replace(start, dependencies=tuple(dependencies.items()), unwatched=unwatched)
 
 
 def describe(start: Start, tables: Tables, folder: Path) -> None:
@@ -34,8 +52,8 @@ def describe(start: Start, tables: Tables, folder: Path) -> None:
 
 def _describe_dependency(table: Table, name: str, dependency: DependencySpec, start: Start) -> None:
     address = dependency.address
-    if dependency.provided or (start.project and dependency.server.password in start.project.secrets):
-        address = replace(dependency.server, password="").url if dependency.server.scheme else address
+    if dependency.provided and dependency.server.scheme:  # it takes any password
+        address = replace(dependency.server, password="").url
     variable = re.sub(r"\W|^(?=\d)", "_", name).upper() + "_PASSWORD"
     hidden = secret_parts.in_url(address, lambda _: f"{{env:{variable}}}")
     if hidden != address:

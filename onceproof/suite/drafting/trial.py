@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -389,8 +390,14 @@ class _Trial:
         if self._run.plan.scenario.watches_connections:
             reached = self._run.history.events().of(Connecting, outcome="allowed")
             calls = {listening.split(event.address) for event in reached if ":" in event.address}
+        start = http_apis.without_uncalled(self._start, self.called)
+        if start.compose:  # its other services were only proposed
+            used = {event.dependency for event in self._run.dependencies.usage()}
+            used.update(name.partition(".")[0] for name in experiment.outputs.intersection(program.in_dependencies))
+            used.update(step.dependency for step in start.setup_steps)
+            start = replace(start, dependencies=tuple(entry for entry in start.dependencies if entry[0] in used))
         return Observation(
-            start=http_apis.without_uncalled(self._start, self.called),
+            start=start,
             taken=self._offers.taken(),
             traffic=traffic,
             footprint=self._footprint,

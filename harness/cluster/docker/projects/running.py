@@ -5,6 +5,7 @@ import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from functools import cached_property
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +32,7 @@ _KAFKA_ADDRESS, _DATABASE_ADDRESS = "127.0.0.92", "127.0.0.54"  # in the namespa
 _REGISTRY = "onceproof-registry"
 _PROJECT_LABEL = "io.onceproof.project"
 _LOG_LINES_MAX = 100_000
+Routes = Sequence[tuple[str, int, int]]
 Abort = Callable[[], None]
 
 
@@ -46,6 +48,8 @@ class RunningProject:
         self._name = f"{cluster}-{secrets.token_hex(3)}"
         self._redaction = Redaction(secrets=project.secrets)
         self._sockets: dict[int, dict[str, str]] = {}  # of each worker: a path, and where it leads
+        self.killed: list[str] = []  # the services whose next exit a fault has caused
+        self._ways_in = count()
         self._ending, self.started = ExitStack(), False
 
     @cached_property
@@ -91,7 +95,7 @@ class RunningProject:
             raise WorkloadError(failed or f"docker compose up: {self._last_words(said)}")
         if self.database:
             apps = engine().networks.get(f"{self._cluster}_apps")  # as in compose/cluster.yaml
-            apps.connect(self._container(self.database.service), aliases=[topology.DATABASE])
+            apps.connect(self.container(self.database.service), aliases=[topology.DATABASE])
         awaited = self.project.services[self.project.tested]["depends_on"]
         required = [name for name, dependency in awaited.items() if dependency.get("required", True)]
         self.wait("the services on which it depends", lambda: "; ".join(self._unmet(awaited)), required)
@@ -115,7 +119,7 @@ class RunningProject:
         for name, dependency in dependencies.items():
             if not dependency.get("required", True) and self._failure(name):
                 continue
-            state, condition = self._container(name).attrs["State"], dependency.get("condition")
+            state, condition = self.container(name).attrs["State"], dependency.get("condition")
             if condition == "service_healthy" and (health := state.get("Health", {}).get("Status")) != "healthy":
                 yield f"{name} is {health or 'without a health check'}"
             if condition == "service_completed_successfully" and (state["Status"], state["ExitCode"]) != ("exited", 0):
@@ -124,7 +128,7 @@ class RunningProject:
     def _failure(self, service: str) -> str:
         """Return how a service has failed; empty if it has not."""
         try:
-            container = self._container(service)
+            container = self.container(service)
         except docker.errors.NotFound:
             return ""
         state = container.attrs["State"]
@@ -136,14 +140,16 @@ class RunningProject:
             return ""
         return f"the service {service} {says}: {self._last_words(container.logs(tail=50).decode(errors='replace'))}"
 
-    def connect(self, lanes: Sequence[tuple[str, str, Iterable[str]]], registry: str) -> None:
+    def connect(self, lanes: Sequence[tuple[str, str, Iterable[str]]], registry: str, linked: Routes = ()) -> None:
         """Start the relays. Raises HarnessError or WorkloadError when one does not start.
 
         For each worker, `lanes` has its bootstrap addresses, its URL of the run's database, and further texts whose
         addresses on 127.0.0.1 it must reach. `registry` is the URL of the run's Schema Registry, if there is one.
+        `linked` has the host and the port of each dependency, and the port of this machine that leads to it.
         """
         relays = {
-            _relay(worker): self._of_worker(worker, *lane, registry, len(lanes)) for worker, lane in enumerate(lanes)
+            _relay(worker): self._of_worker(worker, *lane, registry, len(lanes), linked)
+            for worker, lane in enumerate(lanes)
         }
         if (
             registry and self.project.registry.hosts
@@ -153,17 +159,35 @@ class RunningProject:
             routes = {f"0.0.0.0:{port}": folder / "0" for port in self.project.registry.ports}
             relays[_REGISTRY] = self._documents.relay(_REGISTRY, images.relay(), folder, routes)
             relays[_REGISTRY]["networks"] = {"default": {"aliases": list(self.project.registry.hosts)}}
+        self._start_relays(relays)
+
+    def socket_to(self, address: str) -> Path:
+        """Start a relay into the project's network, and return the Unix socket that leads to a `HOST:PORT` there."""
+        name = f"onceproof-in-{next(self._ways_in)}"
+        (folder := self._folder / name).mkdir()
+        relay = self._documents.relay(name, images.relay(), folder, {})
+        self._start_relays({name: relay | {"command": [f"/sockets/0={address}"]}})
+        return folder / "0"
+
+    def _start_relays(self, relays: Mapping[str, Mapping[str, Any]]) -> None:
         file = command.write(self._folder / "relays.json", self._documents.of_relays(relays))
         if said := command.problem(file, "up", "--detach", deadline_s=DEADLINE_S, abort=self._abort):
             raise HarnessError(f"docker compose up: {self._last_words(said)}")
 
         def silent() -> str:
-            return ", ".join(name for name in relays if b"ready" not in self._container(name).logs())
+            return ", ".join(name for name in relays if b"ready" not in self.container(name).logs())
 
         self.wait("its relays to listen", silent, relays)
 
     def _of_worker(
-        self, worker: int, bootstrap: str, database: str, texts: Iterable[str], registry: str, workers: int
+        self,
+        worker: int,
+        bootstrap: str,
+        database: str,
+        texts: Iterable[str],
+        registry: str,
+        workers: int,
+        linked: Routes,
     ) -> dict[str, Any]:
         kafka = self.project.kafka
         targets = {each: each for text in (bootstrap, database, registry, *texts) for each in _OF_THE_RUN.findall(text)}
@@ -174,6 +198,11 @@ class RunningProject:
         if self.database:
             targets[f"{_DATABASE_ADDRESS}:{POSTGRESQL_PORT}"] = _OF_THE_RUN.findall(database)[0]
             hosts |= dict.fromkeys(self.database.hosts, _DATABASE_ADDRESS)
+        for name, port, entrance in linked:
+            service = self.project.service_at(name)
+            own = hosts.get(service) or f"127.0.1.{1 + list(self.project.others).index(service)}"
+            targets[f"{own}:{port}"] = f"127.0.0.1:{entrance}"
+            hosts |= dict.fromkeys(self.project.hosts[service], own)
         (folder := self._folder / str(worker)).mkdir()
         sockets = {target: folder / str(number) for number, target in enumerate(dict.fromkeys(targets.values()))}
         self._sockets[worker] = {str(path): target for target, path in sockets.items()}
@@ -195,7 +224,7 @@ class RunningProject:
         """Write the log of each of the other services that has a container, without secrets."""
         for service in self.project.others if self.started else ():
             with suppress(docker.errors.NotFound):
-                log = self._container(service).logs(tail=_LOG_LINES_MAX).decode(errors="replace")
+                log = self.container(service).logs(tail=_LOG_LINES_MAX).decode(errors="replace")
                 folder.mkdir(parents=True, exist_ok=True)
                 name = topology.DATABASE if service == self._documents.database else f"service-{service}"
                 files.write(folder / f"{name}.log", self._redaction.text(log))
@@ -207,7 +236,8 @@ class RunningProject:
                 containers.remove_labelled(engine(), f"{_PROJECT_LABEL}={self._name}")
                 self.started = False
 
-    def _container(self, service: str) -> Any:
+    def container(self, service: str) -> Any:
+        """Return the container of a service."""
         return engine().containers.get(self._documents.container(service))
 
     def _last_words(self, said: str) -> str:

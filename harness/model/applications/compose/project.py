@@ -80,6 +80,13 @@ class Project:
         clients = (name for name, each in self.others.items() if file.names(each, hosts))
         return "" if file.names(tested, hosts) else next((e for e in clients if file.names(tested, self.hosts[e])), "")
 
+    def service_at(self, host: str) -> str:
+        """Return the other service that has a host name. Raises BadInput if there is none."""
+        for name in self.others:
+            if host in self.hosts[name]:
+                return name
+        raise BadInput(f"{host}: no such service starts; allowed: {', '.join(self.others) or 'one of the project'}")
+
     def database(self) -> Database | None:
         """Return its PostgreSQL, if it has one. Raises BadInput when it has several, or an unusual port."""
         if len(self.postgresql) > 1:

@@ -38,6 +38,10 @@ def left_out(
         wanted |= {name for name in called if not services[name].get("profiles")}
     declared = file.with_dependencies(wanted, services, without=replaced)
     declared = {name for name in declared if not _depends_only_on(services[name], reasons)}
+    # One that says itself that it needs Kafka would fail without.
+    declared -= {name for name in declared if replaced.keys() & services[name].get("depends_on", ())} - file.jobs(
+        services
+    )
     if table.services is not None:
         declared &= file.jobs(services)  # the list is how a user leaves out a client that the service depends on
     for name in remaining:

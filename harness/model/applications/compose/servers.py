@@ -1,0 +1,74 @@
+"""The services of a project that may be dependencies, and the accounts that their usual images make.
+
+An image only proposes a kind. The login of its driver decides.
+"""
+
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+
+from onceproof.harness.model.applications.compose import file, roles
+from onceproof.harness.model.applications.compose.file import Service
+from onceproof.harness.model.applications.compose.project import Project
+from onceproof.harness.model.applications.server_address import DEFAULT_PORTS, ServerAddress
+
+_IMAGES = {
+    "redis": r"redis(-stack(-server)?)?|valkey",
+    "mysql": r"mysql(-server)?|mariadb|percona(-server)?",
+    "mongodb": r"mongo(db(-community-server)?)?",
+}
+# For each scheme: the variable with a user, that user's default, and the variable with the password.
+_ACCOUNTS = {
+    "mysql": (
+        ("", "root", "MARIADB_ROOT_PASSWORD"),
+        ("", "root", "MYSQL_ROOT_PASSWORD"),
+        ("MARIADB_USER", "", "MARIADB_PASSWORD"),
+        ("MYSQL_USER", "", "MYSQL_PASSWORD"),
+    ),
+    "mongodb": (
+        ("MONGO_INITDB_ROOT_USERNAME", "", "MONGO_INITDB_ROOT_PASSWORD"),
+        ("MONGODB_ROOT_USER", "root", "MONGODB_ROOT_PASSWORD"),
+    ),
+    "postgresql": (("POSTGRES_USER", "postgres", "POSTGRES_PASSWORD"),),
+    "redis": (("", "default", "REDIS_PASSWORD"), ("", "default", "VALKEY_PASSWORD")),
+}
+_DATABASES = {"mysql": ("MARIADB_DATABASE", "MYSQL_DATABASE"), "postgresql": ("POSTGRES_DB",)}
+
+
+def proposed(project: Project) -> Iterator[tuple[str, list[ServerAddress]]]:
+    """Yield each service that the tested one may use, with its addresses; none if no port is known."""
+    tested = project.services[project.tested]
+    own = {*file.jobs(project.services), *(database.service for database in project.postgresql), project.go_between}
+    for name, service in project.others.items():
+        scheme = "postgresql" if roles.is_postgresql(name, project.services) else _scheme(service)
+        is_named = name in tested["depends_on"] or file.names(tested, project.hosts[name])
+        if name in own or not (scheme or is_named or roles.is_store(service)):
+            continue
+        ports = sorted(set(file.ports_named(tested, project.hosts[name])))
+        if not scheme or len(ports) > 1:
+            yield name, [ServerAddress(host=name, port=port) for port in ports]
+            continue
+        chosen = re.search(r"--port[ =](\d+)", " ".join(file.command(service)))
+        port = next(iter(ports), int(chosen[1]) if chosen else DEFAULT_PORTS[scheme])
+        database = next(filter(None, map(file.environment(service).get, _DATABASES.get(scheme, ()))), "")
+        yield name, [ServerAddress(scheme=scheme, host=name, port=port, database=database)]
+
+
+def _scheme(service: Service) -> str:
+    image = file.image_name(service).rpartition("/")[2]
+    return next((scheme for scheme, pattern in _IMAGES.items() if re.fullmatch(pattern, image)), "")
+
+
+def with_account(project: Project, address: ServerAddress) -> ServerAddress:
+    """Return an address with the account of its service, unless it has one. So no description needs that password."""
+    if address.user or address.password:
+        return address
+    service = project.services[project.service_at(address.host)]
+    variables = file.environment(service)
+    if required := re.search(r"""--requirepass ["']?([^\s"'$]+)""", " ".join(file.command(service))):
+        return replace(address, password=required[1])
+    for user, default, password in _ACCOUNTS.get(address.scheme, ()):
+        if variables.get(password) or variables.get(user):
+            account = replace(address, user=variables.get(user, default), password=variables.get(password, ""))
+            return replace(account, query="authSource=admin") if address.scheme == "mongodb" else account
+    return address

@@ -1,0 +1,103 @@
+"""Each kind reads all that a real server holds."""
+
+from contextlib import ExitStack, closing
+from decimal import Decimal
+
+import psycopg
+import pymongo
+import pytest
+import redis
+
+from onceproof.harness.base import listening
+from onceproof.harness.base.deadlines import until
+from onceproof.harness.base.errors import DependencyError
+from onceproof.harness.context.dependencies.running import Dependencies
+from onceproof.harness.context.failures import Failures
+from onceproof.workloads import processes
+from tests import servers
+from tests.unit.test_dependencies import described
+
+pytestmark = pytest.mark.long
+PROVIDED = {"address": "postgresql://clerk@localhost/books", "provided": True, "logins": ["Auditor/audit"]}
+
+
+@pytest.fixture
+def start(tmp_path):
+    """Start the dependency `db`."""
+    with ExitStack() as held:
+
+        def started(scheme):
+            table = PROVIDED if scheme == "postgresql" else servers.dependency(scheme, listening.reserve_port(held))
+            found = Dependencies(described({"db": table}), tmp_path, processes.SUPERVISOR, Failures())
+            held.enter_context(closing(found)).start()
+            found.connect()
+            return found
+
+        yield started
+
+
+def rows(dependencies):
+    return {table.name: table.items for table in dependencies.scan("db")}
+
+
+@pytest.mark.parametrize("scheme", ["redis", "valkey"])
+def test_each_type_and_database_of_redis(start, scheme):
+    dependencies = start(scheme)
+    commands = ["SET seen:1 x", "SET 17 y", "HSET order:1 cents 5", "RPUSH mails a a", "SADD tags b", "ZADD top 2.5 c"]
+    with redis.Redis(port=dependencies.reader("db").port, single_connection_client=True) as client:
+        for command in (*commands, "XADD log * id 7", "SELECT 3", "INCR total"):
+            client.execute_command(*command.split())
+    assert rows(dependencies) == {
+        "seen": [{"key": "seen:1", "value": "x"}],
+        "keys": [{"key": "17", "value": "y"}],
+        "order": [{"key": "order:1", "member": "cents", "value": "5"}],
+        "mails": [{"key": "mails", "member": "a"}] * 2,
+        "tags": [{"key": "tags", "member": "b"}],
+        "top": [{"key": "top", "member": "c", "value": "2.5"}],
+        "log": [{"key": "log", "member": {"id": "7"}}],
+        "db3.total": [{"key": "total", "value": "1"}],
+    }
+
+
+def test_the_tables_of_mariadb_with_their_keys(start):
+    dependencies = start("mariadb")
+    script = """
+    CREATE TABLE `order` (id int AUTO_INCREMENT PRIMARY KEY, code varchar(12) UNIQUE, price decimal(9, 2));
+    CREATE DATABASE audit;
+    CREATE TABLE audit.`100%` (of_order int, FOREIGN KEY (of_order) REFERENCES shop.`order` (id));
+    INSERT INTO `order` VALUES (NULL, 'a;b', 1.5);
+    """
+    dependencies.execute("db", script)
+    audit, order = dependencies.scan("db")
+    assert order.items == [{"id": 1, "code": "a;b", "price": Decimal("1.50")}]
+    assert (order.key, order.numbered, order.widths) == (("id",), ("id",), {"code": 12})
+    assert (audit.name, audit.references) == ("audit.100%", {"of_order": ("order", "id")})
+    with pytest.raises(DependencyError, match="absent"):
+        dependencies.execute("db", "SELECT 1; DELETE FROM absent")
+
+
+def test_the_collections_of_mongodb(start):
+    dependencies = start("mongodb")
+    with pymongo.MongoClient(dependencies.reader("db").url) as client:
+        client.shop.orders.insert_one({"_id": 1, "lines": [{"cents": 2**40}]})
+        client.shop.create_collection("recent", viewOn="orders")
+        generated = client.audit.log.insert_one({}).inserted_id
+    orders = [{"_id": 1, "lines": [{"cents": 2**40}]}]
+    assert rows(dependencies) == {"orders": orders, "audit.log": [{"_id": str(generated)}]}
+
+
+def test_a_provided_postgresql_has_each_login_and_survives_a_kill(start, tmp_path):
+    dependencies = start("postgresql")
+    server = dependencies.reader("db").host_and_port
+    hidden = "ALTER TABLE entries ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY"
+    dependencies.execute("db", f"CREATE TABLE entries AS SELECT 1 AS id; {hidden}")
+    with psycopg.connect(f"postgresql://Auditor:any@{server}/audit") as connection:
+        connection.execute("CREATE TABLE log AS SELECT 2 AS id")
+    with pytest.raises(psycopg.OperationalError):
+        psycopg.connect(f"postgresql://guest@{server}/shop")
+    log = tmp_path / "processes" / "dependencies.db.1.log"
+    refused = until("the log", lambda: dependencies.kind("db").refused_logins(log.read_text()), deadline_s=10)
+    assert refused == ["guest/shop"]
+    dependencies.servers["db"].restart()
+    found = until("its recovery", lambda: rows(dependencies), deadline_s=30)
+    assert found == {"entries": [{"id": 1}], "audit/log": [{"id": 2}]}
