@@ -9,7 +9,7 @@ from onceproof.harness.model.plans import ingredients
 
 NAMES = (
     *("abort", "add-partitions", "answer-with", "degrade", "delete-records", "deploy", "drop-response", "expire"),
-    "fail-dependency",
+    *("fail-dependency", "resend-events", "rewind-group", "slow-handler"),
     *("expire-locks", "fail-output", "fill-disk", "first-commit", "hijack", "hold-outputs", "hold-request"),
     *("interrupt", "kill", "kill-worker", "late-commits", "late-requests", "log-directory", "move-coordinator"),
     *("move-leaders", "odd-records", "partition", "pause", "pause-worker", "power-failure", "raise-feature"),

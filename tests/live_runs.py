@@ -40,7 +40,11 @@ _DELAYS = "hunt:random_transactions_are_valid_under_harmless_delays_on_each_path
 WHEEL = "wheel:"
 OTHER_FAULTS = {
     "deploy": "deployed:a_deploy_that_keeps_its_group",
-    "fail-dependency": "dependencies:a_mark_before_its_effect_is_found_and_the_fix_survives_each_failure",
+    "fail-dependency": "dependencies:a_mark_before_its_effect",
+    **dict.fromkeys(
+        ("resend-events", "rewind-group", "slow-handler"),
+        "dependencies:a_built_in_database_with_deduplication_by_offset",
+    ),
     "fail-output": "causes:a_mistake_is_explained_on_a_cluster[retry-after-lost-answer]",
     "first-commit": _ICEBERG,
     "hold-outputs": _FILES,

@@ -88,7 +88,8 @@ def test_an_amount_that_differs_between_reference_runs_is_reported(spark, tmp_pa
 def test_a_server_that_nobody_reads_is_a_gap_of_episodes_too(spark, tmp_path, keys, codes, is_blind):
     run = recorded(APP_EACH)
     describe(run, None, {"effects": keys})
-    note(run, "connecting", address="localhost:8080", outcome="allowed", dependency="api")
+    note(run, "dependency-used", dependency="api", is_read=False)
+    note(run, "dependency-used", dependency="db", is_read=True)
     note(run, "connecting", address="127.0.0.1:4317", outcome="no-listener")
     tables = tables_of(run, tmp_path / "run", spark)
     tables.pipeline = replace(tables.pipeline, expectation=replace(tables.pipeline.expectation, episodes=True))
