@@ -10,7 +10,7 @@
 A store imports from here what these protocols name, and the errors that it may raise.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
@@ -181,8 +181,8 @@ class Readable(Protocol):
 class Scanned(Protocol):
     """An output whose rows episodes can read without Spark."""
 
-    def scan(self) -> Written:
-        """Return what `read` would, decoded."""
+    def scan(self, waivers: Collection[str]) -> Written:
+        """Return what `read` would, decoded. It may leave out rows that a waiver names."""
         ...
 
 

@@ -1,5 +1,6 @@
 """Flatten a row or a record into the masked text of each field that is not waived."""
 
+import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
@@ -140,7 +141,9 @@ def compared_places(double: Decimal) -> int:
 
 def _text_of_bytes(data: bytes) -> str:
     """Return bytes so that the ids in them can be found."""
+    if len(data) == _UUID_BYTES and not data.isascii() and not re.search(rb"\d{9}", data):  # some UUIDs are UTF-8
+        return data.hex()
     try:
         return data.decode()
     except UnicodeDecodeError:
-        return data.hex() if len(data) == _UUID_BYTES else data.decode("latin-1")
+        return data.decode("latin-1")

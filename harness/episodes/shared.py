@@ -107,6 +107,8 @@ def differences(
         actual = last.get(total, Decimal())
         # A relay's cursor skips the numbers of a rollback, but a wrong count may equal the highest id too.
         is_cursor = total.path != COUNT and first.get(total) in standard.highest_ids and actual in effects.highest_ids
+        # A table that stands for a sequence, as with Hibernate on MySQL, has the next id.
+        is_cursor |= total.path != COUNT and first.get(total, 0) - 1 in standard.highest_ids and actual > expected
         rounding = min(episodes * _error_of_step(first.get(total)), abs(step) * _SHARE_OF_A_STEP)
         if _is_equal(expected, actual) or abs(expected - actual) < rounding:
             continue

@@ -22,7 +22,7 @@ def write(dependencies, statements):
         backend = connection.info.backend_pid
         try:
             for statement in statements:
-                connection.execute(statement)
+                connection.execute(statement, [1] if "%s" in statement else None)
         except psycopg.Error:
             dependencies.execute("db", f"SELECT pg_cancel_backend({backend})")
             return False
@@ -32,6 +32,7 @@ def write(dependencies, statements):
 @pytest.mark.parametrize(
     ("statements", "counts", "is_answered", "stored"),
     [
+        (["INSERT INTO entries VALUES (%s)"], True, False, 1),  # it commits at Sync, outside of any statement
         ([INSERT], True, False, 1),
         (["BEGIN", INSERT, "COMMIT"], True, False, 1),
         (["BEGIN", "SET CONSTRAINTS ALL IMMEDIATE", INSERT, "COMMIT"], False, False, 0),

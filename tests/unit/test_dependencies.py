@@ -11,12 +11,13 @@ from onceproof.cli.main import main
 from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput, DependencyError
-from onceproof.harness.context.dependencies import addresses
+from onceproof.harness.context.dependencies import addresses, key_families
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.dependencies.server import Server
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.model.plans import plan
 from onceproof.harness.model.scenarios import scenario
+from onceproof.harness.record.written import Written
 from onceproof.suite.campaigns.battery import plans
 from onceproof.workloads import processes
 from tests.unit.test_connection_guard import guarded
@@ -159,3 +160,18 @@ def test_events_are_repeated_only_if_idempotence_is_promised(name):
     for is_promised in (False, True):
         app = {"command": ["true"], "idempotent": is_promised}
         assert (name in plans.suited(scenario.parse({**tables, "app": app}, where="app.toml"))) == is_promised
+
+
+@pytest.mark.parametrize(
+    ("key", "renamed", "family"),
+    [
+        ("shop:cache:17", "shop:cache:312000016", "shop.cache"),
+        ("seen_17", "seen_312000016", "seen"),
+        ("alice:last", "alice312000016:last", "keys"),
+        ("user:ALICE:cart", "user:ALICE312000016:cart", "user"),
+        ("abcdefab-6a4b-4989-89d4-59c502eee0ab", "0bcdefab-6a4b-4989-89d4-59c312000016", "keys"),
+    ],
+)
+def test_a_key_stays_in_its_family_when_it_is_renamed(key, renamed, family):
+    keys = Written(name="", items=[{"key": key}, {"key": renamed}])
+    assert [table.name for table in key_families.split(keys, {"alice", "17"})] == [family]

@@ -82,7 +82,8 @@ def test_an_amount_that_differs_between_reference_runs_is_reported(spark, tmp_pa
     [
         ({}, [], True),
         ({"complete": True}, ["not-compared"], False),
-        ({"complete": True, "waive": {"api": "x"}}, [], False),
+        ({"complete": True, "waive": {"dependencies.api": "x"}}, [], False),
+        ({"complete": True, "waive": {"api": "a topic of that name"}}, ["not-compared"], False),
     ],
 )
 def test_a_server_that_nobody_reads_is_a_gap_of_episodes_too(spark, tmp_path, keys, codes, is_blind):
@@ -95,4 +96,4 @@ def test_a_server_that_nobody_reads_is_a_gap_of_episodes_too(spark, tmp_path, ke
     tables.pipeline = replace(tables.pipeline, expectation=replace(tables.pipeline.expectation, episodes=True))
     result = effects.CHECK.judge(tables)
     assert [reason.code for reason in result.reasons] == codes
-    assert any("connected to api" in limit.says for limit in result.limits) == is_blind
+    assert any("connected to dependencies.api" in limit.says for limit in result.limits) == is_blind

@@ -9,7 +9,7 @@ Each open question of `[effects]` is a reason (`unknown`). Each waiver, each `in
     the key and the value of an output, if there is no model            invoices.value
     a field that differs between the two reference runs                 balances.cents
     all tables, if the database could not be read
-    a dependency, or another server, that an instance connected to      cache, or 127.0.0.1:6379
+    a dependency, or another server, that an instance connected to      dependencies.cache, or 127.0.0.1:6379
 
 A table is waived too if all its changed columns are, and a column that has not changed is no gap. A gap is a blind
 spot, which leaves the verdict as it is. With `complete = true` it is a reason, and so is a history that does not say
@@ -82,7 +82,7 @@ def _servers(tables: Tables) -> Iterator[str]:
     reached = {event.address for event in tables.events.of(Connecting, outcome="allowed")}
     for used in tables.events.of(DependencyUsed):
         if not (used.is_read and tables.pipeline.expectation.episodes):
-            reached.add(used.dependency)
+            reached.add(f"dependencies.{used.dependency}")
     for name in sorted(reached):
         if not is_waived(tables.plan.scenario.effects.waive, name):
             yield f"the application connected to {name}, whose contents are compared only if an output reads them"

@@ -1,6 +1,6 @@
 """All servers of one run beside Kafka, by name: one lifecycle, one way to fail, and one way to be read."""
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
@@ -11,10 +11,12 @@ from onceproof.harness.base import listening
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import DeadlineError, DependencyError, in_a_line
 from onceproof.harness.base.redaction import without_passwords
+from onceproof.harness.context.dependencies import key_families
 from onceproof.harness.context.dependencies.links import Links
 from onceproof.harness.context.dependencies.protocols import Dependency, DependencyKind, Executing, Providing
 from onceproof.harness.context.dependencies.server import Server, UsersServer
 from onceproof.harness.context.failures import Failures
+from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import server_address, templates
 from onceproof.harness.model.applications.compose.servers import with_account
@@ -43,6 +45,7 @@ class Dependencies:
         )
         self._ports = ExitStack()
         self._of_provided: dict[str, ServerAddress] = {}
+        self._sample_values: set[str] = set()
         self.servers: dict[str, Dependency] = {}
         self.links = Links()
 
@@ -78,11 +81,17 @@ class Dependencies:
         """Return where and as whom onceproof reads a declared one, past all faults."""
         return self._of_provided.get(name) or self._login(name)
 
+    def know_samples(self, steps: Iterable[Step]) -> None:
+        """Take the samples of the run's episodes, whose values are no part of a table's name."""
+        self._sample_values = {str(value).lower() for step in steps for _, value in list_fields(step.record)}
+
     def scan(self, name: str) -> list[Written]:
         """Return the tables of a declared one. Raises DependencyError."""
 
         def tables() -> list[Written]:
             found = self.kind(name).scan(self.reader(name))
+            if getattr(self.kind(name), "has_key_families", False):
+                found = [family for table in found for family in key_families.split(table, self._sample_values)]
             return [replace(table, items=list(table.items), is_table=True) for table in found]
 
         return _with_name(f"dependencies.{name} cannot be read", tables)

@@ -151,7 +151,7 @@ class Description:
                     f"outputs.{name}: input, columns, partition and each cannot be combined with `samples`, since "
                     'episodes compare every field; allowed: each = "0..1"'
                 )
-            if output.latest and not output.traits.log:
+            if output.latest and not output.traits.observed:
                 yield f"outputs.{name}.latest: allowed only for a topic, not for a {output.traits.noun}"
             if output.traits.read_after_stop:
                 yield f"outputs.{name}: it is read only at the end; allowed with `samples`: one that is read at once"

@@ -30,8 +30,9 @@ class EffectsSpec(Strict):
     - `complete`: whether every table, column and topic that the application writes must be compared or waived. If one
       is neither, the verdict is `unknown`. Without this key, the verdict only names it. Episodes compare all of them.
     - `waive`: what is not compared, each with your reason. Name a table or topic (`offsets`), a column
-      (`outbox.attempts`), or a part of a record (`invoices.value.host`, `invoices.headers.trace`). A `*` stands for any
-      text. The verdict repeats each waiver.
+      (`outbox.attempts`), or a part of a record (`invoices.value.host`, `invoices.headers.trace`). You can also name
+      calls (`bank POST /search`), or a whole server (`dependencies.cache`). A `*` stands for any text.
+      The verdict repeats each waiver.
     - `questions`: what `onceproof init` could not decide. While one is listed, no run is `valid`.
     """
 

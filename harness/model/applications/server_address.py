@@ -2,7 +2,7 @@
 
 import re
 from dataclasses import dataclass, field
-from urllib.parse import quote, unquote
+from urllib.parse import parse_qsl, quote, unquote
 
 from onceproof.harness.base import listening
 from onceproof.harness.model.stores.databases import address as with_variables
@@ -79,8 +79,9 @@ def parse(text: str, *, expands: bool = False) -> ServerAddress:
     port = int(parts.pop("port", "") or DEFAULT_PORTS.get(parts.get("scheme", ""), 0))
     if not 0 < port <= 65_535:
         raise ValueError("allowed: HOST:PORT, or a URL with one host, such as redis://localhost:6379")
+    parameters = dict(parse_qsl(parts["query"]))  # where JDBC has the account
     for name in ("user", "password", "database"):
-        parts[name] = unquote(parts[name])
+        parts[name] = unquote(parts[name]) or parameters.get(name, "")
     if expands:
         parts = {name: with_variables(part) for name, part in parts.items()}
     return ServerAddress(host=parts.pop("host").strip("[]"), port=port, **parts)

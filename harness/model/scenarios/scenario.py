@@ -268,7 +268,7 @@ class Scenario(Extended):
     def readable_dependencies(self) -> list[str]:
         """The declared dependencies that have a kind, and are not waived."""
         of_a_kind = (name for name, spec in self.dependencies.items() if spec.kind_name)
-        return [name for name in of_a_kind if not is_waived(self.effects.waive, name)]
+        return [name for name in of_a_kind if not is_waived(self.effects.waive, f"dependencies.{name}")]
 
     def outputs_in(self, dependency: str) -> list[str]:
         """Return the outputs that a dependency is known to hold."""

@@ -15,6 +15,7 @@ from onceproof.harness.base.deadlines import coded, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
+from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
 from onceproof.harness.episodes import copies, evidence, outcome, promises, standard, words
 from onceproof.harness.episodes.copies import STANDARD, Copy
@@ -50,6 +51,8 @@ class EpisodeConduct:
         self._say = say
         self._promises = promises.of_scenario(context.plan.scenario)
         self._renaming = read_renaming(processes.sources(), processes.first_id)
+        assert isinstance(context.workers, Instances)
+        context.workers.dependencies.know_samples(self._renaming.steps)
         self._steps = len(self._renaming.steps)
         self._outputs = self._new_outputs()
         self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()

@@ -134,7 +134,7 @@ class RunOutputs:
     def _of_store(self, sink: Sink) -> Written:
         store = self._context.stores[sink.name]
         if isinstance(store, Scanned):
-            return store.scan()
+            return store.scan(self._waivers)
         from onceproof.verifiers.collect import store_rows
         from onceproof.verifiers.spark.frames import rows
         from onceproof.verifiers.spark.session import session

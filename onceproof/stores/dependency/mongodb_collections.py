@@ -26,7 +26,9 @@ class MongoDb:
     def scan(self, address: ServerAddress) -> Iterator[Written]:
         timeouts = {"socketTimeoutMS": 1000 * drivers.TIMEOUT_S, "serverSelectionTimeoutMS": 5_000}
         url = replace(address, scheme="mongodb").url
-        with drivers.load("pymongo", "mongodb").MongoClient(url, directConnection=True, **timeouts) as client:
+        with drivers.load("pymongo", "mongodb").MongoClient(
+            url, directConnection=True, datetime_conversion="DATETIME_AUTO", **timeouts
+        ) as client:
             for database in sorted(set(client.list_database_names()).difference(_OF_THE_SERVER)):
                 prefix = "" if database == address.database else f"{database}."
                 names = client[database].list_collection_names(filter={"type": {"$ne": "view"}})

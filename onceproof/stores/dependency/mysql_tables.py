@@ -2,6 +2,7 @@
 
 # ruff: noqa: D102  # the protocols describe the methods
 
+import re
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any, ClassVar
@@ -11,6 +12,7 @@ from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
 
+_OWN_DATABASE = r"(?is)((?!\btable\b).)*\bcreate\s+(database|schema)\b"  # a script that begins by making one
 _OF_USERS = "table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')"
 _TABLES = f"""
 SELECT table_schema, table_name FROM information_schema.tables
@@ -46,7 +48,7 @@ class MySql:
 
     def execute(self, address: ServerAddress, script: str) -> None:
         with _session(address) as cursor:
-            if address.database:
+            if address.database and not re.match(_OWN_DATABASE, script):
                 if (address.database,) not in _query(cursor, "SHOW DATABASES"):
                     cursor.execute(f"CREATE DATABASE {_quoted(address.database)}")
                 cursor.execute(f"USE {_quoted(address.database)}")

@@ -1,4 +1,4 @@
-"""All keys of Redis or Valkey, as tables. A table has the keys that begin with one word, and `keys` has the others.
+"""All keys of Redis or Valkey, as tables. A table has the keys with one prefix (`key_families`).
 
     SET seen:17 1              seen     key=seen:17, value=1
     HSET order:17 cents 250    order    key=order:17, member=cents, value=250
@@ -9,17 +9,14 @@ Each member is a row, since one key may hold the results of all inputs. Tables o
 
 # ruff: noqa: D102  # the protocol describes the methods
 
-import re
 from collections.abc import Iterator
 from typing import Any, ClassVar
 
 from onceproof.harness.base.errors import UnreadableStore
-from onceproof.harness.base.grouping import grouped
 from onceproof.harness.model.applications.server_address import ServerAddress
 from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
 
-_FAMILY = re.compile(r"([A-Za-z][A-Za-z_.-]{0,59})(:|$)")
 _READS: dict[str, tuple[str, ...]] = {
     "string": ("GET",),
     "none": ("GET",),  # it has expired meanwhile
@@ -38,6 +35,7 @@ class Redis:
     name: ClassVar = "redis"
     about: ClassVar = "Redis or Valkey: all keys of all databases."
     blind_spot: ClassVar = "times to live, the order within lists and streams, and published messages are not compared"
+    has_key_families: ClassVar = True
     may_be_cache: ClassVar = True
 
     def require(self) -> None:
@@ -49,9 +47,7 @@ class Redis:
         for database in databases:
             prefix = "" if database == f"db{address.database or 0}" else f"{database}."
             with _client(address, int(database.removeprefix("db"))) as client:
-                families = grouped((_family(row["key"]), row) for row in _rows(client))
-            for family, rows in families.items():
-                yield Written(name=prefix + family, items=rows, key=("key", "member"))
+                yield Written(name=prefix, items=list(_rows(client)), key=("key", "member"))
 
 
 def _client(address: ServerAddress, database: int) -> Any:
@@ -66,11 +62,6 @@ def _client(address: ServerAddress, database: int) -> Any:
         socket_timeout=drivers.TIMEOUT_S,
         retry=redis.retry.Retry(redis.backoff.NoBackoff(), 0),
     )
-
-
-def _family(key: str) -> str:
-    found = _FAMILY.match(key)
-    return found[1] if found else "keys"
 
 
 def _rows(client: Any) -> Iterator[dict[str, Any]]:

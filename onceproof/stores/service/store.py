@@ -6,12 +6,14 @@ disturbed.
 
 # ruff: noqa: D102  # the protocols describe the methods
 
-from collections.abc import Iterator, Mapping, Sequence
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar
 from urllib.parse import unquote
 
 from onceproof.harness.context.store import Disturbance, Mode, Place, Row, StoreTraits, held_in_steps
 from onceproof.harness.model.applications import selector, services
+from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.applications.selector import Selector
 from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.harness.record.calls import Call
@@ -30,6 +32,8 @@ _OF_SERVER: Mapping[Mode, str] = {
     "held": "hold",
     "items-refused": "reject-items",
 }
+_ORDERED = ("PUT", "PATCH", "DELETE")
+_CREDENTIAL = re.compile(rb'(?i)((?:secret|password|api_?key|refresh_token)"\s*:\s*")(?:\\.|[^"\\])*')
 _SLOW_MAX_S = 600.0
 
 
@@ -56,13 +60,18 @@ class ServiceOutput:
     def read(self, _spark: "SparkSession") -> Iterator[Row]:
         return (Row(key=each.key, value=each.value, number=each.number) for each in self.server.rows())
 
-    def scan(self) -> Written:
+    def scan(self, waivers: Collection[str]) -> Written:
+        """The path of a call that changes a resource is its key, so that the order of those calls is compared."""
         items = []
         for call in self.server.rows():
-            item = {"method": call.method, "path": unquote(call.path), "body": call.value}
+            path = unquote(call.path)
+            if is_waived(waivers, f"{self._name} {call.method} {path}"):
+                continue
+            place = {"key": path} if call.method in _ORDERED else {"key": None, "path": path}
+            item = {**place, "method": call.method, "body": _CREDENTIAL.sub(rb"\1***", call.value or b"")}
             query = self.server.queries.get(call.number)
-            items.append(item | {"query": query} if query else item)
-        return Written(name=self._name, items=items, is_table=True)
+            items.append({**item, "query": query} if query else item)
+        return Written(name=self._name, items=items)
 
     def header_names(self) -> list[str]:
         """Return the names of the headers that its writing calls have had."""

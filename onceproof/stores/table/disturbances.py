@@ -137,7 +137,7 @@ def in_doubt(proxies: Proxies, links: Sequence[str], url: str, name: str) -> Dis
     writes = f"INSERT OR UPDATE OR DELETE ON {in_sql(url, name)}"
     trigger = f"CREATE CONSTRAINT TRIGGER {own} AFTER {writes} INITIALLY DEFERRED FOR EACH ROW"
     body = (
-        f"IF current_query() !~* '^ *prepare transaction' AND NOT pg_try_advisory_xact_lock_shared({key}) THEN "
+        f"IF concat(current_query()) !~* '^ *prepare transaction' AND NOT pg_try_advisory_xact_lock_shared({key}) THEN "
         f"PERFORM setval('{own}', txid_current()); PERFORM pg_advisory_xact_lock_shared({key}); END IF;"
     )
     cursor, release = _triggered(url, key, body, [trigger])

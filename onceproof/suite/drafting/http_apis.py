@@ -12,14 +12,17 @@ from onceproof.harness.base.errors import BadInput
 from onceproof.harness.context.dependencies import addresses
 from onceproof.harness.model.applications import templates
 from onceproof.harness.model.applications.compose import file
+from onceproof.harness.model.applications.effects import is_waived
+from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.suite.drafting.kafka_settings import HOST, words_of
-from onceproof.suite.drafting.observation import Observation
+from onceproof.suite.drafting.observation import Calls, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting
 from onceproof.suite.drafting.start import Api, Start
 from onceproof.suite.drafting.text import Tables
 
 _ORIGIN = re.compile(rf"https?://(?:[^\s/@]*@)?(?!0\.0\.0\.0|\[::\])(?P<host>{HOST})(?::\d+)?(?=/[^\s,;]*$|$)")
 _NOT_CALLED = re.compile(r"\b(proxy|listen\w*|bind|advertise\w*|aspnetcore)\b")
+_TOKEN_IN_PATH = re.compile(r"/(?=[\w:-]*\d)(?=[\w:-]*[A-Z])[\w:-]{20,}")  # as Slack has it; the endpoint needs none
 _FILLERS = ("url", "uri", "base", "endpoint", "address", "addr", "host", "api", "service")
 _IDEMPOTENCY_KEY = re.compile("idempoten|dedup|request-id")
 
@@ -30,7 +33,7 @@ def with_endpoints(start: Start) -> Start:
     for setting, value, origin in list(_urls(start)) if start.connections == "declared" else ():
         name = next((api.name for api in apis.values() if api.origin == origin), "") or _new_name(setting, apis)
         apis[name] = replace(apis.get(name, Api(name=name)), origin=origin)
-        new = f"{{service:{name}}}{value.removeprefix(origin)}"
+        new = f"{{service:{name}}}{_TOKEN_IN_PATH.sub('/token', value.removeprefix(origin))}"
         start = (
             replace(start, env={**start.env, setting: new}) if start.compose else start.with_value(setting, value, new)
         )
@@ -91,26 +94,37 @@ def hint(start: Start, called: Mapping[str, Any]) -> str:
 def describe(seen: Observation, api: Api, tables: Tables, answers: Answers) -> None:
     """Fill the output of an API. Only the user knows whether the real one would ignore a repeated call."""
     path = ("outputs", api.name, "service")
-    tables.of(*path).note("Each call that writes is an effect. Calls with GET are answered, but not compared.")
+    service = tables.of(*path)
     for key, value in api.keys.items():
-        tables.of(*path).set(key, value)
-    if api.name not in seen.experiment.outputs:
+        service.set(key, value)
+    calls = dict(seen.called).get(api.name, Calls(headers=(), paths={}))
+    is_compared = not is_waived(seen.start.waivers, api.name)
+    if is_compared and "GET" in calls.paths:
+        text = f"It also calls GET {calls.paths['GET']:.100}. Do its calls with GET only read?"
+        if_no = [Setting(path, "methods", ["GET", *ServiceSpec().methods])]
+        answers.decide(Question(name=f"{api.name}.reads", text=text, if_yes=[], if_no=if_no), tables)
+    if "methods" not in service.keys and api.name not in seen.experiment.outputs:
         tables.of("outputs", api.name).set("each", "0..1", "the samples cause no call that writes")
-        return
-    headers = [name for name in dict(seen.called)[api.name] if _IDEMPOTENCY_KEY.search(name)]
-    if headers:
-        header = min(headers, key=lambda name: "idempoten" not in name)
+    elif is_compared and seen.start.guarantees.get(api.name, "exactly-once") == "exactly-once":
+        _ask_about_repeats(api.name, calls, tables, answers)
+
+
+def _ask_about_repeats(name: str, calls: Calls, tables: Tables, answers: Answers) -> None:
+    path = ("outputs", name, "service")
+    if headers := list(filter(_IDEMPOTENCY_KEY.search, calls.headers)):
+        header = min(headers, key=lambda header: "idempoten" not in header)
         question = Question(
-            name=f"{api.name}.idempotency-key",
+            name=f"{name}.idempotency-key",
             text=f"Its calls have the header {header}. Does the API ignore a call that repeats a value of it?",
             if_yes=[Setting(path, "idempotency_key", f"header: {header}")],
         )
-    else:
-        question = Question(
-            name=f"{api.name}.repeats",
-            text="Its calls have no header such as Idempotency-Key, so a crash can repeat them. Is that allowed, as it "
-            "is if the API knows a repeat by its path or its body?",
-            if_yes=[Setting(("outputs", api.name), "guarantee", "at-least-once")],
-        )
-    if seen.start.guarantees.get(api.name, "exactly-once") == "exactly-once":
         answers.decide(question, tables)
+        if question in answers.open or "idempotency_key" in tables.of(*path).keys:
+            return
+    question = Question(
+        name=f"{name}.repeats",
+        text=f"Its calls have no idempotency key, so a crash can repeat them. Leave out those that only read, as with "
+        f"--waive '{name} POST /search'. May the others repeat, as they may if the API knows a repeat by its content?",
+        if_yes=[Setting(("outputs", name), "guarantee", "at-least-once")],
+    )
+    answers.decide(question, tables)

@@ -17,6 +17,14 @@ TEMPORARY_FILES = "-Djava.io.tmpdir={state}"  # where Kafka Streams keeps its st
 
 
 @dataclass(frozen=True, kw_only=True)
+class Calls:
+    """The calls of an API: the names of the `headers` of those that write, and one of the `paths` of each method."""
+
+    headers: Sequence[str]
+    paths: Mapping[str, str]
+
+
+@dataclass(frozen=True, kw_only=True)
 class Observation:
     """What the program was given and what it did.
 
@@ -26,7 +34,7 @@ class Observation:
     `given_topics` were created because it asked for them, and `assigned` are those that a group assigned to it.
     `has_database` is whether it used PostgreSQL, and `has_temporary_stores` whether it kept state among its
     temporary files. `in_dependencies` has the tables of dependencies that the samples changed, and `called` each API
-    that it called, with the names of the headers.
+    that it called.
     """
 
     start: Start
@@ -49,7 +57,7 @@ class Observation:
     has_database: bool
     has_temporary_stores: bool
     in_dependencies: Sequence[str] = ()
-    called: Sequence[tuple[str, Sequence[str]]] = ()
+    called: Sequence[tuple[str, Calls]] = ()
 
     @property
     def written(self) -> list[str]:

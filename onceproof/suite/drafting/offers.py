@@ -65,7 +65,6 @@ _SERVERS: Mapping[str, Server] = {
     "schema_registry": "registry",
 }
 _BUILT_IN = re.compile(r"(?i)(?:bootstrap|broker)[^\n]{0,40}?(?:localhost|127\.0\.0\.1):([1-9]\d{3,4})\b")
-_DATABASES = ("mongodb", "mysql", "postgresql")  # an offer would hide the address of such a dependency
 _SETTINGS_BYTES_MAX = 200_000
 
 
@@ -169,8 +168,8 @@ def _offers(start: Start) -> list[tuple[Server, Mapping[str, str]]]:
         )
     offers = []
     addressed = set(start.env)
-    has_database = any(spec.kind_name in _DATABASES for _, spec in start.dependencies)
-    usual = [offer for offer in _OFFERS if offer[0] != "database" or not has_database]
+    # An offer would hide the address of a database that the user has declared.
+    usual = [offer for offer in _OFFERS if offer[0] != "database" or not start.databases]
     for server, family in (*_offers_for_shell(start), *usual):
         env = family if server == "database" else {name: family[name] for name in family if name not in addressed}
         addresses = {name for name, value in env.items() if _server_of(value)}

@@ -10,6 +10,7 @@ from typing import Any
 
 from onceproof.harness.base import secret_parts
 from onceproof.harness.model import registry
+from onceproof.harness.model.applications import templates
 from onceproof.harness.model.applications.compose.servers import proposed
 from onceproof.harness.model.applications.dependencies import DATABASE, DependencySpec
 from onceproof.harness.model.applications.effects import is_waived
@@ -45,7 +46,7 @@ def describe(start: Start, tables: Tables, folder: Path) -> None:
             tables.of("dependencies", name).set("kind", os.path.relpath(kind, folder) if ":" in kind else kind)
     steps = [step.model_dump(exclude_defaults=True) for step in start.setup_steps]
     for step in (step for step in steps if "command" in step):
-        step["command"] = _without_secrets(step["command"], tables.of())
+        step["command"] = _without_secrets(_without_passwords(step["command"], start), tables.of())
     if steps:
         tables.of().set("setup", steps, "what seeds each run")
 
@@ -53,8 +54,8 @@ def describe(start: Start, tables: Tables, folder: Path) -> None:
 def _describe_dependency(table: Table, name: str, dependency: DependencySpec, start: Start) -> None:
     address = dependency.address
     if dependency.provided and dependency.server.scheme:  # it takes any password
-        address = replace(dependency.server, password="").url
-    variable = re.sub(r"\W|^(?=\d)", "_", name).upper() + "_PASSWORD"
+        address = replace(dependency.server, password="", query="").url
+    variable = _variable(name)
     hidden = secret_parts.in_url(address, lambda _: f"{{env:{variable}}}")
     if hidden != address:
         table.note(f"Secrets are not written here. Before a run, export {variable}.")
@@ -66,6 +67,19 @@ def _describe_dependency(table: Table, name: str, dependency: DependencySpec, st
         table.set("provided", True, "each run gets an empty one in place of that address")
     if dependency.logins:
         table.set("logins", dependency.logins)
+
+
+def _variable(dependency: str) -> str:
+    return re.sub(r"\W|^(?=\d)", "_", dependency).upper() + "_PASSWORD"
+
+
+def _without_passwords(command: tuple[str, ...], start: Start) -> tuple[str, ...]:
+    """Replace the passwords of dependencies after the short options of mysql, mongosh and redis-cli."""
+    text = "\0".join(command)
+    for name, spec in start.dependencies:
+        if spec.server.password and not spec.provided and not any(templates.variables(spec.server.password)):
+            text = re.sub(rf"(-[pa][\0 ]?){re.escape(spec.server.password)}", rf"\1{{env:{_variable(name)}}}", text)
+    return tuple(text.split("\0"))
 
 
 def _without_secrets(command: tuple[str, ...], table: Table) -> list[str]:
@@ -91,13 +105,13 @@ def questions(seen: Observation) -> Iterator[Question]:
     start = seen.start
     stubs = [api.name for api in start.apis]
     unread = [name for name, spec in start.dependencies if not spec.kind_name and name not in stubs]
-    for name in (name for name in (*unread, *start.unwatched) if not is_waived(start.waivers, name)):
+    for name in (name for name in (*unread, *start.unwatched) if not is_waived(start.waivers, f"dependencies.{name}")):
         yield Question(
             name=f"{name}.contents",
             text=f"What it writes to {name} is not compared, so a lost or repeated write there would pass. A URL in "
             "--dependency lets onceproof read Redis, MySQL, MongoDB and PostgreSQL, and record HTTP calls. Does it "
             "only read there, or keep nothing but a cache or marks?",
-            if_yes=[waiver(name, "It holds no results.")],
+            if_yes=[waiver(f"dependencies.{name}", "It holds no results.")],
             if_no=None,
         )
     for name, store in stores(seen).items():

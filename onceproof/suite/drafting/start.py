@@ -74,12 +74,20 @@ class Start:
 
     @property
     def setup_steps(self) -> list[SetupSpec]:
-        """Its `setup`, in which SQL goes to its only database unless a step says where."""
+        """Its `setup`, in which SQL goes to its only database unless a step says where. Raises BadInput."""
         databases = taking_sql(dict(self.dependencies))
         if len(databases) != 1 or self.names("database", "database_port", "database_file"):
             return list(self.setup)
+        is_ours = self.compose or dict(self.dependencies)[databases[0]].is_started
+        for step in (step for step in self.setup if step.sql and not (step.dependency or is_ours)):
+            raise BadInput(f"{step.sql}: {databases[0]} is your own server; allowed there: {databases[0]}={step.sql}")
         aimed = {"dependency": databases[0]}
         return [step.model_copy(update=aimed) if step.sql and not step.dependency else step for step in self.setup]
+
+    @property
+    def databases(self) -> list[DependencySpec]:
+        """The dependencies that a setting such as DB_HOST or DATABASE_URL may mean."""
+        return [spec for _, spec in self.dependencies if spec.kind_name in ("mongodb", "mysql", "postgresql")]
 
     def declares(self, host: str, port: int) -> bool:
         """Return whether a dependency or an API is at an address."""
@@ -91,7 +99,7 @@ class Start:
         """Return whether some settings have the address of a dependency, or its host and no other port."""
         words = {word for value in values for word in re.split(r"[\s=;]", value)}
         ports = {int(word) for word in words if re.fullmatch(r"[0-9]{4,5}", word)}
-        ports = ports or {dict(self.dependencies)[name].server.port for name in taking_sql(dict(self.dependencies))}
+        ports = ports or {spec.server.port for spec in self.databases}
         apart = ((word, port) for word in words for port in ports)
         return any(self.declares(*server) for server in (*addresses.found_in(values), *apart))
 

@@ -43,7 +43,7 @@ from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
-from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
+from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Calls, Observation
 from onceproof.suite.drafting.offers import Offers, Server
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import USUAL_PORTS, Start
@@ -136,7 +136,7 @@ def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
         "outputs": {"output": {"topic": "{prefix}-no-output"}, **http_apis.outputs(start)},
         "dependencies": dict(start.dependencies),
         "setup": start.setup_steps,
-        "effects": {"waive": {name: "It is not read." for name, _ in start.dependencies if name in start.waivers}},
+        "effects": {"waive": dict.fromkeys(start.waivers, "It is left out.")},
     }
     return scenario.parse(tables, where="init")
 
@@ -169,10 +169,14 @@ class _Trial:
         return self._instances.incarnations.process(0).log
 
     @property
-    def called(self) -> dict[str, list[str]]:
-        """The APIs that the program has called, each with the names of the headers."""
+    def called(self) -> dict[str, Calls]:
+        """The APIs that the program has called."""
         stores: Mapping[str, Any] = self._run.context.stores
-        return {api.name: stores[api.name].header_names() for api in self._start.apis if stores[api.name].calls()}
+        return {
+            api.name: Calls(headers=stores[api.name].header_names(), paths={call.method: call.path for call in calls})
+            for api in self._start.apis
+            if (calls := stores[api.name].calls())
+        }
 
     def address(self, server: Server) -> str:
         """Return where a server is. PostgreSQL is started only for a program that asks for it."""
@@ -204,10 +208,12 @@ class _Trial:
         inputs = feeding.in_order(feeding.inputs(samples, self._read_topics()))
         self._say(f"it reads {', '.join(inputs)}")
         self._set_up("after-start")
-        run.progress.phase("work")
         assigned = self._assigned()
         preloaded = {topic: inputs[topic] for topic in inputs.keys() - assigned if assigned & inputs.keys()}
         preloaded |= {topic: inputs[topic] for topic in self._start.preloaded}
+        steps = feeding.steps({topic: given for topic, given in inputs.items() if topic not in preloaded})
+        run.dependencies.know_samples(steps)
+        run.progress.phase("work")
         program = TrialProgram(run.context, self._traffic, inputs, database=lambda: self._database, pump=self._pump)
         partitions = {topic: len(self._admin.partitions(topic)) for topic in inputs}
         partitions |= dict.fromkeys(filter(self._traffic.reads_only_first_partition, inputs), 1)
@@ -215,7 +221,7 @@ class _Trial:
         rig = Rig(program, sources, run.folder / "ledger", common_timestamp_ms())
         experimenter = Experimenter(
             rig,
-            feeding.steps({topic: given for topic, given in inputs.items() if topic not in preloaded}),
+            steps,
             search,
             settle_s=settle_s,
             may_wait_longer=not is_patient,

@@ -71,7 +71,8 @@ class TrialProgram:
         of_dependencies = list(outputs.of_dependencies(self._context))
         self.in_dependencies = [table.name for table in of_dependencies]
         found += of_dependencies
-        found += [store.scan() for store in self._context.stores.values() if isinstance(store, Scanned)]
+        waivers = self._context.plan.scenario.effects.waive
+        found += [store.scan(waivers) for store in self._context.stores.values() if isinstance(store, Scanned)]
         if self._last is not None and found != self._last:
             self._has_written = True
         self._last = found

@@ -64,7 +64,7 @@ def with_account(project: Project, address: ServerAddress) -> ServerAddress:
     if address.user or address.password:
         return address
     service = project.services[project.service_at(address.host)]
-    variables = file.environment(service)
+    variables = file.environment(service) | dict(_of_secrets(project, service))
     if required := re.search(r"""--requirepass ["']?([^\s"'$]+)""", " ".join(file.command(service))):
         return replace(address, password=required[1])
     for user, default, password in _ACCOUNTS.get(address.scheme, ()):
@@ -72,3 +72,13 @@ def with_account(project: Project, address: ServerAddress) -> ServerAddress:
             account = replace(address, user=variables.get(user, default), password=variables.get(password, ""))
             return replace(account, query="authSource=admin") if address.scheme == "mongodb" else account
     return address
+
+
+def _of_secrets(project: Project, service: Service) -> Iterator[tuple[str, str]]:
+    """Yield each variable that is given as NAME_FILE, with the value of that secret."""
+    for mount in service.get("secrets", ()):
+        variable = project.mounted["secrets"][mount["source"]].get("environment")
+        value = project.variables[variable] if variable else file.secret(project.mounted, mount["source"])
+        for name, path in file.environment(service).items():
+            if name.endswith("_FILE") and path.endswith(mount.get("target", mount["source"])):
+                yield name.removesuffix("_FILE"), value

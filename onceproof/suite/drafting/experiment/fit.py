@@ -141,5 +141,7 @@ def _texts(effects: Collection[Effect], written: Look) -> set[str]:
     outputs = {effect.output for effect in effects}
     texts = {unmarked(text) for effect in effects for text in effect.cells.values()}
     for table in (output for output in written if output.name in outputs):
-        texts.update(str(row[column]) for row in table.items for column in table.key if column not in table.numbered)
+        texts.update(
+            str(row.get(column)) for row in table.items for column in table.key if column not in table.numbered
+        )
     return texts | {word for text in texts for word in re.findall(r"\w+", text)}
