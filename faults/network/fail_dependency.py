@@ -97,7 +97,7 @@ class FailDependency:
                     yield plan(f"dependency-{mode}", _ORDER, keys, subject=name, quick={} if is_quick else None)
             if "outage" not in covered and observed.pipeline.guarantee != "at-most-once":
                 keys = {"dependency": name, "mode": "outage", **_shutdown.KEYS}
-                yield plan("dependency-outage-at-shutdown", _ORDER, keys, subject=name, quick=None)
+                yield plan("dependency-outage@shutdown", _ORDER, keys, subject=name, quick=None)
 
     def inject(self, context: FaultContext, fault: PlannedFault[FailDependencySpec]) -> Recovery:
         """Begin to follow the history."""

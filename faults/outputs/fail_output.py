@@ -115,7 +115,7 @@ class FailOutput:
                 yield replace(each, quick=None) if mode == "outage" and each.subject in pipeline.topics else each
         keys = failing("outage") | _shutdown.KEYS
         yield from for_outputs(
-            plan("outage-at-shutdown", 233, keys, suits=scenario.app is not None, quick=None),
+            plan("outage@shutdown", 233, keys, suits=scenario.app is not None, quick=None),
             observed,
             lambda sink: "outage" in sink.traits.modes,
             lambda part: part.guarantee != "at-most-once",

@@ -77,7 +77,6 @@ def transact(consumer, producer, records):
         producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), 20)
     producer.commit_transaction(1.5 if MISTAKE == "commit-redone" else 20)
     if MISTAKE == "offsets-outside-transaction":
-        time.sleep(0.4)  # a kill after the commit of the transaction comes before that of the offsets
         consumer.commit(offsets=offsets, asynchronous=False)
 
 

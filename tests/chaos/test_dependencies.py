@@ -69,9 +69,9 @@ def test_a_built_in_database_with_deduplication_by_offset(project):
     assert 'address = "postgresql://clerk@localhost:5432/books"' in draft
     assert "workers = 2" in draft
     assert project.findings("resend-events") == {"duplicate": "not-idempotent"}
-    assert set(project.findings("dependency-outage-at-shutdown")) == {"lost"}
+    assert set(project.findings("dependency-outage@shutdown")) == {"lost"}
     project.fix()
-    of_server = ("dependency-outage-at-shutdown", "dependency-killed", "answer-lost", "slow-handler")
+    of_server = ("dependency-outage@shutdown", "dependency-killed", "answer-lost", "slow-handler")
     assert project.passes("resend-events", "rewind-group", *of_server)
 
 
@@ -83,7 +83,7 @@ def test_a_payment_without_an_idempotency_key(project):
     project.draft = project.folder / "fixed"
     built_in = ("--env=BANK_URL=http://localhost:18734/v1", "--dependency=bank=http://localhost:18734")
     project.init("charger.py", *built_in, "--responses=bank=bank.json", "--yes=bank.idempotency-key")
-    assert project.passes("kill-worker", "answer-lost", "outage-at-shutdown")
+    assert project.passes("kill-worker", "answer-lost", "outage@shutdown")
 
 
 def test_a_counter_that_is_retried_after_a_lost_response(project):

@@ -183,11 +183,14 @@ def test_the_plans_that_fit_an_application() -> None:
     others = {"throttle", "slow-answer", "late-commits", "cut-database", "kill-database", "aborted-inputs"}
     others |= {plan for plan in PLANS if "store-commit" in plan}
     others |= {"refuse-items", *OF_DEPLOYS, *OF_SHARE_GROUPS}
-    timed = {"kill-worker", "pause-worker"}
+    others |= {"rewind-group", "resend-events"}
+    timed = {"kill-worker", "pause-worker", "slow-handler"}
     assert left_out == {
         "confluent-kafka/app.toml": others | timed,
         "confluent-kafka/assigned.toml": others | timed | {"delete-records", "add-partitions"},
-        "postgresql/rows.toml": others | {"answer-lost"} | {plan for plan in PLANS if "@" in plan},
+        "postgresql/rows.toml": others
+        | {"answer-lost"}
+        | {plan for plan in PLANS if "@" in plan} - {"outage@shutdown"},
     }
 
 

@@ -42,7 +42,10 @@ def test_a_dependency_that_needs_kafka_is_left_out_or_noted():
         "peer": {**CLIENT, "depends_on": {"kafka": STARTED, "db": STARTED}},
         "db": POSTGRES,
     }
-    assert planned(app, **others).notes == ("peer: started without Kafka, which only app can reach",)
+    assert list(planned(app, **others).others) == ["db"]
+    assert planned(app, keys={"services": ["peer"]}, **others).notes == (
+        "peer: started without Kafka, which only app can reach",
+    )
     assert list(planned(app, keys={"services": ["db"]}, **others).others) == ["db"]
 
 

@@ -139,14 +139,24 @@ def test_every_plan_has_a_row_a_report_and_a_command(paper, jobs, runs, alone):
     page = (paper.folder / "battery.md").read_text()
     assert page.startswith(f"# PASSED: nothing was found; {len(EVERY)} plans passed, 1 skipped by the description\n")
     assert "/report.html#fault-0-x) |" in page
-    assert all(f"/repeat/my-copy-{each.replace('@', '-at-')}-" in page for each in EVERY[1:-1] if each not in alone)
+    assert all(
+        f"/repeat/my-copy-{each.replace('@', '-at-')}-" in page for each in EVERY[1:] if each not in (*alone, "aged")
+    )
 
 
 def test_a_quick_battery_has_two_shared_runs_and_says_what_it_left(paper):
     done = paper.battery(quick=True)
     assert done.held
     assert len(paper.runs) == 3
-    assert set(done.left) == {*OF_BROKERS, *OF_LINKS, *FIRST, "aged", "outage", "zombie@before-commit"}
+    assert set(done.left) == {
+        *OF_BROKERS,
+        *OF_LINKS,
+        *FIRST,
+        "aged",
+        "outage",
+        "outage@shutdown",
+        "zombie@before-commit",
+    }
     assert done.left_line.startswith(f"left to the whole battery: {', '.join(FIRST)}, outage, ")
     assert "commit-ahead" in {each[0] for each in paper.runs}
     assert set(paper.runs[-1][-3:]) == ODD

@@ -39,7 +39,7 @@ def test_the_old_keys_are_short_for_stores(short, store):
 @pytest.mark.parametrize(
     ("output", "says"),
     [
-        ({"store": "detla"}, "store: unknown store 'detla'; did you mean delta?; allowed: command, delta, file"),
+        ({"store": "detla"}, "store: unknown store 'detla'; did you mean delta?; allowed: command, delta, dependency"),
         ({"store": 1}, "store: allowed: the name of a store, or a table with name"),
         ({"store": {"path": "a"}}, "store: allowed: the name of a store, or a table with name"),
         ({"store": {"name": "delta", "pth": "a"}}, "store.pth: unknown key; did you mean path?; allowed: "),
