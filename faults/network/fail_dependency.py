@@ -90,14 +90,19 @@ class FailDependency:
             sinks = map(observed.pipeline.sink, scenario.outputs_in(name))
             covered = {mode for sink in sinks for mode in sink.traits.modes} - set(_OF_OUR_SERVERS)
             is_declared = name in scenario.dependencies
+            # A server of the run that holds no output may be used only now and then, as for checkpoints.
+            suits = is_declared or bool(scenario.outputs_in(name))
+            is_idle = name in (observed.idle_dependencies or ())
+            skipped = f"the application sent nothing to {name} during the load" if is_idle else ""
+            of_server = partial(plan, subject=name, suits=suits, skipped=skipped)
             for mode, lasts_s in _LASTS_S.items():
                 if mode not in covered and (is_owned or mode not in _OF_OUR_SERVERS):
                     keys = {"dependency": name, "mode": mode, "at_s": 3, "lasts_s": lasts_s}
                     is_quick = is_declared and mode in _QUICK
-                    yield plan(f"dependency-{mode}", _ORDER, keys, subject=name, quick={} if is_quick else None)
+                    yield of_server(f"dependency-{mode}", _ORDER, keys, quick={} if is_quick else None)
             if "outage" not in covered and observed.pipeline.guarantee != "at-most-once":
                 keys = {"dependency": name, "mode": "outage", **_shutdown.KEYS}
-                yield plan("dependency-outage@shutdown", _ORDER, keys, subject=name, quick=None)
+                yield of_server("dependency-outage@shutdown", _ORDER, keys, quick=None)
 
     def inject(self, context: FaultContext, fault: PlannedFault[FailDependencySpec]) -> Recovery:
         """Begin to follow the history."""

@@ -60,7 +60,7 @@ class SlowHandler:
 
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a plan for each output at which a member of a consumer group can be stuck."""
-        is_member = scenario.app is not None and scenario.app.assignment == "group"
+        is_member = scenario.app is not None and scenario.app.assignment == "group" and observed.assigned
         slow = plan(self.name, 233, {"output": "", "at_s": 3}, suits=is_member, quick=None, waits_s=10)
         yield from for_outputs(slow, observed, _can_block, lambda part: part.claim.commits_offsets)
 

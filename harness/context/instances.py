@@ -251,9 +251,9 @@ class Instances(WorkerSet):
         """Return the brokers of an instance, its database, and the addresses of its other stores and servers."""
         lane, stores = topology.lane_of_worker(worker), (each.address(worker) for each in self._provided.values())
         database = databases.url(self._plan, self._cluster, self._folder, lane)
-        servers = self.servers.placeholders(worker).values()
+        servers = [*stores, *self.servers.placeholders(worker).values()]
         route = self.dependencies.links.route
-        return self._cluster.bootstrap(lane), route(database), [*stores, *servers, *map(route, servers)]
+        return self._cluster.bootstrap(lane), route(database), [*servers, *map(route, servers)]
 
     def _addresses_of_run(self) -> Iterator[str]:
         """Yield those of all instances, since they may share their configuration, as Connect's workers do."""
@@ -355,7 +355,7 @@ class Instances(WorkerSet):
             database=address(self._reached_by(worker)[1]),
             state=state,
             schema_registry=self.processes.schema_registry,
-            addresses={name: store.address(worker) for name, store in self._provided.items()},
+            addresses={name: route(store.address(worker)) for name, store in self._provided.items()},
             of_servers={name: route(value) for name, value in self.servers.placeholders(worker).items()},
             secret=run_secret.of(self._folder),
         )

@@ -39,6 +39,7 @@ class Habits:
     - `session_s`: the workers' session time-out.
     - `transaction_s`: the workers' transaction time-out.
     - `lock_s`: how long a share group locks a record for a worker.
+    - `idle_dependencies`: the declared dependencies that got no request during the load.
     """
 
     written: Sequence[str] | None = None
@@ -48,6 +49,7 @@ class Habits:
     session_s: float = 0.0
     transaction_s: float = 0.0
     lock_s: float = 0.0
+    idle_dependencies: Sequence[str] | None = None
 
     def has_written(self, output: str) -> bool:
         """Return whether an output got a record, or may get one."""

@@ -377,6 +377,7 @@ class Run:
             self._start_behind_load()
         else:
             self._start_before_load()
+        self.dependencies.count_requests()
         self._ageing.start()
         if self._faults:
             self._nemesis.start()
@@ -385,6 +386,7 @@ class Run:
             self._nemesis.leave_out()
         self._ageing.wait()
         self.workers.processes.finish_generator(self.plan.lasts_s + _WORK_MARGIN_S)
+        self.dependencies.count_requests()
         self.new_ports = listening.chosen_ports() - ports
 
     def _start_before_load(self) -> None:

@@ -39,7 +39,7 @@ def test_a_plan_is_a_scenario(own, tmp_path):
         assert bool(loaded.faults) + bool(loaded.random) == (plan != "no-faults")
         assert loaded.app is not None or loaded.collect.requests
         phase = plan.partition("@")[2]
-        assert phase in ("", "first-commit") or loaded.faults[0].when.phase == phase
+        assert phase in ("", "first-commit", "shutdown") or loaded.faults[0].when.phase == phase
 
 
 def test_the_scenarios_are_written(tmp_path: Path) -> None:

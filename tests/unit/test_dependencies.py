@@ -16,6 +16,7 @@ from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.dependencies.server import Server
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.model.plans import plan
+from onceproof.harness.model.plans.cases import Observed
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.written import Written
 from onceproof.suite.campaigns.battery import plans
@@ -175,3 +176,10 @@ def test_events_are_repeated_only_if_idempotence_is_promised(name):
 def test_a_key_stays_in_its_family_when_it_is_renamed(key, renamed, family):
     keys = Written(name="", items=[{"key": key}, {"key": renamed}])
     assert [table.name for table in key_families.split(keys, {"alice", "17"})] == [family]
+
+
+def test_the_plans_of_a_server_that_is_used_only_at_the_start_are_skipped():
+    loaded = described({"settings": THEIRS, "cache": OURS})
+    cases = plans.every(loaded, Observed(pipeline=loaded.pipeline, idle_dependencies=["settings"]))
+    found = {(case.subject, bool(case.skipped)) for case in cases if case.id.startswith("dependency-")}
+    assert found == {("settings", True), ("cache", False)}

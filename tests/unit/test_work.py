@@ -48,7 +48,7 @@ class Standing(Run):
         everything = cast(Any, Noted(calls))
         self.progress = self.cluster = self.history = self._nemesis = self._monitor = self._ageing = everything
         self._writes = everything
-        self.dependencies = cast(Any, SimpleNamespace(start=lambda: None))
+        self.dependencies = cast(Any, SimpleNamespace(start=lambda: None, count_requests=lambda: None))
         processes = SimpleNamespace(
             preload=everything.preload, finish_generator=everything.finish_generator, replay=None
         )

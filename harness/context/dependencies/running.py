@@ -4,6 +4,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from typing import TypeVar, cast
 
@@ -46,6 +47,7 @@ class Dependencies:
         self._ports = ExitStack()
         self._of_provided: dict[str, ServerAddress] = {}
         self._sample_values: set[str] = set()
+        self._requests: list[dict[str, int]] = []
         self.servers: dict[str, Dependency] = {}
         self.links = Links()
 
@@ -102,10 +104,18 @@ class Dependencies:
         assert isinstance(kind, Executing)  # `setup.problems`
         _with_name(f"dependencies.{name}", partial(kind.execute, self._login(name), script))
 
+    def count_requests(self) -> None:
+        """Note the beginning or the end of the load."""
+        self._requests.append({name: tap.requests for name, tap in self.links.taps.items()})
+
+    def idle(self) -> list[str]:
+        """Return the linked ones that got no request between these two."""
+        return [name for before, after in pairwise(self._requests) for name in before if before[name] == after[name]]
+
     def usage(self) -> Iterator[DependencyUsed]:
         """Yield the event of each declared one to which an instance has sent something."""
         for name in self._scenario.dependencies:
-            if name in self.links.taps and self.links.taps[name].is_used:
+            if name in self.links.taps and self.links.taps[name].requests:
                 is_read = name in self._scenario.readable_dependencies
                 blind_spot = str(getattr(self.kind(name), "blind_spot", "")) if is_read else ""
                 yield DependencyUsed(dependency=name, is_read=is_read, blind_spot=blind_spot)

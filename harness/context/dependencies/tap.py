@@ -31,9 +31,9 @@ class Tap:
         self._hold: Hold | None = None
 
     @property
-    def is_used(self) -> bool:
-        """Whether an instance has sent anything."""
-        return self._passed["request"] > 0
+    def requests(self) -> int:
+        """How many the instances have sent."""
+        return self._passed["request"]
 
     def before(self, direction: Direction, nth: int, action: Callable[[], None]) -> Callable[[], None]:
         """Call `action` before the nth chunk from now on is passed on, and return what cancels that.

@@ -23,6 +23,7 @@ def of_run(finished: FinishedRun) -> Habits:
         transaction_s=workers.transaction_timeout_s,
         lock_s=workers.tracker.locks.lock_s if workers.tracker else 0.0,
         written=written(run.folder, scenario) if tracker else None,
+        idle_dependencies=run.dependencies.idle() if tracker and scenario.dependencies else None,
         **(of_requests(tracker) if tracker else {}),
     )
 
