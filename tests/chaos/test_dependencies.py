@@ -113,3 +113,8 @@ def test_a_sink_that_skips_a_failed_write(project):
     assert project.findings("dependency-outage") == {"lost": "commit-after-failed-write"}
     project.fix()
     assert project.passes("dependency-outage", "commit-at-shutdown")
+
+
+def test_the_offsets_of_a_rewind_are_not_taken_for_those_of_the_program(project):
+    project.init("receipts.py", "--idempotent")
+    assert project.passes("rewind-group")

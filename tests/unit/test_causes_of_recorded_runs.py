@@ -53,7 +53,8 @@ def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monke
 
 
 def test_every_cause_has_an_application_advice_and_a_row_in_the_reference():
-    of_dependencies = {"not-idempotent", "skipped-after-dependency-failure"}  # tests/chaos/test_dependencies.py
+    # The two files test_dependencies.py have these.
+    of_dependencies = {"not-idempotent", "server-not-durable", "skipped-after-dependency-failure"}
     assert {each.name for each in catalogue.MISTAKES} == set(MISTAKES) | of_dependencies
     assert all(each.about and each.advice and each.explains for each in catalogue.MISTAKES)
     page = reference.pages()["causes.md"]

@@ -3,6 +3,7 @@
 import sys
 from contextlib import ExitStack, closing
 from pathlib import Path
+from types import SimpleNamespace as Fields
 
 import psutil
 import pytest
@@ -20,6 +21,7 @@ from onceproof.harness.model.plans.cases import Observed
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.written import Written
 from onceproof.suite.campaigns.battery import plans
+from onceproof.verifiers.causes.mistakes import not_durable
 from onceproof.workloads import processes
 from tests.unit.test_connection_guard import guarded
 
@@ -183,3 +185,13 @@ def test_the_plans_of_a_server_that_is_used_only_at_the_start_are_skipped():
     cases = plans.every(loaded, Observed(pipeline=loaded.pipeline, idle_dependencies=["settings"]))
     found = {(case.subject, bool(case.skipped)) for case in cases if case.id.startswith("dependency-")}
     assert found == {("settings", True), ("cache", False)}
+
+
+@pytest.mark.parametrize(
+    ("mode", "committed_at", "is_blamed"), [("killed", 2.0, True), ("killed", 9.5, False), ("outage", 2.0, False)]
+)
+def test_a_server_is_blamed_only_for_old_rows_that_its_kill_has_taken(mode, committed_at, is_blamed):
+    facts = Fields(plan=Fields(scenario=described({"db": OURS})), events=Fields(first=lambda _: Fields(at=10.0)))
+    gap = Fields(sink=Fields(name="db.paid", location="paid"), commit=Fields(at=committed_at))
+    run = Fields(facts=facts, gaps=[gap], failures_of=lambda _: [Fields(mode=mode, since=10.1)], time=str)
+    assert bool(not_durable.MISTAKE.finding(run, Fields(samples=[{"topic": "paid"}]))) == is_blamed

@@ -51,8 +51,8 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
     "deleted": Reason(
         kind="indeterminate",
         code="other-ending",
-        says="the program has deleted rows that it had stored before any fault, which is a loss unless it is a "
-        "clean-up; only in that case, add {waivers} to [effects.waive]",
+        says="rows from before any fault are gone, as after the kill of a server without persistence; that is a loss "
+        "unless it is a clean-up; only in that case, add {waivers} to [effects.waive]",
     ),
     "guarantee": Reason(
         kind="indeterminate",

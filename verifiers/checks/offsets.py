@@ -282,10 +282,9 @@ def _back(tables: Tables) -> list[Finding]:
     If the workers had died at that moment, the inputs between the two offsets would have been processed again. What a
     transaction did again is a finding itself, and so are the outputs of one whose inputs are above the last offset.
     """
-    if any(fault.traits.repeats_inputs == "rewound" for fault in tables.plan.faults):
-        return []  # that fault sets them back itself
-    earlier = over_earlier(("topic", "partition"), "offset")
-    told = _unexplained(tables, tables.all_commits.where("fate = 'visible'"))
+    rewinds = f"count_if({unprotected_writes.is_rewind(tables)}) OVER (PARTITION BY topic, partition ORDER BY offset)"
+    earlier = over_earlier(("topic", "partition", "rewinds"), "offset")
+    told = _unexplained(tables, tables.all_commits.where("fate = 'visible'").selectExpr("*", f"{rewinds} AS rewinds"))
     wrong = told.selectExpr("*", f"max(position) {earlier} AS high").where("position < high")
     suspected = suspects.suspects(tables)
     if suspected is not None:

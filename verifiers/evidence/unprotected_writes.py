@@ -10,6 +10,12 @@ from onceproof.verifiers.evidence.cached import cached
 from onceproof.verifiers.evidence.tables import TRANSACTION, Tables, over_earlier
 
 
+def is_rewind(tables: Tables) -> str:
+    """Return the SQL condition for a commit that the fault `rewind-group` may have made, since no worker has."""
+    rewinds = any(fault.traits.repeats_inputs == "rewound" for fault in tables.plan.faults)
+    return "(NOT transactional AND worker IS NULL)" if rewinds else "false"
+
+
 @cached
 def offsets(tables: Tables) -> DataFrame | None:
     """Return visible committed offsets that are not in the transaction of their outputs, as `membership.commits`.
@@ -23,7 +29,7 @@ def offsets(tables: Tables) -> DataFrame | None:
     # A commit that leaves the position where it is, as a consumer's at its beginning, does nothing to any input.
     last = f"last(IF(fate = 'visible', position, NULL), true) {over_earlier(('topic', 'partition'), 'offset')}"
     moves = commits.selectExpr("*", f"coalesce({last}, 0L) AS last").where("position != last")
-    outside = moves.where("NOT transactional").drop("last")
+    outside = moves.where(f"NOT transactional AND NOT ({is_rewind(tables)} AND position < last)").drop("last")
     if apart is not None:
         alone = apart.where("NOT shared").select("log", "offset")
         outside = outside.unionByName(commits.join(alone, ["log", "offset"], "left_semi"))

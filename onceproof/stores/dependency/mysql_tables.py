@@ -13,6 +13,7 @@ from onceproof.harness.record.written import Written
 from onceproof.stores.dependency import drivers
 
 _OWN_DATABASE = r"(?is)((?!\btable\b).)*\bcreate\s+(database|schema)\b"  # a script that begins by making one
+_HEAD_MAX = 10_000
 _OF_USERS = "table_schema NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys')"
 _TABLES = f"""
 SELECT table_schema, table_name FROM information_schema.tables
@@ -48,7 +49,7 @@ class MySql:
 
     def execute(self, address: ServerAddress, script: str) -> None:
         with _session(address) as cursor:
-            if address.database and not re.match(_OWN_DATABASE, script):
+            if address.database and not re.match(_OWN_DATABASE, script[:_HEAD_MAX]):
                 if (address.database,) not in _query(cursor, "SHOW DATABASES"):
                     cursor.execute(f"CREATE DATABASE {_quoted(address.database)}")
                 cursor.execute(f"USE {_quoted(address.database)}")
