@@ -2,7 +2,7 @@
 
     [[faults]]
     name = "fail-dependency"
-    dependency = "cache"             # a table [dependencies.cache]; or the run's database, s3 or catalog
+    dependency = "cache"             # a table [dependencies.cache]; an HTTP output; or database, s3 or catalog
     mode = "outage"
     at_s = 3
     lasts_s = 35
@@ -89,7 +89,7 @@ class FailDependency:
         for name, is_owned in scenario.fallible_dependencies.items():
             sinks = map(observed.pipeline.sink, scenario.outputs_in(name))
             covered = {mode for sink in sinks for mode in sink.traits.modes} - set(_OF_OUR_SERVERS)
-            is_declared = name in scenario.dependencies
+            is_declared = name in (*scenario.dependencies, *(observed.queried or ()))
             # A server of the run that holds no output may be used only now and then, as for checkpoints.
             suits = is_declared or bool(scenario.outputs_in(name))
             is_idle = name in (observed.idle_dependencies or ())

@@ -60,8 +60,9 @@ class SlowHandler:
 
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield a plan for each output at which a member of a consumer group can be stuck."""
-        is_member = scenario.app is not None and scenario.app.assignment == "group" and observed.assigned
-        slow = plan(self.name, 233, {"output": "", "at_s": 3}, suits=is_member, quick=None, waits_s=10)
+        is_member = scenario.app is not None and scenario.app.assignment == "group"
+        skipped = "" if observed.assigned else "no group assigns its partitions"
+        slow = plan(self.name, 233, {"output": "", "at_s": 3}, suits=is_member, skipped=skipped, quick=None, waits_s=10)
         yield from for_outputs(slow, observed, _can_block, lambda part: part.claim.commits_offsets)
 
     def inject(self, context: FaultContext, fault: PlannedFault[SlowHandlerSpec]) -> Recovery:

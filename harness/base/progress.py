@@ -24,7 +24,7 @@ class Progress(AbstractContextManager["Progress"]):
     """
 
     def __init__(self, *, quiet: bool = False, console: Console | None = None) -> None:
-        self._console = console or Console(stderr=True, quiet=quiet, highlight=False)
+        self._console = console or Console(stderr=True, quiet=quiet, highlight=False, emoji=False)
         self._status: Status | None = None
         self._started = self._phase_started = self._told = time.monotonic()
         self._phase = ""

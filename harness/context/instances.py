@@ -32,6 +32,7 @@ from onceproof.harness.cluster.network.request_proxy import Wire
 from onceproof.harness.cluster.protocols import Cluster
 from onceproof.harness.context import databases, project_services, run_secret
 from onceproof.harness.context.dependencies import guard
+from onceproof.harness.context.dependencies.of_run import Endpoint
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.fixed_port import FixedPort, is_calling
 from onceproof.harness.context.incarnations import Incarnations
@@ -217,7 +218,11 @@ class Instances(WorkerSet):
 
     def prepare(self) -> None:
         """Do what `start` does before it starts the processes."""
-        self.dependencies.connect([fault.traits.dependency for fault in self._plan.faults])
+        failing = {fault.traits.dependency for fault in self._plan.faults}
+        for name in failing.intersection(self._plan.scenario.http_outputs):
+            endpoint = Endpoint(self._provided[name].address, len(self.incarnations.workers))
+            self.dependencies.servers.setdefault(name, endpoint)
+        self.dependencies.connect(failing)
         for sink in (each for each in self._pipeline.sinks if each.traits.provided):
             (outputs_in(self._folder / "state") / sink.name).mkdir(parents=True, exist_ok=True)
         for output in self._provided.values():
@@ -375,7 +380,8 @@ class Instances(WorkerSet):
         """Return where the built-in addresses of an instance lead. An HTTP endpoint comes before its own stub."""
         routes = []
         for name, built_in in self._plan.scenario.service_addresses.items():
-            routes.append((*listening.split(built_in), urlsplit(self._provided[name].address(worker)).port or 0))
+            url = self.dependencies.links.route(self._provided[name].address(worker))
+            routes.append((*listening.split(built_in), urlsplit(url).port or 0))
         return routes + self.dependencies.routes()
 
     def placeholders(self, worker: int, names: Sequence[str]) -> dict[str, str]:

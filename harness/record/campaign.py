@@ -40,6 +40,7 @@ class Habits:
     - `transaction_s`: the workers' transaction time-out.
     - `lock_s`: how long a share group locks a record for a worker.
     - `idle_dependencies`: the declared dependencies that got no request during the load.
+    - `queried`: the HTTP endpoints that kept getting calls with GET.
     """
 
     written: Sequence[str] | None = None
@@ -50,6 +51,7 @@ class Habits:
     transaction_s: float = 0.0
     lock_s: float = 0.0
     idle_dependencies: Sequence[str] | None = None
+    queried: Sequence[str] | None = None
 
     def has_written(self, output: str) -> bool:
         """Return whether an output got a record, or may get one."""

@@ -8,6 +8,7 @@ import os
 import signal
 import sys
 import threading
+import time
 from contextlib import suppress
 from types import FrameType
 
@@ -19,8 +20,10 @@ from onceproof.harness.base.errors import Signalled
 _FIRST = "onceproof: interrupted; stopping all processes that it started (interrupt again to quit at once)"
 _SECOND = "onceproof: quit without cleaning up; `onceproof clean` removes the containers and files that may be left"
 _AGAIN_S = 0.1
+_ECHO_S = 0.2  # timeout(1) sends SIGTERM to its command, and at once to the whole group
 
 _received = signal.SIGINT
+_received_at = 0.0
 _unraisable = sys.unraisablehook
 
 
@@ -51,7 +54,8 @@ def _end_at_next(_number: int, _frame: FrameType | None) -> None:
 
 def _end(number: int, _frame: FrameType | None) -> None:
     """End the work by `Signalled`, a KeyboardInterrupt. The next signal ends the process."""
-    global _received
+    global _received, _received_at
+    _received_at = time.monotonic()
     _received = signal.Signals(number)
     _end_at_next(number, None)
     _say(_FIRST)
@@ -79,6 +83,8 @@ def _end_again(number: int, _frame: FrameType | None) -> None:
 
 def _end_at_once(number: int, _frame: FrameType | None) -> None:
     """End this process and all processes that it started, without any cleanup."""
+    if number == _received == signal.SIGTERM and time.monotonic() - _received_at < _ECHO_S:
+        return
     _say(_SECOND)
     with suppress(psutil.Error):
         for child in psutil.Process().children(recursive=True):

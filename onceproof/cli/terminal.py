@@ -34,4 +34,4 @@ def console(*, soft_wrap: bool = False) -> Console:
 
     `soft_wrap` leaves it to the terminal to break long lines, so that they can be copied whole.
     """
-    return _Console(highlight=False, soft_wrap=soft_wrap, width=None if sys.stdout.isatty() else _WIDE)
+    return _Console(highlight=False, emoji=False, soft_wrap=soft_wrap, width=None if sys.stdout.isatty() else _WIDE)

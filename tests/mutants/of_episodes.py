@@ -241,7 +241,7 @@ def repeat_with_a_new_id(run: RunData) -> Expected:
     return {}
 
 
-@of_episodes(unknown="has deleted rows")
+@of_episodes(unknown="before any fault are gone")
 def old_rows_cleaned_up(run: RunData) -> Expected:
     """Nothing is asserted: a row is gone, also of the standard episode, which once had it."""
     add_control(run)

@@ -195,3 +195,11 @@ def test_a_server_is_blamed_only_for_old_rows_that_its_kill_has_taken(mode, comm
     gap = Fields(sink=Fields(name="db.paid", location="paid"), commit=Fields(at=committed_at))
     run = Fields(facts=facts, gaps=[gap], failures_of=lambda _: [Fields(mode=mode, since=10.1)], time=str)
     assert bool(not_durable.MISTAKE.finding(run, Fields(samples=[{"topic": "paid"}]))) == is_blamed
+
+
+def test_an_api_that_is_queried_fails_for_its_queries_too():
+    tables = {"app": {"command": ["x", "{service:rates}"]}, "outputs": {"rates": {"service": True}}}
+    loaded = scenario.parse({"name": "a", "about": "b", **tables}, where="app.toml")
+    for queried, count in (([], 0), (["rates"], 4)):
+        cases = plans.every(loaded, Observed(pipeline=loaded.pipeline, queried=queried))
+        assert sum(case.suits for case in cases if case.id.startswith("dependency-")) == count

@@ -62,7 +62,7 @@ _SAYS = {
     "may-come": "may still hold the work",
     "ends-otherwise": "the samples never end so",
     "differs": "a correct program may do that",
-    "deleted": "has deleted rows",
+    "deleted": "before any fault are gone",
     "guarantee": "what the output's guarantee allows",
     "not-processed": "has not committed all steps",
     "no-order": "got their steps in order",

@@ -4,6 +4,7 @@
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -30,13 +31,20 @@ def servers(
     scenario = plan.scenario
     yield "store servers", _Group(start=stores.start, close=stores.close)
     for server in scenario.app.servers(scenario.pipeline) if scenario.app else ():
-        yield server, _StoreServer(stores.s3 if server == "s3" else stores.catalog, scenario.workload.workers)
+        yield (
+            server,
+            Endpoint(partial(_proxy_url, stores.s3 if server == "s3" else stores.catalog), scenario.workload.workers),
+        )
     if project:
         yield "Compose project", _Group(start=project.start, close=project.close)
         for name, spec in scenario.dependencies.items():
             yield name, ProjectService(project, spec.server.host, spec.server.port)
     if databases.of_cluster(plan):
         yield DATABASE, ClusterDatabase(plan, cluster, folder, project)
+
+
+def _proxy_url(when_ready: Callable[[], S3Server | Catalog], worker: int) -> str:
+    return when_ready().proxy.url(worker)
 
 
 @dataclass(kw_only=True)
@@ -49,18 +57,17 @@ class _Group:
 
 
 @dataclass(frozen=True)
-class _StoreServer:
-    """Its group starts and ends it, since a store of another package may ask for it at any time."""
+class Endpoint:
+    """An HTTP server with a URL for each worker. Its group or its store starts and ends it."""
 
-    when_ready: Callable[[], S3Server | Catalog]
+    url: Callable[[int], str]
     workers: int
 
     def start(self) -> None:
         pass
 
     def addresses(self) -> list[str]:
-        proxy = self.when_ready().proxy
-        return [urlsplit(proxy.url(worker)).netloc for worker in range(self.workers)]
+        return [urlsplit(self.url(worker)).netloc for worker in range(self.workers)]
 
     def close(self) -> None:
         pass

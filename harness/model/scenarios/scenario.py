@@ -243,11 +243,16 @@ class Scenario(Extended):
         return {name: output.built_in_address for name, output in self.outputs.items() if output.built_in_address}
 
     @property
+    def http_outputs(self) -> list[str]:
+        """The outputs that are endpoints of the run. As dependencies, they also fail for calls that only read."""
+        return [name for name, output in self.outputs.items() if output.traits.provided and output.traits.observed]
+
+    @property
     def implied_dependencies(self) -> dict[str, bool]:
         """The dependencies that other keys ask for, each with whether a run may kill it."""
         if self.app is None:
             return {}
-        found = dict.fromkeys(map(str, self.app.servers(self.pipeline)), False)
+        found = dict.fromkeys([*self.app.servers(self.pipeline), *self.http_outputs], False)
         return {DATABASE: True, **found} if self.workload.database == POSTGRESQL else found
 
     @property

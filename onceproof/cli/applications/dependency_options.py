@@ -69,7 +69,7 @@ def servers(options: argparse.Namespace) -> "tuple[dict[str, DependencySpec], li
         stub = {} if spec.provided or (name in services and not spec.command) else {"upstream": f"http://{place}"}
         services[name] = {"address": place, **stub, **services.get(name, {})}
         if spec.command:
-            dependencies[name] = spec.model_copy(update={"address": place})
+            dependencies[f"{name}-stub"] = spec.model_copy(update={"address": place})
     return dependencies, [Api(name=name, keys=keys) for name, keys in services.items()]
 
 

@@ -1,16 +1,19 @@
 """Read the habits of the workers from a run without faults."""
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 import pyarrow.dataset as ds
 
+from onceproof.harness.context.store import Opened, Serving
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.record import memberships
 from onceproof.harness.record.campaign import Habits
 from onceproof.harness.record.transaction_tracker import TransactionTracker
 from onceproof.suite.execution.finished_run import FinishedRun
 
+_QUERIES_MIN = 50  # a client may make a few while it starts
 _ASSIGNING = {memberships.CONSUMER, memberships.STREAMS, memberships.SHARE}
 
 
@@ -24,8 +27,14 @@ def of_run(finished: FinishedRun) -> Habits:
         lock_s=workers.tracker.locks.lock_s if workers.tracker else 0.0,
         written=written(run.folder, scenario) if tracker else None,
         idle_dependencies=run.dependencies.idle() if tracker and scenario.dependencies else None,
+        queried=_queried(run.context.stores) if scenario.http_outputs else None,
         **(of_requests(tracker) if tracker else {}),
     )
+
+
+def _queried(stores: Mapping[str, Opened]) -> list[str]:
+    calls = {name: store.calls() for name, store in stores.items() if isinstance(store, Serving)}
+    return [name for name, of_store in calls.items() if sum(call.method == "GET" for call in of_store) >= _QUERIES_MIN]
 
 
 def of_requests(tracker: TransactionTracker) -> dict[str, Any]:

@@ -30,6 +30,11 @@ class Footprint:
     _opened: set[Path] = field(default_factory=set)
     _own_ports: set[int] = field(default_factory=set)
     _began: float = field(default_factory=time.time)
+    _of_others: frozenset[Path] = frozenset()
+
+    def note_open_files(self, folder: Path) -> None:
+        """Note the files of other programs, such as its dependencies, once it has ended."""
+        self._of_others = frozenset(_open_files() & set(self.changed_below(folder)))
 
     def look(self, pid: int) -> None:
         """Note what a process and its descendants have open now."""
@@ -60,7 +65,7 @@ class Footprint:
 
         It has ended by now, so a file that is still open is of another program, such as `tee`.
         """
-        changed = set(self.changed_below(folder))
+        changed = set(self.changed_below(folder)) - self._of_others
         return {*filter(self._has_new_state, self._opened), *(changed - _open_files() if changed else ())}
 
     def _has_new_state(self, path: Path) -> bool:

@@ -103,7 +103,7 @@ def stores(seen: Observation) -> dict[str, dict[str, Any]]:
 def questions(seen: Observation) -> Iterator[Question]:
     """Yield those about servers that cannot be read, and about tables that may rightly lose their rows."""
     start = seen.start
-    stubs = [api.name for api in start.apis]
+    stubs = [f"{api.name}-stub" for api in start.apis]
     unread = [name for name, spec in start.dependencies if not spec.kind_name and name not in stubs]
     for name in (name for name in (*unread, *start.unwatched) if not is_waived(start.waivers, f"dependencies.{name}")):
         yield Question(

@@ -34,6 +34,7 @@ from onceproof.harness.model.applications.setup import Moment
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_sqlite_file
+from onceproof.harness.record import apis
 from onceproof.harness.record.events import Connecting
 from onceproof.run import ready, setup
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
@@ -60,6 +61,7 @@ _SETTLED_S = 1.5  # without a new topic or partition, after which the program is
 _DEAD_LETTER_S = 2.0
 _LOOK_S = 0.5
 _STOP_S = 5
+_OFFSET_COMMIT_VERSION_MIN = 2
 _IN_STATE = re.compile(r"\{state\}/([^?]+)")
 
 
@@ -139,6 +141,15 @@ def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
         "effects": {"waive": dict.fromkeys(start.waivers, "It is left out.")},
     }
     return scenario.parse(tables, where="init")
+
+
+def _refuse_old_client(request: Mapping[str, Any]) -> None:
+    """Raise BadInput for a commit that the brokers reject, which would look like a program that commits nothing."""
+    if request["api"] == apis.OFFSET_COMMIT and request["version"] < _OFFSET_COMMIT_VERSION_MIN:
+        raise BadInput(
+            f"the program sends OffsetCommit v{request['version']}, which Kafka 4 rejects (KIP-896), so it can commit "
+            "nothing; allowed: a newer Kafka client, or a higher protocol version in its settings"
+        )
 
 
 class _Trial:
@@ -286,6 +297,7 @@ class _Trial:
             if event["event"] == "asked":
                 self._admit(self._traffic.on_asked(event["topics"], event["at"]))
             elif event["event"] == "request":
+                _refuse_old_client(event)
                 self._traffic.on_request(event["api"], self._named(event["body"]), event["at"])
         if time.monotonic() - self._looked_at > _LOOK_S:
             self._footprint.look(self._instances.process_group(0))
@@ -391,6 +403,8 @@ class _Trial:
                 self._pump()
         if instances.incarnations.process(0).running:
             instances.kill(0)
+        if self._start.dependencies:
+            self._footprint.note_open_files(self._start.folder.resolve())
         ours = {*self._offers.ports, *([int(self._registry.rpartition(":")[2])] if self._registry else [])}
         calls = self._footprint.others_called()
         if self._run.plan.scenario.watches_connections:

@@ -59,8 +59,8 @@ def why_alone(scenario: Scenario) -> str:
     reasons = {
         "its cluster exists": scenario.cluster.bootstrap,
         "its database exists": databases - {"", SQLITE, POSTGRESQL, OF_THE_RUN},
-        "its store exists": any(each.traits.shared for each in pipeline.sinks),
         "it has dependencies or a setup": scenario.dependencies or scenario.setup,
+        "its store exists": any(each.traits.shared for each in pipeline.sinks),
         "it has reference runs": pipeline.expectation.reference,
         "it may need a control run": pipeline.expectation.episodes,
         "its load is large": 2 * scenario.workload.records > jvm.FEW,

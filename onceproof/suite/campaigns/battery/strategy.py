@@ -141,7 +141,8 @@ class BatteryStrategy:
         if not self._only and (outcome.case == NO_FAULTS or both):
             record.habits, record.side_by_side = habits.of_run(finished), self._campaign.runner.may_share(self._loaded)
             if finished.run.workers.tracker:  # only the requests may have shown that there is a share group
-                learnt = plans.every(self._loaded, Observed(pipeline=finished.run.names.pipeline))
+                observed = Observed(pipeline=finished.run.names.pipeline, queried=record.habits.queried)
+                learnt = plans.every(self._loaded, observed)
                 self.journal.know(Outcome(case=e.id) for e in learnt if e.suits and e.id not in record.outcomes)
             self._adapt()
             if both and self.journal.is_open(NO_FAULTS):
