@@ -85,10 +85,10 @@ class FailDependency:
         return FaultTraits(dependency=spec.dependency)
 
     def cases(self, scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
-        """Yield each failure that a dependency can have, unless `fail-output` has that plan for an output in it."""
+        """Yield each failure that a dependency can have, unless another fault has that plan for an output in it."""
         for name, is_owned in scenario.fallible_dependencies.items():
             sinks = map(observed.pipeline.sink, scenario.outputs_in(name))
-            covered = {mode for sink in sinks for mode in sink.traits.modes} - set(_OF_OUR_SERVERS)
+            covered = {mode for sink in sinks for mode in sink.traits.modes}
             is_declared = name in (*scenario.dependencies, *(observed.queried or ()))
             # A server of the run that holds no output may be used only now and then, as for checkpoints.
             suits = is_declared or bool(scenario.outputs_in(name))

@@ -65,7 +65,7 @@ def test_a_drafted_project_loses_orders_until_it_is_fixed(tmp_path, request):
         return results["verdict"], [each["cls"] for each in results["findings"]]
 
     assert verdict("wrong", "--keep", **wrong) == ("invalid", ["lost"])
-    of_servers = [f"--only=dependency-{mode}:{name}" for mode in ("killed", "paused") for name in ("redis", "database")]
+    of_servers = [f"--only=dependency-{plan}" for plan in ("killed:redis", "paused:redis", "paused:database")]
     failed = onceproof(shop / "chaos", "battery", "app.toml", "--keep", *of_servers)
     assert failed.returncode == 0, failed.stdout + failed.stderr
     keep = ["--keep"] * request.config.getoption("--chaos-keep")

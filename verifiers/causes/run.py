@@ -156,7 +156,8 @@ class Run:
 
     def failures_beside(self, sink: Sink) -> list[Failure]:
         """Return the times at which a dependency failed that is not known to hold a sink."""
-        others = self.facts.plan.scenario.dependencies.keys() - {sink.params.get("dependency")}
+        own = {sink.name, sink.params.get("dependency"), sink.traits.node, *sink.traits.servers}
+        others = {fault.traits.dependency for fault in self.facts.plan.faults} - own
         return [failure for failure in self._failures if failure.output in others]
 
     def holds(self, sink: Sink, at: float) -> list[Failure]:
