@@ -229,7 +229,8 @@ def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: Endpo
     app = described.app
     only = next(iter(app.stages), "")
     traits = spec.traits
-    own_name = app.names_are == "fixed" if traits.log else traits.provided
+    is_in_dependency = isinstance(spec, OutputSpec) and bool(spec.dependency)
+    own_name = app.names_are == "fixed" if traits.log else traits.provided or is_in_dependency
     location = name if own_name else (generated_topic if traits.log else generated_identifier)(name)
     group = _stage(only, app.of_stage(only), ()).group
     return {
