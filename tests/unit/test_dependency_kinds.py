@@ -1,7 +1,9 @@
 """Each kind reads all that a real server holds."""
 
+import socket
 from contextlib import ExitStack, closing
 from decimal import Decimal
+from types import SimpleNamespace
 
 import psycopg
 import pymongo
@@ -13,6 +15,8 @@ from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import DependencyError
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.failures import Failures
+from onceproof.harness.context.store import Place
+from onceproof.stores.dependency.store import STORE
 from onceproof.workloads import processes
 from tests import servers
 from tests.unit.test_dependencies import described
@@ -101,3 +105,20 @@ def test_a_provided_postgresql_has_each_login_and_survives_a_kill(start, tmp_pat
     dependencies.servers["db"].restart()
     found = until("its recovery", lambda: rows(dependencies), deadline_s=30)
     assert found == {"entries": [{"id": 1}], "audit/log": [{"id": 2}]}
+
+
+@pytest.mark.parametrize(("is_widened", "values"), [(False, [b'{"key": "paid:1", "value": "5"}']), (True, [])])
+def test_a_held_write_to_an_output_is_delivered_unless_all_were_held(start, is_widened, values):
+    dependencies = start("redis")
+    place = Place(name="paid", location="paid", run=SimpleNamespace(dependencies=dependencies))
+    output = STORE.open(STORE.params(dependency="db", table="paid"), place)
+    held = output.disturb("held", "fault")
+    with socket.create_connection(("127.0.0.1", dependencies.routes()[0][2]), timeout=10) as client:
+        client.sendall(b"SET paid:1 5\r\n")
+        until("the write", held.reached, deadline_s=10)
+        assert output.size() == 0
+        if is_widened:
+            held.widen()
+        held.end()
+        assert client.recv(9) == (b"" if is_widened else b"+OK\r\n")
+    assert [row.value for row in output.read(None)] == values

@@ -168,7 +168,7 @@ class TestMaildirByFile(StoreContract):
 
 def test_no_store_is_left_out():
     tested = {each.store for name, each in globals().items() if name.startswith("Test")}
-    assert tested | {"topic", "jdbc"} >= set(registry.names("store"))  # these need servers
+    assert tested | {"topic", "jdbc", "dependency"} >= set(registry.names("store"))  # these need servers
 
 
 class TestBrokenStores(TestLines):
