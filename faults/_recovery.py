@@ -106,9 +106,9 @@ class Recovery(RecoveryWatch):
         has_commits = claim.transactional or claim.records_progress
 
         def given_up() -> bool:
-            commits = (each for each in self.of(Outcome) if each.type == "ok" and each.at > began + _IN_FLIGHT_S)
-            ended = any(each.source.startswith("worker-") for each in self.of(Exited))
-            return ended or (has_commits and {each.worker for each in commits} == everyone)
+            commits = (event for event in self.of(Outcome) if event.type == "ok" and event.at > began + _IN_FLIGHT_S)
+            ended = any(event.source.startswith("worker-") for event in self.of(Exited))
+            return ended or (has_commits and {event.worker for event in commits} == everyone)
 
         self.until(given_up, most_s, every_s=0.1)
         self.backoff_s = time.monotonic() - began

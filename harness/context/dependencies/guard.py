@@ -42,7 +42,7 @@ def config(scenario: Scenario, given: Iterable[str], routes: Sequence[Any]) -> d
     if not scenario.watches_connections:
         return None
     endpoints = [*scenario.inputs.values(), scenario.load, *scenario.outputs.values()]
-    of_stores = [address(json.dumps(each.params)) for each in endpoints if not each.traits.observed]
+    of_stores = [address(json.dumps(endpoint.params)) for endpoint in endpoints if not endpoint.traits.observed]
     fixed = [f"127.0.0.1:{scenario.app.port}"] if scenario.app.port else []
     return {
         "servers": sorted(set(addresses.found_in([*given, *of_stores, *fixed]))),

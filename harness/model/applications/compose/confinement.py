@@ -67,7 +67,7 @@ def confined(name: str, service: Service) -> dict[str, Any]:
         found["deploy"] = {"resources": {"limits": limits}}
     if service.get("restart", "no") != "no":
         found["restart"] = "on-failure"  # with `always`, what a killed run left would start with the machine
-    found["volumes"] = [_mount(name, each) for each in service.get("volumes", ())]
+    found["volumes"] = [_mount(name, mount) for mount in service.get("volumes", ())]
     return found
 
 
