@@ -328,7 +328,7 @@ class Instances(WorkerSet):
         app = (worker in self.on_next and app.next_version) or app
         if app.state == "wiped":
             shutil.rmtree(self.state_folder(worker), ignore_errors=True)
-        about = self._supervised(app, worker, self._reached_by(worker)[0])
+        about = self._supervised(app, worker, self._cluster.bootstrap(topology.lane_of_worker(worker)))
         config = {**about, "container": self._container(app, worker, incarnation, about), "client_config": {}}
         self._spawned.pop(worker, None)
         self._wire().settle()  # what an earlier process sent is no request of this one

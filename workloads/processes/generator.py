@@ -147,7 +147,8 @@ class Generator:
             if command["change"] == "resend":
                 self._resendings.append(Resending(command["fault"], command["episodes"]))
             else:
-                self._streams[[each["name"] for each in self._sources].index(command["source"])].change(command)
+                by_name = {stream.source["name"]: stream for stream in self._streams}
+                by_name[command["source"]].change(command)
         for resending in [resending for resending in self._resendings if resending.is_complete]:
             self._resendings.remove(resending)
             self._child.emit("events-resent", fault=resending.fault, records=resending.acknowledged)
