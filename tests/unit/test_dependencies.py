@@ -203,3 +203,9 @@ def test_an_api_that_is_queried_fails_for_its_queries_too():
     for queried, count in (([], 0), (["rates"], 4)):
         cases = plans.every(loaded, Observed(pipeline=loaded.pipeline, queried=queried))
         assert sum(case.suits for case in cases if case.id.startswith("dependency-")) == count
+
+
+def test_a_dependency_that_is_named_database_does_not_hold_the_tables_of_sqlite():
+    tables = {"app": {"command": ["x", "{database}"]}, "outputs": {"rows": {"jdbc": "{database}"}}}
+    loaded = scenario.parse({"name": "a", "about": "b", "dependencies": {"database": THEIRS}, **tables}, where="a")
+    assert loaded.outputs_in("database") == []

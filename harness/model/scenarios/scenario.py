@@ -277,10 +277,10 @@ class Scenario(Extended):
 
     def outputs_in(self, dependency: str) -> list[str]:
         """Return the outputs that a dependency is known to hold."""
+        if dependency in self.dependencies:
+            return [name for name, output in self.outputs.items() if output.dependency == dependency]
         return [
-            name
-            for name, output in self.outputs.items()
-            if dependency in (output.dependency, output.traits.node, *output.traits.servers)
+            name for name, output in self.outputs.items() if dependency in (output.traits.node, *output.traits.servers)
         ]
 
     @property
