@@ -1,0 +1,155 @@
+"""Read a `.http` or `.rest` file, as VS Code's REST Client and JetBrains' HTTP client write them."""
+
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from onceproof.harness.base import files
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.base.text import counted
+from onceproof.workloads.request_files import exchanges, http_blocks, http_environment, http_scripts, json_values
+from onceproof.workloads.request_files.exchanges import Exchange
+from onceproof.workloads.request_files.http_blocks import Block, Line
+from onceproof.workloads.request_files.http_variables import Variables
+from onceproof.workloads.request_files.placeholders import PLACEHOLDER
+from onceproof.workloads.request_files.refusals import BODY_BYTES_MAX, FILE_BYTES_MAX, Refusal, located
+
+_METHOD = re.compile(r"([A-Za-z]+)\s+")
+_VERSION = re.compile(r"\sHTTP/[\d.]+(?: \(Prior Knowledge\))?$", re.IGNORECASE)
+_INCLUDE = re.compile(r"<(?:@[\w-]*)?\s+(\S.*)")
+_PLAIN_BASIC = re.compile(r"(?i)basic\s+((?:\{env:\w+\}|[^\s:])++)[\s:]\s*(.*)")
+_STRING_OR_PLACEHOLDER = re.compile(rf'"(?:[^"\\]|\\.)*+"?|({PLACEHOLDER.pattern})', re.DOTALL)
+_NEXT_REQUEST = re.compile(rf"(?:{'|'.join(exchanges.METHODS)}) +(?:/|https?://|\{{\{{)")
+_LISTED_MAX = 10
+
+
+def read(path: Path) -> tuple[list[Exchange], list[str]]:
+    """Return the requests of a file, and notes about what was left out. Raises BadInput."""
+    text = files.typed_text(path, bytes_max=FILE_BYTES_MAX, where=str(path))
+    blocks = http_blocks.split(text, path)
+    environment, notes = http_environment.read(path.parent)
+    variables = Variables(blocks, environment)
+    found = []
+    skipped_lines = []
+    for block in blocks:
+        if block.target:
+            variables.enter(block)
+            skipped_lines += _apply_scripts(block.scripts_before, variables)
+            found.append(_exchange(block, variables, path))
+            skipped_lines += _apply_scripts(block.scripts_after, variables)
+            variables.leave(block)
+    if skipped_lines:
+        notes.append(
+            f"Left out statements of {counted(len(skipped_lines), 'script')} (line {_listed(skipped_lines)}): "
+            "onceproof runs no scripts, and only reads the variables that they set."
+        )
+    if variables.dropped_servers:
+        names = _listed(list(variables.dropped_servers))
+        notes.append(f"Left out what is not defined at the start of a URL, taking it for the server: {names}.")
+    return found, notes
+
+
+def _listed(words: Sequence[str]) -> str:
+    listed = ", ".join(words[:_LISTED_MAX])
+    return listed if len(words) <= _LISTED_MAX else f"{listed} and others"
+
+
+def _apply_scripts(scripts: Sequence[Line], variables: Variables) -> list[str]:
+    """Set the variables of scripts, and return the line numbers of those that do something else too."""
+    skipped_lines = []
+    for code in scripts:
+        script = http_scripts.parse(code.text, variables.number)
+        for name, value in script.variables.items():
+            variables.assign(name, None if value is None else Line(code.number, value))
+        if script.has_other_statements:
+            skipped_lines.append(str(code.number))
+    return skipped_lines
+
+
+def _exchange(block: Block, variables: Variables, path: Path) -> Exchange:
+    first_line = block.target[0].number
+    where = f"{path}: line {first_line}"
+    with located(where):
+        target = _VERSION.sub("", "".join(line.text.strip() for line in block.target)).strip()
+        method = _METHOD.match(target)
+        url = variables.expand_url(Line(first_line, target[method.end() :] if method else target))
+    headers = []
+    for line in block.headers:
+        with located(f"{path}: line {line.number}"):
+            headers.append(_header(line, variables))
+    content_type = dict(headers).get("content-type", "").lower()
+    body = _body(block.body, content_type, variables, path)
+    with located(where):
+        return exchanges.build(where=where, method=method[1] if method else "GET", url=url, headers=headers, body=body)
+
+
+def _header(line: Line, variables: Variables) -> tuple[str, str]:
+    name, colon, value = variables.expand(line).partition(":")
+    name = name.strip().lower()
+    value = value.strip()
+    if not colon or not exchanges.HEADER_NAME.fullmatch(name):
+        raise Refusal("this is no header; allowed: NAME: VALUE, an empty line before the body, or ### before a request")
+    if name == "authorization" and (plain := _PLAIN_BASIC.fullmatch(value)):
+        value = exchanges.basic_authorization(plain[1], plain[2])
+    return name, value
+
+
+def _body(lines: Sequence[Line], content_type: str, variables: Variables, path: Path) -> str:
+    first = next((line for line in lines if line.text.strip()), None)
+    if first is None:
+        return ""
+    where = f"{path}: line {first.number}"
+    with located(where):
+        exchanges.check_content_type(content_type)
+    parts = []
+    characters = 0
+    for line in lines:
+        line_where = f"{path}: line {line.number}"
+        with located(line_where):
+            if _NEXT_REQUEST.match(line.text) and not content_type.startswith("text/"):
+                raise Refusal("a request begins in the body of another; allowed: a line ### between two requests")
+            parts.append(variables.expand(_include_file(line, path, line_where)))
+            characters += len(parts[-1])
+            if characters > BODY_BYTES_MAX:
+                raise Refusal(f"the body is too large; allowed: at most {BODY_BYTES_MAX:,} bytes")
+    text = "\n".join(parts).strip()
+    if text.startswith(("{", "[")) and not PLACEHOLDER.fullmatch(text):
+        with located(where):
+            return _json_body(text, content_type)
+    if exchanges.FORM_TYPE in content_type:
+        return _join_form(text)
+    return text
+
+
+def _include_file(line: Line, path: Path, where: str) -> Line:
+    """Return the line itself, or the content of the file that a line such as `< ./body.json` names."""
+    include = _INCLUDE.fullmatch(line.text.strip())
+    if not include:
+        return line
+    try:
+        text = files.typed_text(path.parent / include[1], bytes_max=BODY_BYTES_MAX, where=include[1][:200])
+    except BadInput as error:
+        reason = str(error) if "allowed: " in str(error) else f"{error}; allowed: a text file"
+        raise BadInput(f"{where}: the file of the body cannot be used: {reason}") from None
+    return Line(line.number, text)
+
+
+def _json_body(text: str, content_type: str) -> str:
+    """Return a body with quotes around its bare placeholders, if that makes it JSON."""
+    quoted = _STRING_OR_PLACEHOLDER.sub(lambda found: f'"{found[1]}"' if found[1] else found[0], text)
+    try:
+        json_values.parse(quoted)
+    except json_values.MalformedJson:
+        if not content_type or re.search(r"[/+]json\b", content_type):
+            raise
+        return text
+    return quoted
+
+
+def _join_form(text: str) -> str:
+    """Return a form on one line. Editors allow a line for each field, and spaces around `=` and `&`."""
+    fields = []
+    for field in text.split("&"):
+        name, equals, value = field.partition("=")
+        fields.append(name.strip() + equals + value.strip())
+    return "&".join(fields)

@@ -1,0 +1,214 @@
+"""Replace what a request took from an earlier recorded response by a reference to that response.
+
+    POST /orders  answered with {"id": 7}
+    GET /orders/7                              GET /orders/{{1.body.id}}
+
+A distinctive value, such as a UUID, is bound wherever it is used, unless a request had it before any response did.
+A short one may be equal by chance, so it is bound only from an id to a path segment or an id. It is told from equal
+ones by its noun: order 1 is not customer 1.
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import pairwise
+from typing import Any
+from urllib.parse import unquote, unquote_plus
+
+from onceproof.harness.base.secret_parts import is_secret
+from onceproof.harness.episodes.requests import REFERENCE, Request
+from onceproof.harness.judge.id_fields import is_named_id
+from onceproof.workloads.request_files import json_values, urls
+from onceproof.workloads.request_files.exchanges import Exchange, Response, has_form
+from onceproof.workloads.request_files.placeholders import PLACEHOLDER, reference
+from onceproof.workloads.request_files.refusals import Refusal
+
+_NAME_CHARACTERS_MAX = 100
+_STEPS_MAX = 12
+_STEP = re.compile(rf"[\w-]{{1,{_NAME_CHARACTERS_MAX}}}")
+_OTHER_ID_NAME = re.compile(r"(?i:number|key|code|ref|reference|slug)$")
+_ID_ENDING = re.compile(r"[_-]?(?:(?:uu)?ids?|number)$")
+_ENVELOPES = ("body", "data", "result", "results", "items", "content")
+_FIXED_HEADERS = ("content-type", "accept")
+
+
+def bind_references(exchanges: Sequence[Exchange]) -> list[Exchange]:
+    """Return the exchanges with a reference in the place of each value that came from an earlier response."""
+    if not any(exchange.response not in (None, Response()) for exchange in exchanges):
+        return list(exchanges)
+    origins = _Origins()
+    bound = []
+    for number, exchange in enumerate(exchanges, 1):
+        bound.append(replace(exchange, request=origins.bind(exchange.request)))
+        if exchange.response:
+            origins.learn(number, exchange.request, exchange.response)
+    return bound
+
+
+class _Origins:
+    """Remembers where each value appeared first: in a request, or in a response to which a reference leads."""
+
+    def __init__(self) -> None:
+        self._sent: set[str] = set()
+        self._sent_ids: set[tuple[str, str]] = set()
+        self._distinctive: dict[str, str] = {}
+        self._ids_by_noun: dict[tuple[str, str], str] = {}
+        self._latest_ids: dict[str, str] = {}
+        self._locations: dict[str, str] = {}
+        self._cookies: dict[str, str] = {}
+
+    def bind(self, request: Request) -> Request:
+        """Return a request with references, and remember the values that it brought itself."""
+        resource = _resource(request.path)
+        path = self._bind_path(request.path, resource)
+        headers = {name: self._bind_header(name, value) for name, value in request.headers.items()}
+        if has_form(request):
+            body = urls.rewrite_parameters(request.body, partial(self._bind_parameter, resource))
+        else:
+            body = json_values.rewrite_leaves(request.body, partial(self._bind_field, resource))
+        return replace(request, path=path, headers=headers, body=body)
+
+    def learn(self, number: int, request: Request, response: Response) -> None:
+        """Remember the new values of the response to request `number`."""
+        resource = _resource(request.path)
+        for steps, text in _scalars(_parse_response(response.body), ("body",)):
+            names = [step for step in steps if not step.isdigit()]
+            name = names[-1]
+            origin = reference(number, *steps)
+            if _is_distinctive(text) or (is_secret(name) and not text.isdigit()):
+                self._learn_distinctive(text, origin)
+            elif name == "body" or _names_id(name) or _OTHER_ID_NAME.search(name):
+                owners = [owner for owner in names[:-1] if owner not in _ENVELOPES]
+                owner = _noun(owners[-1]) if owners else resource
+                self._learn_id(owner if name == "body" else _noun(name) or owner, text, origin)
+        if location := response.headers.get("location"):
+            self._learn_location(number, location)
+        if etag := response.headers.get("etag"):
+            # Two resources may both be at version "1", and If-Match means the one that was seen last.
+            self._ids_by_noun["etag", etag] = reference(number, "headers", "etag")
+        for cookie in response.headers.get("set-cookie", "").splitlines():
+            self._cookies.setdefault(cookie.partition(";")[0].strip(), reference(number, "headers", "set-cookie"))
+
+    def _learn_distinctive(self, text: str, origin: str) -> None:
+        if text not in self._sent and REFERENCE.fullmatch(origin):
+            self._distinctive.setdefault(text, origin)
+
+    def _learn_id(self, noun: str, text: str, origin: str) -> None:
+        is_new = (noun, text) not in self._sent_ids and (noun, text) not in self._ids_by_noun
+        is_echo = text in self._sent and not text.isdigit()
+        if is_new and not is_echo and REFERENCE.fullmatch(origin):
+            self._ids_by_noun[noun, text] = origin
+            self._latest_ids[text] = origin
+
+    def _learn_location(self, number: int, location: str) -> None:
+        try:
+            path = urls.split(location).path
+        except Refusal:
+            return
+        last = unquote(path.partition("?")[0].rpartition("/")[2])
+        origin = reference(number, "headers", "location", "last")
+        if _is_distinctive(last):
+            self._learn_distinctive(last, origin)
+        elif re.search(r"\d", last):
+            self._learn_id(_resource(path), last, origin)
+        if re.search(r"[\d?]", path) and path not in self._sent:
+            self._locations.setdefault(path, reference(number, "headers", "location"))
+            self._learn_distinctive(location, reference(number, "headers", "location"))
+
+    def _origin(self, text: str, id_noun: str | None) -> str | None:
+        """Return the reference for a value. `id_noun` says what it identifies, if it stands where ids stand."""
+        if origin := self._distinctive.get(text):
+            return origin
+        if id_noun is not None and (id_noun, text) not in self._sent_ids:
+            if origin := self._ids_by_noun.get((id_noun, text)) or self._latest_ids.get(text):
+                return origin
+            self._sent_ids.add((id_noun, text))
+        self._sent.add(text)
+        return None
+
+    def _bind_path(self, path: str, resource: str) -> str:
+        route, question_mark, query = path.partition("?")
+        segments = route.split("/")
+        bound = segments[:1]
+        for before, segment in pairwise(segments):
+            bound.append(self._origin(unquote(segment), _noun(before)) or segment)
+        bound_query = urls.rewrite_parameters(query, partial(self._bind_parameter, resource))
+        bound_path = "/".join(bound) + question_mark + bound_query
+        self._sent.add(path)
+        if path in self._locations and (bound_path == path or query):
+            return self._locations[path]
+        return bound_path
+
+    def _bind_parameter(self, resource: str, name: str, value: str) -> str:
+        return self._field_origin(resource, name, unquote_plus(value)) or value
+
+    def _bind_field(self, resource: str, name: str, value: Any) -> Any:
+        if type(value) not in (str, int):
+            return value
+        return self._field_origin(resource, name, str(value)) or value
+
+    def _field_origin(self, resource: str, name: str, text: str) -> str | None:
+        name = name[-_NAME_CHARACTERS_MAX:]
+        return self._origin(text, (_noun(name) or resource) if _names_id(name) else None)
+
+    def _bind_header(self, name: str, value: str) -> str:
+        if name in _FIXED_HEADERS:
+            return value
+        if name == "cookie":
+            cookies = [cookie.strip() for cookie in value.split(";")]
+            return "; ".join(dict.fromkeys(self._cookies.get(cookie, cookie) for cookie in cookies))
+        if origin := self._ids_by_noun.get(("etag", value)):
+            return origin if name.startswith("if-") or _is_distinctive(value) else value
+        scheme, space, last_word = value.rpartition(" ")
+        # The header x-request-id is no id of a resource, so only a noun that a response had counts.
+        origin = self._ids_by_noun.get((_noun(name.removeprefix("x-")), last_word)) or self._origin(last_word, None)
+        return scheme + space + (origin or last_word)
+
+
+def _parse_response(body: Any) -> Any:
+    """Return a body as JSON if it is that. A text that is one word may be an id."""
+    if not isinstance(body, str):
+        return body
+    try:
+        return json_values.parse(body)
+    except Refusal:
+        return body if _STEP.fullmatch(body) else None
+
+
+def _scalars(value: Any, steps: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield the strings and integers to which a reference can lead, each with the steps of that reference."""
+    if type(value) in (str, int) and value != "":
+        yield steps, str(value)
+    elif isinstance(value, dict | list) and len(steps) < _STEPS_MAX:
+        children = value.items() if isinstance(value, dict) else enumerate(value)
+        for key, child in children:
+            if _STEP.fullmatch(str(key)):
+                yield from _scalars(child, (*steps, str(key)))
+
+
+def _is_distinctive(text: str) -> bool:
+    """Return whether a value is unlikely to be in a response and in a request by chance."""
+    if re.search(r"\s", text) or PLACEHOLDER.search(text):
+        return False
+    if not re.search(r"\d", text):
+        return len(text) >= 20 and not text.isupper() and not text.islower()
+    has_letter = bool(re.search(r"[^\W\d]", text))
+    return len(text) >= (3 if has_letter else 8)
+
+
+def _names_id(name: str) -> bool:
+    return is_named_id(name.removesuffix("s"))
+
+
+def _noun(name: str) -> str:
+    """Return the same word for `orders`, `order_id` and `orderIds`, and none for `id`."""
+    stem = _ID_ENDING.sub("", name[-_NAME_CHARACTERS_MAX:].lower())
+    return re.sub(r"[_-]|(?:ies|es|[sey])$", "", stem)
+
+
+def _resource(path: str) -> str:
+    """Return the noun of the last segment of a path that has no digit."""
+    segments = path.partition("?")[0].split("/")
+    words = [segment for segment in segments if segment and not re.search(r"\d", segment)]
+    return _noun(words[-1]) if words else ""

@@ -1,0 +1,27 @@
+"""Find and check what the sender fills in: references such as `{{1.body.id}}`, and `{env:NAME}`."""
+
+import re
+
+from onceproof.harness.episodes.requests import REFERENCE
+from onceproof.workloads.request_files.refusals import Refusal
+
+# Wider than REFERENCE, so that a misspelt reference is refused and not sent as text.
+NUMBERED = r"\{\{\d{1,9}\.[A-Za-z][^{}\s\"]*\}\}"
+ENVIRONMENT = r"\{env:\w+\}"
+PLACEHOLDER = re.compile(f"{NUMBERED}|{ENVIRONMENT}")
+_ALLOWED = "{{N.body}}, {{N.body.FIELD.FIELD}}, {{N.headers.NAME}}"
+
+
+def reference(number: int, *steps: str) -> str:
+    """Return the reference to a part of the response to request `number`."""
+    return "{{" + ".".join([str(number), *steps]) + "}}"
+
+
+def check_references(text: str, number: int) -> None:
+    """Raise Refusal if a text of request `number` has a malformed reference, or one that does not point back."""
+    for found in re.findall(NUMBERED, text):
+        if not REFERENCE.fullmatch(found):
+            raise Refusal(f"a reference is malformed; allowed: {_ALLOWED}")
+        target = int(found[2:].partition(".")[0])
+        if not 1 <= target < number:
+            raise Refusal(f"request {number} refers to request {target}; allowed: an earlier request, counted from 1")
