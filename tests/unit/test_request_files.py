@@ -189,6 +189,13 @@ def test_an_archive_keeps_the_calls_and_binds_their_values(tmp_path):
     }
 
 
+def test_a_location_may_end_with_a_slash(tmp_path):
+    text = archive(
+        entry("POST", "~/orders/", answer_headers={"Location": "/orders/7/"}), entry("PUT", "~/orders/7/pay/")
+    )
+    assert read_text(tmp_path, "a.har", text).requests[1].path == "/orders/{{1.headers.location.last}}/pay/"
+
+
 def test_small_numbers_are_told_apart_by_their_nouns(tmp_path):
     text = lines(
         post("/orders", {"customer_id": 1, "count": 1}, response={"id": 1, "customer_id": 1, "status": "open"}),
@@ -280,6 +287,7 @@ BAD_FILES = [
     ("a.http", "GET /a\n###\n" * 101, "line 201: too many requests"),
     ("a.http", " " * 1_000_001, "the file has 1,000,001 bytes"),
     ("a.jsonl", lines(post("/a"), post("/{{2.body.id}}")), "line 2: request 2 refers to request 2"),
+    ("a.jsonl", lines(post("/a", ["{{3.body.order id}}"])), "line 1: request 1 refers to request 3"),
     ("a.jsonl", lines(post("/a"), post("/{{1.bdy}}")), "line 2: a reference is malformed"),
     ("a.jsonl", lines(post("/a\r\nhush")), "control character"),
     ("a.jsonl", lines(post("/a", headers={"cookie": "hush\r\nb: c"})), "control character"),

@@ -11,11 +11,11 @@ from urllib.parse import quote_plus, unquote_plus
 from onceproof.harness.base import files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.base.text import counted
+from onceproof.harness.episodes.requests import READING_METHODS
 from onceproof.workloads.request_files import exchanges, json_values, urls
 from onceproof.workloads.request_files.exchanges import Exchange, Response
 from onceproof.workloads.request_files.refusals import BODY_BYTES_MAX, HAR_BYTES_MAX, Refusal, check_count, located
 
-_READS = ("GET", "HEAD")
 _STATIC_KINDS = ("image", "stylesheet", "script", "font", "media", "manifest")
 _STATIC_PATH = re.compile(r"\.(?:m?js|css|map|png|jpe?g|gif|svg|ico|webp|avif|woff2?|ttf|otf|eot|mp[34]|wasm|html?)$")
 _STATIC_TYPE = re.compile(r"(?:image|font|audio|video)/|text/css|(?:text|application)/(?:x-)?javascript")
@@ -50,7 +50,7 @@ def read(path: Path) -> tuple[list[Exchange], list[str]]:
                 left_out[noise] += 1
                 continue
             url = urls.split(request["url"])
-        writes = request["method"].upper() not in _READS
+        writes = request["method"].upper() not in READING_METHODS
         calls.append(_Call(where=where, entry=entry, server=(url.host, url.port), writes=writes))
     notes = [f"Left out {counted(count, noise)}." for noise, count in left_out.items()]
     if not calls:
@@ -95,7 +95,7 @@ def _kind_of_noise(entry: dict[str, Any]) -> str:
         return "entry|entries that is|are no HTTP call|calls"
     if method == "OPTIONS":
         return "OPTIONS preflight"
-    if method not in _READS:
+    if method not in READING_METHODS:
         return ""
     if content_type.startswith("text/event-stream"):
         return "event stream"

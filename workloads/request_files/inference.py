@@ -106,7 +106,7 @@ class _Origins:
             path = urls.split(location).path
         except Refusal:
             return
-        last = unquote(path.partition("?")[0].rpartition("/")[2])
+        last = unquote(path.partition("?")[0].rstrip("/").rpartition("/")[2])
         origin = reference(number, "headers", "location", "last")
         if _is_distinctive(last):
             self._learn_distinctive(last, origin)

@@ -6,7 +6,7 @@ from onceproof.harness.episodes.requests import REFERENCE
 from onceproof.workloads.request_files.refusals import Refusal
 
 # Wider than REFERENCE, so that a misspelt reference is refused and not sent as text.
-NUMBERED = r"\{\{\d{1,9}\.[A-Za-z][^{}\s\"]*\}\}"
+NUMBERED = r"\{\{\d{1,9}\.[A-Za-z][^{}\n\"]*\}\}"
 ENVIRONMENT = r"\{env:\w+\}"
 PLACEHOLDER = re.compile(f"{NUMBERED}|{ENVIRONMENT}")
 _ALLOWED = "{{N.body}}, {{N.body.FIELD.FIELD}}, {{N.headers.NAME}}"
