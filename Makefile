@@ -109,6 +109,7 @@ check: tools
 	$(VENV)/ruff check .
 	$(VENV)/ruff format --check .
 	$(VENV)/mypy
+	$(VENV)/mypy --cache-dir .mypy_cache/shop applications/shop/*.py
 	$(VENV)/lint-imports
 	$(VENV)/shellcheck --external-sources --source-path=SCRIPTDIR $(SCRIPTS)
 

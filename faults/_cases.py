@@ -52,19 +52,28 @@ def past_session(scenario: Scenario, observed: Observed) -> Keys:
 
 
 def for_services(case: Case, observed: Observed, suits: Suits = lambda _: True) -> Iterator[Case]:
-    """Yield a plan of worker 0 for the first worker of each service. One that begins at a phase needs transactions."""
+    """Yield a plan of worker 0 for the first worker of each service, or of each program of a system with episodes.
+
+    One that begins at a phase needs transactions.
+    """
     [keys] = case.faults
     phase = keys.get("when", {}).get("phase")
     if phase == "offsets-sent" and not observed.sends_offsets:
         case = replace(case, skipped="its transactions have no offsets")
-    for part in observed.pipeline.parts:
-        worker, own = next(iter(part.workers), 0), dict(keys)
+    for part, subject, worker in _first_workers(observed.pipeline):
+        own = dict(keys)
         if "target" in keys:
             own["target"] = keys["target"].replace("worker-0", f"worker-{worker}")
         if phase:
             own["when"] = keys["when"] | {"worker": worker}
         has_phase = not phase or (part.claim.transactional and (phase != "produced" or part.topics))
-        yield replace(case, subject=part.service_name, faults=[own], suits=bool(has_phase and suits(part)))
+        yield replace(case, subject=subject, faults=[own], suits=bool(has_phase and suits(part)))
+
+
+def _first_workers(pipeline: Pipeline) -> list[tuple[Pipeline, str, int]]:
+    if pipeline.expectation.episodes and len(pipeline.stages) > 1:
+        return [(pipeline, stage.name, pipeline.schedule.index(nth)) for nth, stage in enumerate(pipeline.stages)]
+    return [(part, part.service_name, next(iter(part.workers), 0)) for part in pipeline.parts]
 
 
 def for_outputs(

@@ -52,7 +52,9 @@ class ResendEvents:
 
     def cases(self, _scenario: Scenario, observed: Observed, /) -> Iterator[Case]:
         """Yield its plan."""
-        yield plan(self.name, 234, {"at_s": 3}, suits=observed.pipeline.expectation.episodes, alone=True)
+        pipeline = observed.pipeline
+        ends_with_record = pipeline.expectation.episodes and not pipeline.takes_calls
+        yield plan(self.name, 234, {"at_s": 3}, suits=ends_with_record, alone=True)
 
     def inject(self, context: FaultContext, fault: PlannedFault[ResendEventsSpec]) -> Undo:
         """Let the generator send them."""

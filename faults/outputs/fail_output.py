@@ -39,6 +39,7 @@ from onceproof.faults.outputs._outputs import FAILS_FOR_S, OutputFaultSpec, fail
 from onceproof.harness.context.fault import Case, FaultContext, Observed, Pipeline, PlannedFault, Scenario
 from onceproof.harness.model.stores.databases import OF_THE_RUN
 
+_DELIVERY_TIMEOUT_S = 120  # the default of delivery.timeout.ms, after which a Java producer gives a record up
 _PLANS = (
     ("answer-lost", 60, "answer-lost"),
     ("throttle", 60, "throttled"),
@@ -113,6 +114,9 @@ class FailOutput:
             failure = plan(name, order, failing(mode), suits=scenario.app is not None)
             for each in for_outputs(failure, observed, lambda sink: mode in sink.traits.modes):  # noqa: B023
                 yield replace(each, quick=None) if mode == "outage" and each.subject in pipeline.topics else each
+        keys = failing("outage") | {"lasts_s": _DELIVERY_TIMEOUT_S + 10}
+        until_timeout = plan("outage@delivery-timeout", 236, keys, suits=pipeline.takes_calls, quick=None)
+        yield from for_outputs(until_timeout, observed, lambda sink: sink.traits.log)
         keys = failing("outage") | _shutdown.KEYS
         yield from for_outputs(
             plan("outage@shutdown", 233, keys, suits=scenario.app is not None, quick=None),

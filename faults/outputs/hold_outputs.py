@@ -75,9 +75,15 @@ class HoldOutputs:
             return scenario.app is not None and part.guarantee != "at-most-once"
 
         pipeline = observed.pipeline
-        ahead = plan("commit-ahead", 40, {"output": "", "at_s": 2}, waits_s=11)
+        # A program that takes calls may have no offsets. Its gaps lie between one write and the next, or the response.
+        names = (
+            ("kill-before-write", "stop-before-write")
+            if pipeline.takes_calls
+            else ("commit-ahead", "commit-at-shutdown")
+        )
+        ahead = plan(names[0], 40, {"output": "", "at_s": 2}, waits_s=11)
         yield from for_outputs(ahead, observed, lambda _: True, suits)
-        yield plan("commit-at-shutdown", 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11)
+        yield plan(names[1], 40, {"action": "SIGTERM", "at_s": 2}, suits=suits(pipeline), waits_s=11)
         for name in (each.name for each in pipeline.sinks if observed.has_written(each.name)):
             phase = "outputs-held" + f"/{name}" * (len(pipeline.sinks) > 1)
             yield from (cell(phase, action, {"output": name, "action": action}) for action in ("SIGKILL", "SIGTERM"))
@@ -91,7 +97,8 @@ class HoldOutputs:
         """Hold the outputs, end the instances, and wait for the recovery."""
         spec = fault.spec
         sinks = [each for each in context.names.pipeline.sinks if spec.output in ("", each.name)]
-        interval_s = _commit_interval_s(recovery) if spec.action == "SIGKILL" else 0.0
+        has_offsets = context.names.pipeline.has_lags or not context.names.pipeline.takes_calls
+        interval_s = _commit_interval_s(recovery) if spec.action == "SIGKILL" and has_offsets else 0.0
         disturbed = _hold(recovery, sinks)
         missing = disturbed.await_write()
         unheld = not _holdable(sinks)
@@ -105,7 +112,7 @@ class HoldOutputs:
         elif missing or unheld:  # it may collect its writes in memory
             _await_commit(recovery, interval_s + _AUTO_COMMIT_S)
         else:
-            recovery.idle(max(_AUTO_COMMIT_S, interval_s) + _MARGIN_S)
+            recovery.idle((max(_AUTO_COMMIT_S, interval_s) if has_offsets else 0) + _MARGIN_S)
         _shutdown.kill(recovery)
         if spec.action == "SIGTERM" and not (missing or unheld):
             missing = _terminate_in_batch(recovery, sinks)

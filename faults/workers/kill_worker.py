@@ -40,6 +40,7 @@ from typing import Annotated, Any, ClassVar
 from onceproof.faults._cases import at, for_services, plan
 from onceproof.faults.requests._requests import progress_api
 from onceproof.faults.workers import _aiming
+from onceproof.harness.context import recovery
 from onceproof.harness.context.fault import (
     SEEN_PHASES,
     Case,
@@ -60,6 +61,9 @@ from onceproof.harness.context.store import Proxied
 from onceproof.harness.record.events import Exited, FaultMissed, FaultTarget, KillAimed, Outcome
 
 _AGAIN_DEADLINE_S = 60.0
+_KILLS = 6
+_KILLS_S = 25.0
+_BETWEEN_KILLS_S = 0.5
 _UNAIMED_S = 0.37  # out of step with the usual intervals of a flush
 _IDLE_S = 10.0
 
@@ -69,12 +73,16 @@ class KillWorkerSpec(FaultSpec):
 
     - `target`: the worker to kill: `worker-0` to `worker-3`, or `worker-random`.
     - `after_s`: the delay in seconds between the start of the fault and the SIGKILL.
+    - `times`: how often an instance of an application is killed. Before each further kill it is removed from its group,
+      started again, and has committed. No further kill begins after 25 s.
     - `for_good`: whether the worker stays down for the rest of the run.
     """
 
     target: Annotated[str, Key(pattern=r"^worker-([0-3]|random)$")]
     after_s: Annotated[float, Key(ge=0, le=30)] = 0.0
     for_good: bool = False
+    times: Annotated[int, Key(ge=1, le=20)] = 1
+    _later_keys = (*FaultSpec._later_keys, "times")
 
 
 class KillWorker:
@@ -92,7 +100,9 @@ class KillWorker:
             keys = {"target": "worker-0", "when": at(phase), "lasts_s": 2}
             yield from for_services(plan(f"kill-worker@{phase}", 100, keys, quick=quick), observed)
         keys = {"target": "worker-0", "at_s": 5, "lasts_s": 2}
-        timed = plan("kill-worker", 101, keys, quick=quick)
+        # One kill repeats one record, and the programs of a saga do other things for other records.
+        is_system = observed.pipeline.expectation.episodes and observed.pipeline.has_loops_or_chains
+        timed = plan("kill-worker", 101, {**keys, "times": _KILLS} if is_system else keys, quick=quick)
         yield from for_services(timed, observed, lambda part: not part.claim.transactional)
         if observed.pipeline.expectation.episodes:
             # The aimed kill comes after a flush, and so never takes what a program has only buffered.
@@ -109,6 +119,7 @@ class KillWorker:
         60 s longer than its own time-outs.
         """
         worker = int(fault.spec.target.removeprefix("worker-"))
+        _kill_repeatedly(context, fault, worker)
         killed = context.note_worker(fault.id, worker)
         context.aborted.wait(fault.spec.after_s)
         if (
@@ -142,6 +153,19 @@ class KillWorker:
         return None if ends == [-signal.SIGKILL] else f"{target.role} was not ended by SIGKILL; exit codes: {ends}"
 
 
+def _kill_repeatedly(context: FaultContext, fault: PlannedFault[KillWorkerSpec], worker: int) -> None:
+    """Kill an instance all times but the last, and let it return. The end of its session is not waited for."""
+    deadline = time.monotonic() + _KILLS_S
+    for nth in range(1, fault.spec.times if context.plan.scenario.app else 1):
+        killed = context.workers.incarnations.number(worker)
+        _kill_aimed(context, f"{fault.id}/{nth}", worker)
+        recovery.remove_members(context, [worker])
+        context.workers.incarnations.release(worker)
+        _await_return(context, fault.id, worker, killed)
+        if context.aborted.wait(_BETWEEN_KILLS_S) or time.monotonic() > deadline:
+            return
+
+
 def aimed_outputs(sinks: Sequence[Sink], written: Collection[str]) -> list[Sink]:
     """Return the outputs at whose writes a kill can aim. An optional topic counts only once it has been `written`."""
     mains = [sink for sink in sinks if sink.compared and not sink.instead_of]
@@ -153,6 +177,17 @@ def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
     pipeline = context.names.pipeline.of_worker(worker)
     tracker = context.workers.tracker
     mains = aimed_outputs(pipeline.sinks, tracker.usage.written if tracker else ())
+    stage = pipeline.stage_of(worker)
+    if pipeline.expectation.episodes and stage.name and (pipeline.takes_calls or len(pipeline.stages) > 1):
+        if stage.reads:
+            return _aiming.at_request(context, fault, worker, "ShareAcknowledge" if stage.share else "OffsetCommit")
+        mains = [sink for sink in mains if sink.name in stage.writes] or mains[: not stage.writes]
+        if not any(sink.traits.log for sink in mains):
+            context.workers.kill(worker)
+            return ""
+    elif stage.serves and not any(sink.traits.log for sink in mains):  # requests are under way at any moment
+        context.workers.kill(worker)
+        return ""
     feeds_a_stage = set(pipeline.read_topics) & set(pipeline.topics) - set(pipeline.stage_of(worker).reads)
     if feeds_a_stage or any(each.traits.log for each in mains):
         return _aiming.at_request(context, fault, worker, "Produce")
@@ -166,12 +201,12 @@ def _kill_aimed(context: FaultContext, fault: str, worker: int) -> str:
 
 def _await_return(context: FaultContext, fault: str, worker: int, killed: int) -> None:
     """Wait until a later incarnation of an instance has committed, or its group has had no work for it a while."""
-    stage, since = context.names.pipeline.stage_of(worker), len(context.history)
+    since = len(context.history)
     busy_at, check = time.monotonic(), context.unless_only_writing()
 
     def idle() -> None:
         nonlocal busy_at
-        if context.workers.assignments(stage).get(worker) != set():
+        if recovery.has_work(context, worker):
             busy_at = time.monotonic()
         elif time.monotonic() - busy_at > _IDLE_S:
             raise _Idle

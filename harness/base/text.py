@@ -1,5 +1,7 @@
 """Put things into messages: numbers, times, and texts of others, of which not every character can be shown."""
 
+import re
+
 
 def shown(text: str) -> str:
     """Return a text without control characters, which would move a terminal's cursor and are not allowed in XML 1.0.
@@ -20,3 +22,8 @@ def duration(seconds: float) -> str:
     """Return a time in its largest unit of which it has two: `90 s`, `15 min`, `20 h`, `3 d`."""
     unit, size = next((each for each in (("d", 86_400), ("h", 3_600), ("min", 60)) if seconds >= 2 * each[1]), ("s", 1))
     return f"{seconds / size:,.0f} {unit}"
+
+
+def is_named_id(selector: str) -> bool:
+    """Return whether the name of a field says that it identifies something, as `order_id` and `orderId` do."""
+    return bool(re.search(r"(?:\b|_)(?i:(?:uu)?id)\b|[a-z]I[dD]\b", selector))

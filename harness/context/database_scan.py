@@ -27,7 +27,8 @@ SELECT name, in_sql,
         JOIN pg_attribute other ON other.attrelid = confrelid AND other.attnum = confkey[1]
         WHERE conrelid = t.oid AND contype = 'f' AND cardinality(conkey) = 1),
   (SELECT json_object_agg(attname, atttypmod - 4) FROM pg_attribute
-   WHERE attrelid = t.oid AND atttypid IN ('varchar'::regtype, 'bpchar'::regtype) AND atttypmod > 0)
+   WHERE attrelid = t.oid AND atttypid IN ('varchar'::regtype, 'bpchar'::regtype) AND atttypmod > 0),
+  pg_relation_size(t.oid) > 0
 FROM named t ORDER BY oid
 """
 _OF_SQLITE = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB 'sqlite_*'"
@@ -44,6 +45,13 @@ _DIGESTS_IN_POSTGRESQL = """
 SELECT member.key, sum(hashtext(member.value::text)) FROM {table} whole_row, json_each(to_json(whole_row)) member
 WHERE json_typeof(member.value) <> 'null' GROUP BY member.key
 """
+_SPREAD_SEQUENCES = """
+SELECT setval(name, 200000 * nth) FROM (
+  SELECT format('%%I.%%I', schemaname, sequencename) AS name,
+    row_number() OVER (ORDER BY schemaname, sequencename) + %s nth
+  FROM pg_sequences WHERE increment_by > 0 AND max_value > 1e8 AND coalesce(last_value, start_value) < 1e5) low
+WHERE nth < 400 AND has_sequence_privilege(name, 'UPDATE')
+"""
 Digests = Mapping[str, Mapping[str, int]]  # by table and column
 _DECODER = json.JSONDecoder(parse_float=Decimal)
 
@@ -52,6 +60,17 @@ def tables(url: str) -> list[Written]:
     """Return each table with its rows. Raises HarnessError, also if a table stays locked for two seconds."""
     with transaction(url) as cursor:
         return list(_of_sqlite(cursor) if is_sqlite(url) else _of_postgresql(cursor))
+
+
+def spread_sequences(url: str, earlier: int = 0) -> int:
+    """Move each sequence of PostgreSQL to a range of its own, so that a number shows from which one it is.
+
+    `earlier` is how many ranges other databases have taken. Returns that count with the ranges of this one.
+    """
+    if is_sqlite(url):
+        return earlier
+    with transaction(url) as cursor:
+        return earlier + len(cursor.execute(_SPREAD_SEQUENCES, [earlier]).fetchall())
 
 
 def column_digests(url: str) -> Digests:
@@ -82,7 +101,7 @@ def _sqlite_digests(cursor: Any, table: str) -> dict[str, int]:
 def _of_postgresql(cursor: Any) -> Iterator[Written]:
     cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
     cursor.execute("SET LOCAL lock_timeout = 2000")
-    for name, in_sql, key, numbered, foreign, widths in cursor.execute(_OF_POSTGRESQL).fetchall():
+    for name, in_sql, key, numbered, foreign, widths, has_pages in cursor.execute(_OF_POSTGRESQL).fetchall():
         texts = cursor.execute(f"SELECT to_json(whole_row)::text FROM {in_sql} whole_row").fetchall()
         yield Written(
             name=name,
@@ -91,6 +110,7 @@ def _of_postgresql(cursor: Any) -> Iterator[Written]:
             key=tuple(key),
             numbered=tuple(numbered),
             widths=widths or {},
+            has_had_rows=bool(has_pages),
             references={column: (table, target) for column, table, target in foreign},
         )
 

@@ -69,9 +69,9 @@ class Incarnations:
         self.start_workers()
         self._processes.start()
 
-    def start_workers(self) -> None:
-        """Start the first incarnation of every worker."""
-        for worker in self.workers:
+    def start_workers(self, *chosen: int) -> None:
+        """Start the first incarnation of every worker, or of the chosen ones."""
+        for worker in chosen or self.workers:
             self._processes.starter.submit(self._start, worker).result()
 
     def start_other(self, worker: int, module: str, config: Mapping[str, Any]) -> None:

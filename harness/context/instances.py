@@ -42,6 +42,7 @@ from onceproof.harness.context.processes import Processes, Programs
 from onceproof.harness.context.store import Opened, Provided
 from onceproof.harness.context.store_servers import StoreServers
 from onceproof.harness.context.tracker_thread import TrackerThread
+from onceproof.harness.context.web_addresses import WebAddresses
 from onceproof.harness.context.worker_set import WorkerSet
 from onceproof.harness.model.applications.app import AppSpec, files_of, inputs_in, outputs_in
 from onceproof.harness.model.pipelines.names import Names
@@ -50,12 +51,14 @@ from onceproof.harness.model.plans.plan import Plan
 from onceproof.harness.model.spec import When
 from onceproof.harness.model.stores.databases import address, variables_in
 from onceproof.harness.record.events import (
+    CallsAnswered,
     Connecting,
     ConnectionsUnwatched,
     Event,
     FaultBegins,
     FaultHealed,
     FaultNotDone,
+    PortMoved,
     Spawned,
     parse,
 )
@@ -113,6 +116,8 @@ class Instances(WorkerSet):
         self._faults: set[str] = set()  # those that last
         self._broker_session_s = 0.0
         self._history.listen(self._on_fault)
+        self._history.listen(self._on_answers)
+        self.web = WebAddresses(folder.resolve() / "state", self.process_group)
         self.stopped = False  # for good
         self._port: FixedPort | None = None
         self.stores: Mapping[str, Opened] = {}  # the run opens them
@@ -128,7 +133,16 @@ class Instances(WorkerSet):
 
     def _ways(self, worker: int) -> tuple[bool, bool, bool]:
         own = self._pipeline.of_worker(worker)
-        return own.claim.transactional, own.claim.records_progress, bool(own.topics)
+        stage = self._pipeline.stage_of(worker)
+        if self._pipeline.expectation.episodes and stage.name:  # the programs of a system may work in different ways
+            own_claim = self._app.of_stage(stage.name).claim
+            return own_claim.transactional, own_claim.records_progress and bool(stage.reads), bool(own.topics)
+        commits = own.claim.records_progress and bool(stage.reads or not stage.name)
+        return own.claim.transactional, commits, bool(own.topics)
+
+    def _on_answers(self, event: Event) -> None:
+        for worker in event.workers if isinstance(event, CallsAnswered) else ():
+            self._tracking.answered(worker, event.at)
 
     def transactional_id(self, worker: int) -> str:
         """Return the transactional id that an instance uses; before its first transaction, the one it was given."""
@@ -229,11 +243,14 @@ class Instances(WorkerSet):
             output.create()
         for worker in self.incarnations.workers if self._plan.faults else ():
             self._wire().follow(topology.lane_name(worker))
+        for stage in self._pipeline.stages:
+            for source in (self._pipeline.endpoints[name] for name in stage.serves):
+                self.web.watch(source.name, source.params["port"], self.incarnations.of_stage(stage))
         if self.project:
             lanes = list(map(self._reached_by, self.incarnations.workers))
             self.project.connect(lanes, self.processes.schema_registry, self.dependencies.routes())
-        if self._app.port:
-            self._port = FixedPort(self._app.port, self._bootstrap_of_caller)
+        if port := self._app.port:
+            self._port = FixedPort(port, partial(self.bootstrap_of_caller, port))
         if not (self.project or self._plan.scenario.watches_connections):
             remedy = (
                 "a Compose project would confine it" if self._app.image else 'set connections = "declared" in [app]'
@@ -241,14 +258,14 @@ class Instances(WorkerSet):
             self._history.append("harness", ConnectionsUnwatched(remedy=remedy))
         self.on_prepared()
 
-    def _bootstrap_of_caller(self, port: int) -> str:
-        """Return the brokers of the instance that calls the fixed port from a port; none if another program does."""
+    def bootstrap_of_caller(self, called: int, port: int) -> str:
+        """Return the brokers of the instance that calls a fixed port from a port; none if another program does."""
         workers, children = self.incarnations.workers, self.processes.children
         if "worker-0" not in children:  # a command of the setup
             return self._cluster.bootstrap(topology.OBSERVER_LANE)
         for worker in workers:
             supervisor = children.get(f"worker-{worker}")
-            if len(workers) == 1 or (supervisor and is_calling(supervisor.pid, port, self._app.port or 0)):
+            if len(workers) == 1 or (supervisor and is_calling(supervisor.pid, port, called)):
                 return self._cluster.bootstrap(topology.lane_of_worker(worker))
         return ""
 
@@ -476,6 +493,8 @@ class Instances(WorkerSet):
     def _on_event(self, worker: int, event: Event) -> None:
         if isinstance(event, Spawned):
             self._spawned[worker] = event
+        elif isinstance(event, PortMoved):
+            self.web.on_moved(worker, event.asked, event.port)
         elif isinstance(event, Connecting):
             self.unknown_servers.add(event.address)
             app = self._app.of_stage(self._pipeline.stage_of(worker).name)
@@ -489,6 +508,7 @@ class Instances(WorkerSet):
 
     def close(self) -> None:
         self.incarnations.close()
+        self.web.close()
         for output in self._provided.values():
             output.remove()
         if self._port is not None:

@@ -46,6 +46,7 @@ def of_sources(scenario: Scenario, pipeline: Pipeline, seed: int) -> list[dict[s
                 "samples": spec.samples,
                 "rename": list(spec.rename),
                 "seed": seed,
+                "idempotent": bool(scenario.app and scenario.app.idempotent),
                 "keeps_state": pipeline.expectation.compare == "final-per-key",
                 "renews": renews,
                 "where": f"inputs.{source.name}" if scenario.inputs else "load",

@@ -30,6 +30,7 @@ from onceproof.harness.model.plans.plan import TAIL_S, Plan
 from onceproof.harness.model.stores.databases import OF_THE_RUN
 from onceproof.harness.model.stores.input_store import Loadable
 from onceproof.harness.record.events import (
+    CallsDisturbed,
     Event,
     EventsResent,
     Exited,
@@ -46,7 +47,7 @@ from onceproof.harness.record.history import History
 _PRELOAD_DEADLINE_S = 120.0  # without a further part of the ledger
 _HOLD_DEADLINE_S = 160.0  # longer than the generator waits for acknowledgements
 _OBSERVERS_DEADLINE_S = 75.0  # on a slow machine an observer may still wait for its first record
-Answer = TypeVar("Answer", LoadHeld, OddRecordsSent, HeldRowsCommitted, EventsResent)
+Answer = TypeVar("Answer", LoadHeld, OddRecordsSent, HeldRowsCommitted, EventsResent, CallsDisturbed)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -91,7 +92,7 @@ class Processes:
 
         Raises WorkloadError when their load cannot be made, and DeadlineError when it is not taken.
         """
-        for source in (each for each in self.sources() if not each["traits"]["log"]):
+        for source in (each for each in self.sources() if not (each["traits"]["log"] or each["traits"]["called"])):
             cast("Loadable", registry.store(source["kind"])).create_input(source, created)
         if not any(step.preload for step in self.plan.scenario.setup):
             self.send_preloaded()
@@ -231,6 +232,7 @@ class Processes:
         database, replay = self.database, self.replay
         for source in sources:
             source["path"] = str(app.inputs_in(self._folder.resolve() / "state") / source["name"])
+            source["state"] = str(self._folder.resolve() / "state")
             source["url"] = database if source["url"] == OF_THE_RUN else source["url"]
             source["aborted"] = 0 if replay else source["aborted"]
             source["retired"] = replay.retired.get(source["name"], ()) if replay else ()

@@ -53,6 +53,16 @@ def is_too_late(context: FaultContext) -> bool:
     return loaded_s > _LOAD_S or _load_ended(context) or context.history.events().first(Stalled) is not None
 
 
+def has_work(context: FaultContext, worker: int) -> bool:
+    """Return whether a worker has partitions, or may have. A program beside others that takes no input may be idle."""
+    pipeline = context.names.pipeline
+    stage = pipeline.stage_of(worker)
+    if pipeline.expectation.episodes and stage.name and not (stage.reads or stage.serves):
+        is_alone = len(context.workers.incarnations.of_stage(stage)) == 1  # otherwise one may only stand by
+        return is_alone and context.history.events().first(Outcome, source=f"worker-{worker}") is not None
+    return context.workers.assignments(stage).get(worker) != set()
+
+
 def await_rows(
     context: FaultContext, before: Mapping[str, int], deadline_s: Seconds, abort: Callable[[], None]
 ) -> None:
@@ -255,7 +265,7 @@ class RecoveryWatch:
 
     def has_work(self, worker: int) -> bool:
         """Return whether a worker has partitions, or may have."""
-        return self.context.workers.assignments(self.context.names.pipeline.stage_of(worker)).get(worker) != set()
+        return has_work(self.context, worker)
 
     def _restart_all(self, hung: DeadlineError) -> None:
         """Kill workers that hang and start them again, as an operator would, so that their outputs can be judged."""

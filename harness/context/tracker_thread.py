@@ -64,6 +64,10 @@ class TrackerThread:
         """Note that a process of a worker has ended."""
         self._put(lambda: self.tracker.ended(worker, incarnation, time.monotonic()))
 
+    def answered(self, worker: int, at: float) -> None:
+        """Note that a worker has acknowledged a request."""
+        self._put(lambda: self.tracker.on_answer(worker, at))
+
     def finish(self, settle: Callable[[], None]) -> None:
         """Tell how everything ended, when all processes have ended.
 

@@ -4,11 +4,14 @@ Each copy must leave the effects of the standard episode, up to that renaming. T
 Spark, so that `init`, the wait at the end of a run and the verdict all use the same rules.
 
     fields, renaming    the values in the samples, and their replacements in each copy
+    requests            an HTTP request as a step
     copies              which copies there are, and how each is sent
     masking, cells      the fields of rows and records, without what the program generates
     reading, links      rows and records as effects, and to which episode each belongs
+    numbers             the fields that hold numbers which the program has drawn
     effect, standard    an effect, and those that each episode must have
     differences         what is wrong with the effects of one episode
+    calls, endings      the same if its last request was not acknowledged, or if it may end otherwise
     shared              what is wrong with the effects that belong to no single episode
     outcome             both, for a whole run
     promises            what the description allows

@@ -10,12 +10,13 @@ from onceproof.harness.episodes.standard import Standard
 
 def steps_without_effect(standard: Standard, promises: Promises) -> list[int]:
     """Return the steps that change no compared effect of their own episode."""
-    return [step for step in range(standard.steps) if not _changes(standard, promises, step)]
+    writing = (step for step in range(standard.steps) if step not in standard.reading_steps)
+    return [step for step in writing if not _changes(standard, promises, step)]
 
 
 def _changes(standard: Standard, promises: Promises, step: int) -> list[Effect]:
     changed = (*standard.added_by(step), *standard.removed_by(step))
-    return [effect for effect in changed if not promises.waives(effect.output)]
+    return [effect for effect in changed if not (promises.waives(effect.output) or effect.output in standard.responses)]
 
 
 def of_standard(
@@ -37,6 +38,8 @@ def of_standard(
         cells = ((effect.output, path) for effect in effects for path, text in effect.cells.items() if mask in text)
         if fields := sorted({f"{output}.{field_of(path)}" for output, path in cells}):
             yield f"{what} in {words.listed(fields)} are not compared"
+    if emptied := [table for table in standard.emptied if not promises.waives(table)]:
+        yield f"the rows of {words.listed(emptied)} are deleted again, so only what becomes of them is compared"
     if standard.shares_rows:
         yield from _of_shared(standard, promises, tables)
 

@@ -4,7 +4,8 @@
     paced    the same, with a pause before each step, so that a fault can come between two steps
     spread   the keys hash to different partitions, so that several instances work on the episode
 
-In any mode, a step waits until the program has committed the earlier steps that went to other partitions.
+In any mode, a step waits until the program has committed the earlier steps that went to other partitions, and has
+answered the earlier calls. The calls of a spread episode go to each instance in turn.
 
 Some copies end early. A later step may overwrite what an earlier one wrote, and the loss of the earlier one then shows
 only in a copy that ends with it.
@@ -17,6 +18,8 @@ from itertools import count
 from typing import Literal
 
 Mode = Literal["burst", "paced", "spread"]
+Ending = Literal["", "rejected", "unknown"]
+EMPTY = 0  # the episode without a step, whose reads show what an API says of ids that it has never seen
 # The episodes from which tombstones and poison records take their keys, and those that are sent only to be aborted.
 ODD_EPISODES = range(20)
 BAIT_EPISODES = range(20, 100)
@@ -31,7 +34,8 @@ class Copy:
 
     Its sender fills in the rest: the input `numbers` of the steps that it has sent, the `partition` index of the last
     one, and CLOCK_MONOTONIC at the first and the last one. `in_order` is false if a step was sent without a proof that
-    the program had processed those before it.
+    the program had processed those before it. `ending` is empty unless its last step is a call that was not
+    acknowledged, and `status` is then that of the response, if one came. `retried` is whether any call was sent again.
     """
 
     episode: int
@@ -42,6 +46,9 @@ class Copy:
     began: float = 0.0
     ended: float = 0.0
     in_order: bool = True
+    ending: Ending = ""
+    status: int = 0
+    retried: bool = False
 
 
 def beginnings(steps: int, mode: Mode) -> list[Copy]:

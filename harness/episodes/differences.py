@@ -5,10 +5,14 @@
     wrong-aggregate   a row or a record has other amounts, or the state of an earlier step
     corrupted         it has other text, or a generated id is no longer the same in all of its places
     reordered         the records of a key are in another order
+    phantom           it has effects of a call that has not taken place (`calls`)
 
 A difference is *open* if a correct program might have left it. That is so if the episode has ended in a way that the
 standard never shows: with a row in an unknown state, with another value in a flag or a counter of attempts, or with a
 record on an output that the samples do not reach. What such an episode lacks may still come, as from an outbox.
+
+A response is compared only if it came. If that to a write differs, the write may not have been acknowledged at all, so
+all differences are open.
 """
 
 from collections import Counter, defaultdict
@@ -23,6 +27,8 @@ from onceproof.harness.base.grouping import grouped
 from onceproof.harness.episodes.effect import (
     LINKS,
     OPENS,
+    REPEATED,
+    STATUS,
     TIME,
     Effect,
     differing_fields,
@@ -33,13 +39,24 @@ from onceproof.harness.episodes.effect import (
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
 
-Class = Literal["lost", "duplicate", "wrong-aggregate", "corrupted", "reordered"]
+Class = Literal["lost", "duplicate", "wrong-aggregate", "corrupted", "reordered", "phantom"]
 # With `ends-otherwise` and `may-come`, a run waits for the episode. One that just `differs` will stay as it is.
 Doubt = Literal[
-    "", "ends-otherwise", "differs", "deleted", "may-come", "guarantee", "not-processed", "no-order", "question"
+    "",
+    "ends-otherwise",
+    "differs",
+    "deleted",
+    "may-come",
+    "guarantee",
+    "not-processed",
+    "no-order",
+    "question",
+    "unread",
+    "unanswered",
 ]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]
+_ABSENT = ("404", "410")
 _ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}
 
 
@@ -92,6 +109,7 @@ class EpisodeJudge:
         self._tables = tables
         self._expected = [grouped((effect.output, effect) for effect in effects) for effects in standard.beginnings]
         self._known_states = {self._state(effect) for effect in standard.known if effect.output in tables}
+        self._known_without_amounts = {effect.without_amounts() for effect in standard.known}
         self._judged = lru_cache(maxsize=5_000)(self._judge)  # speed: many episodes are damaged alike
 
     def differences(self, length: int, effects: Sequence[Effect]) -> Sequence[Difference]:
@@ -104,18 +122,47 @@ class EpisodeJudge:
         found: list[Difference] = []
         keeps_work = False
         for output in sorted({*expected, *actual} - {LINKS}):
-            if self._promises.waives(output):
+            if output in self._standard.responses or output in self._standard.reads:
+                found += self._of_responses(output, length, actual.get(output, []))
+            elif self._promises.waives(output):
                 keeps_work |= self._keeps_work(expected.get(output, []), actual.get(output, []))
             else:
                 found += map(self._under_guarantee, self._of_output(output, length, actual.get(output, [])))
         if any(difference.missing and difference.output not in self._tables for difference in found):
-            rows = (effect for difference in found if difference.output in self._tables for effect in difference.extra)
+            stored = set(self._tables).difference(self._standard.responses, self._standard.reads)
+            rows = (effect for difference in found if difference.output in stored for effect in difference.extra)
             keeps_work |= any(self._state(row) not in self._known_states for row in rows)
         if keeps_work or any(difference.doubt == "ends-otherwise" for difference in found):
             return [in_doubt(difference, "may-come") for difference in found]
+        if any(difference.output in self._standard.responses for difference in found):
+            return [in_doubt(difference, "differs") for difference in found]
         if all(difference.is_allowed for difference in found):
             found += self._of_links(expected.get(LINKS, []), actual.get(LINKS, []))
         return found
+
+    def _of_responses(self, output: str, length: int, actual: Sequence[Effect]) -> Iterator[Difference]:
+        if self._promises.waives(output):
+            return
+        if not any(effect.key for effect in self._standard.known if effect.output == output):  # the rows of a list
+            yield from map(self._under_guarantee, self._of_output(output, length, actual))
+            return
+        expected = {effect.key: effect for effect in self._expected[length].get(output, [])}
+        for response in (effect for effect in actual if REPEATED not in effect.cells):
+            wanted = expected.get(response.key, response)
+            if wanted == response:
+                continue
+            found = Difference(output=output, cls="wrong-aggregate", missing=(wanted,), extra=(response,))
+            status = response.cells.get(STATUS, "")
+            if output in self._standard.responses:
+                yield replace(found, cls="corrupted", doubt="differs")
+            elif status == wanted.cells.get(STATUS, "") or wanted.cells[STATUS].startswith(_ABSENT):
+                yield self._under_guarantee(self._changed(found, length))
+            elif status.startswith(_ABSENT):
+                lost = replace(found, cls="lost", happened="dropped", steps=self._steps_writing([wanted], length))
+                yield self._under_guarantee(lost)
+            else:
+                yield replace(found, cls="corrupted", doubt="unread")
+            return
 
     def _of_output(self, output: str, length: int, actual: Sequence[Effect]) -> Iterator[Difference]:
         expected = self._expected[length].get(output, [])
@@ -215,6 +262,8 @@ class EpisodeJudge:
 
     def _ends_otherwise(self, effect: Effect) -> bool:
         unknown = self._unknown(effect)
+        if self._promises.may_compensate and effect.without_amounts() not in self._known_without_amounts:
+            return True  # the ending of one sample is another ending for the next
         if effect.output in self._tables and self._has_new_words(effect):
             return True
         return bool(unknown) and all(self._is_flag(effect.output, field) for field, _ in unknown)

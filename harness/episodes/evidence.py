@@ -3,12 +3,14 @@
 tables/episodes/standard.json     the samples, and the effects that each episode must have
 tables/episodes/copies.parquet    the episodes that were sent
 tables/episodes/effects.parquet   the effects that they had when the run was at rest
+tables/episodes/outputs/*.jsonl   the rows and records as they were written, if the description has invariants
 tables/control/                   the same of the control run, if one was needed
 """
 
 import json
+import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from itertools import zip_longest
 from pathlib import Path
@@ -16,18 +18,21 @@ from typing import Any
 
 from pydantic import ConfigDict, TypeAdapter
 
+from onceproof.harness.codecs.encoders import json_text
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.effect import LINKS, SHARED, Effect
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.standard import Standard
 from onceproof.harness.record import documents, tables
 from onceproof.harness.record.tables import COPIES, EPISODE_EFFECTS
+from onceproof.harness.record.written import Written
 
 SCHEMA_VERSION = 1
 OF_RUN = "tables/episodes"
 OF_CONTROL = "tables/control"
 EFFECTS_FILE = "effects.parquet"
 COPIES_FILE = "copies.parquet"
+OUTPUTS = "outputs"
 _STANDARD_FILE = "standard.json"
 
 
@@ -42,6 +47,7 @@ class Summary:
     standard: Standard
     tables: list[str]
     highest_ids: list[int]
+    unread: Sequence[str] = ()
     schema_version: int = SCHEMA_VERSION
 
 
@@ -54,6 +60,15 @@ def write(folder: Path, summary: Summary, copies: Iterable[Copy], effects: Effec
     (folder / _STANDARD_FILE).write_text(json.dumps(asdict(summary)) + "\n")
     tables.write_rows(map(vars, copies), COPIES, folder / COPIES_FILE)
     tables.write_rows(_rows(effects), EPISODE_EFFECTS, folder / EFFECTS_FILE)
+
+
+def write_outputs(folder: Path, outputs: Iterable[Written]) -> None:
+    """Add a file for each output, which has the name of its view in a query."""
+    (folder / OUTPUTS).mkdir()
+    for output in outputs:
+        view = re.sub(r"[^A-Za-z0-9]", "_", output.name).lstrip("_")[:200]
+        with (folder / OUTPUTS / f"{view}.jsonl").open("a") as file:
+            file.writelines(f"{json_text(item)}\n" for item in output.items)
 
 
 def numbered_rows(effects: Sequence[Effect], unordered: Iterable[str]) -> Iterator[dict[str, Any]]:
@@ -83,4 +98,10 @@ def read_summary(folder: Path) -> Summary:
 
 def read_copies(paths: Iterable[Path]) -> list[Copy]:
     """Read files of the table `copies`."""
-    return [Copy(**row) for path in paths for part in tables.parts(path) for row in part.to_pylist()]
+    rows = (row for path in paths for part in tables.parts(path) for row in part.to_pylist())
+    return list(map(copy_of_row, rows))
+
+
+def copy_of_row(row: Mapping[str, Any]) -> Copy:
+    """Return a row of that table. Earlier ones lack the columns about calls."""
+    return Copy(**{name: value for name, value in row.items() if value is not None})

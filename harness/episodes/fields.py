@@ -24,11 +24,25 @@ _DECODER = json.JSONDecoder(parse_float=Decimal)
 
 
 @dataclass(frozen=True, kw_only=True)
+class Call:
+    """A step that waits for an answer, at its `position` in its file, from 1. `sample` is as that file has it.
+
+    Calls of one kind have the same `name`, such as `POST /orders/:id/pay`.
+    """
+
+    position: int
+    name: str
+    sample: Any
+    only_reads: bool = False
+
+
+@dataclass(frozen=True, kw_only=True)
 class Step:
-    """A sample: the name of its input, and its decoded `key`, `value` and `headers`."""
+    """A sample: the name of its input, and its decoded `key`, `value` and `headers`. A `call` may have other parts."""
 
     source: str
     record: Mapping[str, Any]
+    call: Call | None = None
 
 
 def nested_json(text: str) -> Any:

@@ -1,12 +1,14 @@
 """The differences of a whole run, and which of them are still open."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from onceproof.harness.episodes import shared
+from onceproof.harness.episodes import endings, shared
+from onceproof.harness.episodes.calls import CallJudge, Judged
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
-from onceproof.harness.episodes.differences import Difference, Doubt, EpisodeJudge, in_doubt
+from onceproof.harness.episodes.differences import Difference, Doubt, in_doubt
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import Effects
 from onceproof.harness.episodes.shared import SharedDifference
@@ -18,11 +20,15 @@ _Either = TypeVar("_Either", Difference, SharedDifference)
 
 @dataclass(frozen=True, kw_only=True)
 class Outcome:
-    """The differences of single episodes and of shared totals, without the `allowed` ones, which are counted."""
+    """The differences of single episodes and of shared totals, without the `allowed` ones, which are counted.
+
+    `other_endings` counts the episodes that have ended in another way which the user allows.
+    """
 
     damages: Sequence[Damage]
     shared: Sequence[SharedDifference]
     allowed: Mapping[str, int]
+    other_endings: int = 0
 
     @property
     def differences(self) -> list[Difference | SharedDifference]:
@@ -63,18 +69,29 @@ def of_run(
     If `suspects` is given, all other episodes are known to equal the standard. The `unprocessed` episodes have a step
     that the program has not committed, or that it may never have got.
     """
-    judge = EpisodeJudge(standard, promises, effects.tables)
-    damages = [
-        (copy, difference)
-        for copy in copies
-        if suspects is None or copy.episode in suspects
-        for difference in judge.differences(copy.length, effects.of_episodes.get(copy.episode, ()))
-    ]
+    judge = CallJudge(standard, promises, effects.tables)
+    damages: list[Damage] = []
+    lengths = Counter[tuple[int, ...]]()
+    other_endings = 0
+    for copy in copies:
+        judged = Judged(differences=(), lengths=(copy.length,))
+        if suspects is None or copy.episode in suspects:
+            judged = judge.of_copy(copy, effects.of_episodes.get(copy.episode, ()))
+        is_excused = copy.episode not in unprocessed and endings.is_allowed(judged.differences, promises)
+        other_endings += is_excused
+        damages += [(copy, found) for found in judged.differences if not (is_excused and found.doubt)]
+        if copy.episode >= first_of_load(standard.steps):
+            lengths[judged.lengths] += 1
     damages = list(_with_doubts(standard, promises, copies, effects, damages, unprocessed))
-    loaded = sum(copy.episode >= first_of_load(standard.steps) for copy in copies)
-    totals = shared.differences(standard, promises, effects, episodes=loaded, odd_records=odd_records)
-    if standard.is_late:  # nothing says where the totals began
+    # Only calls cut an episode short while it shares anything.
+    whole = lengths.pop((standard.steps,), 0) if standard.statuses else lengths.total()
+    cut_short = lengths if standard.statuses else {}
+    totals = shared.differences(
+        standard, promises, effects, episodes=whole, cut_short=cut_short, odd_records=odd_records
+    )
+    if standard.is_late or other_endings:  # nothing says where the totals began, or how far they should have moved
         totals = []
+    totals = [replace(total, doubt="unread") if total.output in effects.unread else total for total in totals]
     if doubt := _doubt_of_totals(copies, damages, unprocessed):
         totals = [replace(difference, doubt=difference.doubt or doubt) for difference in totals]
     allowed: dict[str, int] = {}
@@ -87,6 +104,7 @@ def of_run(
         ],
         shared=[_in_question(difference, promises) for difference in totals if not difference.is_allowed],
         allowed=allowed,
+        other_endings=other_endings,
     )
 
 
@@ -114,7 +132,7 @@ def _with_doubts(
     lacking = {copy.episode for copy, difference in damages if _may_be_behind(difference)}
     finished: dict[int, float] = {}
     for copy in copies:
-        if copy.length == standard.steps and copy.episode not in lacking:
+        if copy.length == standard.steps and not copy.ending and copy.episode not in lacking:
             finished[copy.partition] = max(copy.ended, finished.get(copy.partition, 0.0))
     # Rows that the standard episode once had were deleted, as by a job that cleans an outbox up.
     purged = {
@@ -126,6 +144,8 @@ def _with_doubts(
         is_passed = finished.get(copy.partition, 0.0) > copy.ended or _has_later_effects(standard, copy, difference)
         if copy.episode in unprocessed:
             yield copy, in_doubt(difference, "not-processed")
+        elif difference.output in effects.unread:
+            yield copy, in_doubt(difference, "unread")
         elif difference.cls == "lost" and difference.output in purged & effects.tables:
             yield copy, in_doubt(difference, "deleted")
         elif not copy.in_order:

@@ -15,7 +15,8 @@ class Promises:
     """`default` holds for an output without one of its own `guarantees`. The keys of `unordered` topics have no order.
 
     `hides_work` is whether the program may hold inputs where no run can look: in files, in another service, or behind
-    a position that it does not commit.
+    a position that it does not commit. It `may_compensate` if one of its programs reads an output.
+    `endings` has the values of fields that mark the other endings which the user allows.
     """
 
     default: Guarantee = "exactly-once"
@@ -26,6 +27,8 @@ class Promises:
     questions: Collection[str] = ()
     independent: bool = False
     hides_work: bool = False
+    may_compensate: bool = False
+    endings: Mapping[str, Collection[str]] = field(default_factory=dict)
 
     def guarantee(self, output: str) -> Guarantee:
         """Return the guarantee of an output."""
@@ -55,4 +58,6 @@ def of_scenario(scenario: Scenario) -> Promises:
         questions=scenario.effects.questions,
         independent=scenario.episodes.independent,
         hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
+        may_compensate=any(name in scenario.outputs for stage in app.stages.values() for name in stage.reads),
+        endings=scenario.episodes.endings,
     )

@@ -1,7 +1,8 @@
 """Read rows and records as effects, and find the episode to which each belongs.
 
-An effect belongs to the episode whose tokens it has. One without a token belongs to the episode with which it shares a
-generated id, as the lines of an order do. All others are *shared*, such as a total or the stock of a product.
+An effect belongs to the episode whose tokens it has, and a response to that of its request. One without a token
+belongs to the episode with which it shares a generated id, as the lines of an order do. All others are *shared*, such
+as a total or the stock of a product.
 
 A number counts as a generated id if a sequence made it, if it is a table's only key column, or if it refers to such a
 number. So does a code with letters and digits, such as ORD-7F3A09C1, if no two episodes of the standard have the same.
@@ -14,7 +15,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from onceproof.harness.episodes import links
+from onceproof.harness.episodes import links, numbers
 from onceproof.harness.episodes.cells import Flattener, Item
 from onceproof.harness.episodes.effect import (
     GENERATED_ID,
@@ -38,7 +39,7 @@ class Effects:
     """All that a program has written.
 
     `of_episodes` has the records of each key in their order, and `places` the partition and the offset of each.
-    `highest_ids` has the last number of each numbered column.
+    `highest_ids` has the last number of each numbered column, and `unread` the outputs that could not be read whole.
     """
 
     of_episodes: dict[int, list[Effect]] = field(default_factory=dict)
@@ -46,6 +47,7 @@ class Effects:
     shared: Counter[Effect] = field(default_factory=Counter)
     tables: frozenset[str] = frozenset()
     highest_ids: frozenset[int] = frozenset()
+    unread: frozenset[str] = frozenset()
 
 
 class EffectReader:
@@ -53,6 +55,7 @@ class EffectReader:
 
     def __init__(self, renaming: Renaming, before: Sequence[Written], promises: Promises, *, began_s: float) -> None:
         self._renaming = renaming
+        self.steps = renaming.steps
         self.promises = promises
         self._latest = promises.latest
         self._common: set[Column] | None = None
@@ -61,11 +64,14 @@ class EffectReader:
         self._shared_keys = {(name, item.key) for name, item in self._keyed(before, self._items(before, 0))}
         self._codes: set[Column] = set()
         self._references: set[Column] = set()
+        self._origins: dict[Column, Column] = {}
 
     def learn(self, earlier: Sequence[Written], later: Sequence[Written], episodes: int) -> None:
         """Learn which rows are shared and which numbers are ids, from two moments with one episode between them."""
         items = self._items(later, episodes)
-        self._references = set(_undeclared_references(later, items))
+        self._references = set(numbers.undeclared_references(later, items))
+        if any(output.answers for output in later):
+            self._origins = numbers.origins(later, items)
         self._codes = set(_drawn_codes(items))
         self._common = links.common_fields(self._owned(later, episodes))
         owners = {(name, item.key): item.episodes for name, item in self._keyed(later, self._owned(later, episodes))}
@@ -77,7 +83,8 @@ class EffectReader:
         """Return the effects of the episodes whose numbers are below `episodes`."""
         items = self._owned(outputs, episodes)
         tables = frozenset(output.name for output in outputs if output.is_table)
-        effects = Effects(tables=tables, highest_ids=frozenset(_highest_ids(outputs)))
+        unread = frozenset(output.name for output in outputs if output.is_partial)
+        effects = Effects(tables=tables, highest_ids=frozenset(numbers.highest_ids(outputs)), unread=unread)
         for output in outputs:
             key_fields = _key_fields(output)
             for item in items[output.name]:
@@ -87,7 +94,9 @@ class EffectReader:
                 else:
                     effects.of_episodes.setdefault(episode, []).append(_effect(output.name, item.cells, key_fields))
                     effects.places.setdefault(episode, []).append(item.place)
-        for episode, link in links.of_items(items, self._common_fields(items), tables):
+        # Any response may be missing, so none is a place where an id must be.
+        stored = {output.name: items[output.name] for output in outputs if not output.answers}
+        for episode, link in links.of_items(stored, self._common_fields(items), tables):
             effects.of_episodes[episode].append(link)
         return effects
 
@@ -99,6 +108,8 @@ class EffectReader:
             items = [flattener.item(content, _key_fields(output)) for content in output.items]
             for item, place in zip(items, output.places, strict=False):
                 item.place = place
+            for item, episode in zip(items, map(self._renaming.episode_of, output.marks), strict=False):
+                item.episodes = frozenset([episode if 0 <= episode < episodes else SHARED])
             if output.name in self._latest:
                 last = {item.key: item for item in items}
                 items = [item for item in last.values() if item.cells.get("value") != "null"]
@@ -108,16 +119,19 @@ class EffectReader:
     def _keyed(self, outputs: Sequence[Written], items: Items) -> Iterator[tuple[str, Item]]:
         """Yield the items that a later one with the same key would replace."""
         for output in outputs:
-            if output.key or output.name in self._latest:
+            if (output.key and not output.answers) or output.name in self._latest:
                 yield from ((output.name, item) for item in items[output.name])
 
     def _owned(self, outputs: Sequence[Written], episodes: int) -> Items:
         """Return the items with their generated numbers hidden, and with the episodes that their ids lead to."""
         items = self._items(outputs, episodes)
-        numbered = _numbered_columns(outputs, items) - self._unnumbered
-        self._unnumbered |= {(output.name, column) for output in outputs for column in _id_columns(output)} - numbered
+        numbered = numbers.numbered_columns(outputs, items) - self._unnumbered
+        self._unnumbered |= {
+            (output.name, column) for output in outputs for column in numbers.id_columns(output)
+        } - numbered
         for output in outputs:
             targets = {path: (name, path) for name, path in numbered | self._references if name == output.name}
+            targets |= {path: target for (name, path), target in self._origins.items() if name == output.name}
             targets |= {path: target for path, target in output.references.items() if target in numbered}
             codes = {path for name, path in self._codes if name == output.name}
             for item in items[output.name]:
@@ -154,42 +168,6 @@ def _shared_effect(output: str, cells: Collection[tuple[str, str]], key_fields: 
     key = {path: text for path, text in cells if path.partition(".")[0].partition("[")[0] in key_fields}
     names_something = any(text != "null" and GENERATED_ID not in text for text in key.values())
     return Effect(output, serialize(key) if names_something else "", serialize(dict(cells)))
-
-
-def _id_columns(output: Written) -> set[str]:
-    return {*output.numbered, *(output.key if len(output.key) == 1 else ())}
-
-
-def _numbered_columns(outputs: Sequence[Written], items: Items) -> set[Column]:
-    """Return the columns with numbers that the database or the program has drawn. A renamed id is none of these."""
-    return {
-        (output.name, column)
-        for output in outputs
-        for column in _id_columns(output)
-        if all(item.cells.get(column, "").isdecimal() for item in items[output.name])
-    }
-
-
-def _highest_ids(outputs: Sequence[Written]) -> Iterator[int]:
-    for output in outputs:
-        for column in _id_columns(output):
-            if numbers := [row[column] for row in output.items if type(row.get(column)) is int]:
-                yield max(numbers)
-
-
-def _undeclared_references(outputs: Sequence[Written], items: Items) -> Iterator[Column]:
-    """Yield the fields that always have the number of a row of their own episode, as an event about that row does."""
-    numbers = defaultdict[Column, set[tuple[int, str]]](set)
-    for name, of_output in items.items():
-        for item in (item for item in of_output if item.owner != SHARED):
-            for path, text in item.cells.items():
-                if text.isdecimal():
-                    numbers[name, field_of(path)].add((item.owner, text))
-    numbered = _numbered_columns(outputs, items)
-    for column, values in numbers.items():
-        is_in_several = len({episode for episode, _ in values}) > 1
-        if is_in_several and column not in numbered and any(values <= numbers.get(ids, set()) for ids in numbered):
-            yield column
 
 
 def _drawn_codes(items: Items) -> Iterator[Column]:

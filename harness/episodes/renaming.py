@@ -73,10 +73,22 @@ class Renaming:
         """Return the tokens of the first episodes."""
         return range(self.first_id, self.first_id + episodes * self._tokens_per_episode) if self._parts else range(0)
 
+    def mark(self, episode: int) -> int:
+        """Return a number that stands for an episode, and for none of another renaming, even if nothing is renamed."""
+        return self.first_id + episode * self._tokens_per_episode
+
+    def episode_of(self, mark: int) -> int:
+        """Return the episode of a mark. That of an earlier renaming is negative."""
+        return (mark - self.first_id) // self._tokens_per_episode
+
     def origin(self, token: int) -> tuple[int, str]:
         """Return the episode of a token, and the text that it has replaced."""
         episode, rest = divmod(token - self.first_id, self._tokens_per_episode)
         return episode, self._parts[rest // VARIANTS].text
+
+    def is_same_in_all(self, step: Step) -> bool:
+        """Return whether nothing is renamed in a step."""
+        return not self._renamed_in(step)
 
     def key_slots(self, step: Step) -> list[int]:
         """Return the numbers of the parts that are renamed in the key of a step."""
@@ -85,7 +97,7 @@ class Renaming:
 
     def copy(self, step: Step, episode: int, variants: Mapping[int, int]) -> dict[str, Any]:
         """Return the record of a step in an episode. `variants` says which of its tokens a part gets."""
-        first = self.first_id + episode * self._tokens_per_episode
+        first = self.mark(episode)
 
         def rename(path: str, value: Any) -> Any:
             if (step.source, path) not in self.fields or not can_rename(value):

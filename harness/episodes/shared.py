@@ -7,7 +7,7 @@ counted. A total that no episode moves proves nothing when it changes, since it 
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import NamedTuple
@@ -88,10 +88,17 @@ def steps_of(standard: Standard, promises: Promises, tables: Collection[str]) ->
 
 
 def differences(
-    standard: Standard, promises: Promises, effects: Effects, *, episodes: int, odd_records: int = 0
+    standard: Standard,
+    promises: Promises,
+    effects: Effects,
+    *,
+    episodes: int,
+    cut_short: Mapping[tuple[int, ...], int],
+    odd_records: int = 0,
 ) -> list[SharedDifference]:
     """Return the totals that are wrong after so many whole episodes.
 
+    `cut_short` counts the other episodes, by the numbers of steps that may have taken effect.
     The run has also sent `odd_records` tombstones and poison records, which the program may count or pass on.
     """
     first = totals(standard.shared_after, promises, effects.tables)
@@ -100,11 +107,20 @@ def differences(
     if odd_records:
         last = {total: amount for total, amount in last.items() if total in first}
     has_new_rows = any(total.effect.output in effects.tables for total in last.keys() - first.keys())
+    by_length = _moves_by_length(standard, promises, effects.tables) if cut_short else []
     found = []
-    for total in sorted(first | last):
+    for total in sorted({*first, *last}.union(*by_length)):
         step = steps.get(total, Decimal())
-        expected = first.get(total, Decimal()) + episodes * step
         actual = last.get(total, Decimal())
+        lowest = highest = first.get(total, Decimal()) + episodes * step
+        for lengths, count in cut_short.items() if by_length else ():
+            possible = [by_length[length].get(total, Decimal()) for length in lengths]
+            lowest += count * min(possible)
+            highest += count * max(possible)
+        if lowest < highest and lowest <= actual <= highest:
+            found.append(SharedDifference(total=total, step=step, expected=lowest, actual=actual, doubt="unanswered"))
+            continue
+        expected = highest if actual > highest else lowest
         # A relay's cursor skips the numbers of a rollback, but a wrong count may equal the highest id too.
         is_cursor = total.path != COUNT and first.get(total) in standard.highest_ids and actual in effects.highest_ids
         # A table that stands for a sequence, as with Hibernate on MySQL, has the next id.
@@ -117,6 +133,8 @@ def differences(
         doubt: Doubt = ""
         if is_cursor:
             doubt = "differs"
+        elif cut_short and not by_length:
+            doubt = "unanswered"
         elif not step or total not in last or 0 < actual - expected <= odd_records:
             doubt = "ends-otherwise"
         elif not went_too_far and (has_new_rows or promises.hides_work):
@@ -130,6 +148,14 @@ def differences(
             )
         )
     return found
+
+
+def _moves_by_length(standard: Standard, promises: Promises, tables: Collection[str]) -> list[dict[Total, Decimal]]:
+    """Return what an episode moves with no step, with one, and so on; nothing if that was not measured."""
+    moments = [standard.shared_before, *standard.shared_between, standard.shared_after]
+    before = totals(standard.shared_before, promises, tables)
+    found = [moves(before, totals(effects, promises, tables)) for effects in moments]
+    return found if len(found) == standard.steps + 1 else []
 
 
 def _error_of_step(total: Decimal | None) -> Decimal:

@@ -2,10 +2,10 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 
-from onceproof.harness.episodes.copies import STANDARD
+from onceproof.harness.episodes.copies import EMPTY, STANDARD
 from onceproof.harness.episodes.effect import LINKS, Effect, field_of
 from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.record.written import Written
@@ -20,6 +20,11 @@ class Standard:
     `highest_ids` is as in `Effects` after it. `shared_outputs` are those whose shared effects any episode has
     changed. `is_late` is whether it was measured only after the faults.
     The shorter beginnings are sent in bursts, so they say nothing about single steps if it `depends_on_batches`.
+
+    If it has calls, an episode may end at any of them, so `shared_between` has the shared effects after each step but
+    the last. `statuses` has the status of the response to each step, or 0, and `reading_steps` are those that only
+    read. `responses` are the outputs with the responses to writes, and `reads` those with the responses to reads.
+    `emptied` are the tables whose rows the program has deleted again.
     """
 
     beginnings: list[list[Effect]]
@@ -29,6 +34,12 @@ class Standard:
     highest_ids: list[int]
     is_late: bool = False
     depends_on_batches: bool = False
+    shared_between: list[list[tuple[Effect, int]]] = field(default_factory=list)
+    statuses: list[int] = field(default_factory=list)
+    reading_steps: list[int] = field(default_factory=list)
+    responses: list[str] = field(default_factory=list)
+    reads: list[str] = field(default_factory=list)
+    emptied: list[str] = field(default_factory=list)
 
     @property
     def steps(self) -> int:
@@ -61,8 +72,8 @@ class Standard:
 
     @cached_property
     def outputs(self) -> frozenset[str]:
-        """The outputs on which an episode has effects of its own."""
-        return frozenset(effect.output for effect in self.known) - {LINKS}
+        """The outputs on which an episode has effects of its own. A response alone does not show that it had any."""
+        return frozenset(effect.output for effect in self.known - set(self.beginnings[0])) - {LINKS, *self.responses}
 
     def added_by(self, step: int) -> list[Effect]:
         """Return what a step writes; steps count from 0."""
@@ -79,11 +90,16 @@ def _without(effects: Sequence[Effect], others: Sequence[Effect]) -> list[Effect
 
 @dataclass(frozen=True, kw_only=True)
 class Moments:
-    """The outputs before the first input, after the `beginnings` of the episode, and after the `whole` one."""
+    """The outputs before the first input, after the `beginnings` of the episode, and after the `whole` one.
+
+    If that has calls, `between` has the outputs after each step but the last, and `statuses` is as in `Standard`.
+    """
 
     before: Sequence[Written]
     beginnings: Sequence[Written]
     whole: Sequence[Written]
+    between: Sequence[Sequence[Written]] = ()
+    statuses: Sequence[int] = ()
 
 
 def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: int) -> Standard:
@@ -93,14 +109,27 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
     earlier = reader.read(moments.beginnings, episodes)
     later = reader.read(moments.whole, episodes)
     changed = (before.shared.items() ^ earlier.shared.items()) | (earlier.shared.items() ^ later.shared.items())
+    answered = {output.name for output in moments.whole if output.answers}
+    # Nothing was asked before the first input.
+    changed = {change for change in changed if change[0].output not in answered or change not in earlier.shared.items()}
     numbers = [*range(STANDARD + 1, STANDARD + steps), STANDARD]
     whole, burst = (Counter(later.of_episodes.get(episode, ())) for episode in (STANDARD, STANDARD + steps))
     unequal = (effect.output for effect, _ in whole.items() ^ burst.items() if effect.output != LINKS)
+    reads = [output.name for output in moments.whole if output.answers == "reads"]
+    untouched = [effect for effect in later.of_episodes.get(EMPTY, ()) if effect.output in reads]
+    between = [reader.read(look, episodes).shared for look in moments.between]
+    changed.update(*(earlier.shared.items() ^ shared.items() for shared in between))
     return Standard(
-        beginnings=[[], *(later.of_episodes.get(episode, []) for episode in numbers)],
+        beginnings=[untouched, *(later.of_episodes.get(episode, []) for episode in numbers)],
         shared_before=list(earlier.shared.items()),
         shared_after=list(later.shared.items()),
         shared_outputs=sorted({effect.output for effect, _ in changed if not reader.promises.waives(effect.output)}),
         highest_ids=sorted(later.highest_ids),
         depends_on_batches=not all(map(reader.promises.waives, unequal)),
+        shared_between=[list(shared.items()) for shared in between],
+        statuses=list(moments.statuses),
+        reading_steps=[index for index, step in enumerate(reader.steps) if step.call and step.call.only_reads],
+        responses=[output.name for output in moments.whole if output.answers == "writes"],
+        reads=reads,
+        emptied=[output.name for output in moments.whole if output.has_had_rows and not output.items],
     )

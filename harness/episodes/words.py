@@ -37,7 +37,9 @@ def of_samples(steps: Sequence[int]) -> str:
 
 
 def of_step(step: Step) -> str:
-    """Return a sample with its topic and its key."""
+    """Return a sample with its topic and its key, or as the call that it is."""
+    if step.call is not None:
+        return shortened(_brief(f"{step.source}: {step.call.sample}"))
     key, value = (part if isinstance(part, str) else json_text(part) for part in map(step.record.get, ("key", "value")))
     return shortened(_brief(f"{step.source}, key {key}: {value}"))
 

@@ -1,12 +1,11 @@
 """Find the fields that have the same values in inputs and in outputs."""
 
-import re
 import shlex
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from onceproof.harness.base.text import counted
+from onceproof.harness.base.text import counted, is_named_id
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -42,11 +41,6 @@ def matches(inputs: Mapping[str, Counter[str]], outputs: Mapping[str, Counter[st
         and common >= min(2, mine.total())
     ]
     return sorted(found, key=_rank)
-
-
-def is_named_id(selector: str) -> bool:
-    """Return whether the name of a field says that it identifies something, as `order_id` and `orderId` do."""
-    return bool(re.search(r"(?:\b|_)(?i:(?:uu)?id)\b|[a-z]I[dD]\b", selector))
 
 
 def _rank(match: Match) -> tuple[object, ...]:

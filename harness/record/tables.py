@@ -129,11 +129,14 @@ CONTENTS = _table("contents", "topic string, partition int, offset bigint, key b
 RESTED = Table("rested", CONTENTS.columns)
 # This table has the episodes that were sent. Each has the first `length` samples, as the inputs with these `numbers`.
 # `partition` is the partition index of its last step, and `began` and `ended` are the times of its first and last step.
-# `in_order` is false if a step was sent without a proof that the program had processed the earlier ones.
+# `in_order` is false if a step was sent without a proof that the program had processed the earlier ones. `ending`
+# is `rejected` or `unknown` if its last step is a request that was not acknowledged, and `status` is then that of the
+# response, or 0. `retried` is true if one of its requests was sent more than once.
 COPIES = _table(
     "copies",
     "episode bigint, length int, mode string, numbers array<bigint>, partition int, began double, ended double, "
     "in_order boolean",
+    "ending string, status int, retried boolean",
 )
 # This table has the rows and records of a run with episodes. `episode` is -1 for those that belong to no single one.
 # `content` and `key` are JSON objects with the text of each field, in which the samples' ids are restored and generated

@@ -21,7 +21,8 @@ what a worker polled: a transaction's inputs begin where the previous one of the
 
 Without transactions, progress is told as a transaction that begins and is committed at once. It is an OffsetCommit that
 moved an offset; without those, a Produce that was acknowledged; without these, a Fetch from a later offset. In a
-share group it is an acknowledgement that a broker has confirmed.
+share group it is an acknowledgement that a broker has confirmed. Without offsets, the response to an HTTP request that
+writes counts too.
 """
 
 from collections import Counter
@@ -215,6 +216,12 @@ class TransactionTracker:
                 self._at_once(process, {}, at)
         elif transaction is not None:
             self._on_answer(transaction, api, body, response, at)
+
+    def on_answer(self, worker: int, at: float) -> None:
+        """Take an acknowledged HTTP request as the progress of a worker that has no commits."""
+        process = self._latest[worker]
+        if not process.ended and self._progress(process) in (apis.PRODUCE, apis.FETCH):
+            self._at_once(process, {}, at)
 
     def on_asked(self, api: int, topics: list[str]) -> None:
         """Take the topics that a Metadata, DescribeTopicPartitions or ListOffsets request names."""

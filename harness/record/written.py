@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Any
+from typing import Any, Literal
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -11,7 +11,11 @@ class Written:
 
     Of a table, `key` has the columns of its primary key or else of its first unique index, `numbered` those that a
     sequence fills, and `references` the table and the column to which each foreign key points. Of a topic, `places` has
-    the partition and the offset of each record. `widths` has the most characters that a column takes.
+    the partition and the offset of each record. `widths` has the most characters that a column takes. `has_had_rows` is
+    whether an empty table has had some.
+
+    The responses to one kind of request are a table that `answers` writes or reads. `marks` then says to which episode
+    each row belongs, if its request did. `is_partial` is whether a read has failed, so that rows may be missing.
     """
 
     name: str
@@ -22,6 +26,10 @@ class Written:
     numbered: tuple[str, ...] = ()
     widths: Mapping[str, int] = field(default_factory=dict)
     references: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    has_had_rows: bool = field(default=False, compare=False)
+    answers: Literal["", "writes", "reads"] = ""
+    marks: Sequence[int] = ()
+    is_partial: bool = False
 
     def renamed(self, names: Mapping[str, str]) -> "Written":
         """Return it with other names for itself and for the tables to which it refers."""

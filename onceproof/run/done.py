@@ -71,7 +71,7 @@ def _await_outputs(context: FaultContext, folder: Path, master: str, deadline_s:
     done, abort = context.plan.scenario.awaited, context.workers.failures.check
     pipeline = context.names.pipeline
     if pipeline.expectation.episodes:  # the run then waits for their effects
-        if not pipeline.claim.records_progress:
+        if not pipeline.has_lags:
             return
         done = DoneSpec()
     if done.by != "group" and (pipeline.share_stages or any(each.claim.records_progress for each in pipeline.divided)):

@@ -18,6 +18,7 @@ from onceproof.harness.context import aged_topics, groups, project_services
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
+from onceproof.harness.context.instances import Instances
 from onceproof.harness.migration import pipeline_file
 from onceproof.harness.model.applications import progress
 from onceproof.harness.model.applications.app import PACKAGES, AppSpec
@@ -144,6 +145,9 @@ def await_workers(context: FaultContext) -> None:
             abort=failures.check_started,
         )
     app, pipeline = context.plan.scenario.app, context.names.pipeline
+    if isinstance(context.workers, Instances):
+        what = "the instances to take requests"
+        _await_application(context, what, context.workers.web.remaining, failures.check_started)
     stages = [
         each for each in pipeline.stages if app is None or _shown_by_group(context, app.of_stage(each.name), each)
     ]

@@ -1,6 +1,7 @@
 """Check that each episode has the effects of the standard, in every table, column and topic that is not waived.
 
     lost, duplicate, wrong-aggregate, corrupted, reordered    as `harness/episodes/differences.py` has them
+    phantom                                                   as `harness/episodes/calls.py` has it
     aborted-read                                              an input of an aborted transaction has effects
 
     standard      balances: account=1, cents=-311
@@ -41,7 +42,15 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
         kind="indeterminate",
         code="other-ending",
         says=f"the samples never end so, but a correct program may after a fault; {_LATER}; if the difference is "
-        "intended, add {waivers} to [effects.waive]",
+        "intended, add {waivers} to [effects.waive]; if it is another ending that you allow, list its value in "
+        "[episodes.endings], and state what must still hold in [episodes.invariants]",
+    ),
+    "unread": Reason(kind="indeterminate", code="read-failed", says="the program has not answered a read at rest"),
+    "unanswered": Reason(
+        kind="indeterminate",
+        code="unanswered-requests",
+        says="some requests got no answer, and only this total would show whether they took effect; give each sample "
+        "an id that the program stores",
     ),
     "differs": Reason(
         kind="indeterminate",
@@ -92,13 +101,14 @@ def _judge(tables: Tables) -> Judged:
         for difference in found.differences
         if not is_proved(difference)
     )
-    reasons = list(_of_standard(tables, run))
+    reasons = [*_of_standard(tables, run), *_of_rejections(run)]
     for (doubt, _), differences in undecided.items():
         why = _OF_DOUBTS[doubt] if doubt else objection
         assert why is not None
         reasons.append(_about(differences, why))
+    endings = Counter(f"{copy.ending} requests" for copy in run.copies if copy.ending)
     return Judged(
-        compared={"episodes": len(run.copies), "effects": run.effect_count},
+        compared={"episodes": len(run.copies), "effects": run.effect_count, **endings},
         findings=episode_findings.of_outcome(tables, run, proved) + _of_bait(tables, run),
         reasons=reasons,
         limits=list(_limits(tables, run)),
@@ -170,6 +180,18 @@ def _of_standard(tables: Tables, run: StoredEpisodes) -> Iterator[Reason]:
         yield Reason(kind="vacuous", code="samples-without-effect", says=says)
 
 
+def _of_rejections(run: StoredEpisodes) -> Iterator[Reason]:
+    """A program that rejects what it is sent passes without having done anything."""
+    rejected = [copy.status for copy in run.copies if copy.ending == "rejected"]
+    if 2 * len(rejected) > len(run.copies):
+        [(status, _)] = Counter(rejected).most_common(1)
+        says = (
+            f"{len(rejected):,} of {len(run.copies):,} episodes ended with a rejection that the samples do not get, "
+            f"most often {status or 'a refused connection'}; if the load uses something up, seed more with [[setup]]"
+        )
+        yield Reason(kind="vacuous", code="requests-rejected", says=says)
+
+
 def _of_bait(tables: Tables, run: StoredEpisodes) -> list[Finding]:
     if not (effects := run.of_bait):
         return []
@@ -194,6 +216,12 @@ def _limits(tables: Tables, run: StoredEpisodes) -> Iterator[Limit]:
             yield Limit(kind="waiver", says=f"the order of the records of {name} is not compared")
         if output.guarantee not in (None, "exactly-once"):
             yield Limit(kind="waiver", says=f"{name} is written {output.guarantee}")
+    if count := run.outcome.other_endings:
+        says = (
+            f"{counted(count, 'episode has|episodes have')} an ending of [episodes.endings], so only their duplicates "
+            "and the invariants are checked, and no shared total is"
+        )
+        yield Limit(kind="waiver", says=says)
     for name, count in sorted(run.outcome.allowed.items()):
         yield Limit(says=f"{run.promises.guarantee(name)} allows the {counted(count, 'difference')} in {name}")
 

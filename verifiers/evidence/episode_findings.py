@@ -16,6 +16,7 @@ from onceproof.harness.episodes.outcome import Damage, Outcome
 from onceproof.harness.episodes.shared import SharedDifference
 from onceproof.harness.record.events import FaultBegins, FaultHealed
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Happened, InputRange
+from onceproof.verifiers.evidence import episode_calls
 from onceproof.verifiers.evidence.episodes import StoredEpisodes
 from onceproof.verifiers.evidence.findings import Sample
 from onceproof.verifiers.evidence.tables import Tables
@@ -26,6 +27,7 @@ _SAYS: Mapping[Class, str] = {
     "wrong-aggregate": "episodes end with other values in {} than the samples do without faults",
     "corrupted": "episodes have effects in {} that the samples do not have without faults",
     "reordered": "episodes have the records of a key of {} in another order than without faults",
+    "phantom": "episodes have effects in {} of a request that was rejected, or whose rows were never committed",
 }
 _MODES = {"burst": "in one burst", "paced": "step by step", "spread": "step by step, over several partitions"}
 _ROWS_MAX = 12
@@ -68,6 +70,8 @@ def _of_totals(tables: Tables, differences: Sequence[SharedDifference]) -> Findi
 class _Teller:
     def __init__(self, tables: Tables, episodes: StoredEpisodes, damages: Sequence[Damage]) -> None:
         self._tables = tables
+        self._standard = episodes.standard
+        self._stored = episodes.summary.tables
         self._samples = episodes.summary.samples
         self._differences = grouped((copy.episode, difference) for copy, difference in episodes.outcome.damages)
         self._inputs = episodes.inputs({copy.episode for copy, _ in damages}) if damages else {}
@@ -82,10 +86,15 @@ class _Teller:
         listed = sorted(damages, key=lambda damage: (not damage[1].steps, damage[0].episode))[
             : self._tables.samples_max
         ]
+        says = _SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output)
+        pipeline = self._tables.pipeline
+        programs = {episode_calls.first_program(pipeline, self._differences[copy.episode]) for copy, _ in damages}
+        if named := sorted(programs - {""}):
+            says += f"; the first program whose effects differ is {' or '.join(named)}"
         return Finding(
             cls=first.cls,
             count=len(damages),
-            says=_SAYS[first.cls].format(words.listed(words.waivers_for(first)) if first.fields else first.output),
+            says=says,
             samples=[self._sample(*damage, is_told=index < SAMPLES_MAX) for index, damage in enumerate(listed)],
             inputs=sum(span.inputs for span in ranges) or None,
             ranges=ranges,
@@ -98,7 +107,11 @@ class _Teller:
         sample["input"] = self._tables.input_place(index, offset)
         if is_told:
             others = [other for other in self._differences[copy.episode] if other != difference]
-            sent = f"Its {counted(copy.length, 'step|steps was|were')} sent {_MODES[copy.mode]}."
+            if self._tables.pipeline.source_at(index)[0].traits.called:
+                differing = {other.output for other in others}
+                sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
+            retried = " A request was sent again." if copy.retried else ""
+            sent = f"Its {counted(copy.length, 'step|steps was|were')} sent {self._how(copy, index)}.{retried}"
             sample["episode"] = {
                 "steps": [self._step(copy, step, difference) for step in range(copy.length)],
                 "faults": f"{sent} {self._when(copy)}",
@@ -108,13 +121,19 @@ class _Teller:
 
     def _step(self, copy: Copy, step: int, difference: Difference) -> list[str]:
         _, index, offset = self._inputs[copy.episode, step]
-        place = f"partition {self._tables.pipeline.source_at(index)[1]}, offset {offset}"
+        source, partition = self._tables.pipeline.source_at(index)
+        place = f"partition {partition}, offset {offset}"
+        if source.traits.called:
+            place = "" if step in self._standard.reading_steps else episode_calls.outcome_of(copy, step)
         return [
             str(step + 1),
             self._samples[step],
             place,
-            f"as if {difference.happened}" if step in difference.steps else "",
+            f"as if {difference.happened}" if difference.happened and step in difference.steps else "",
         ]
+
+    def _how(self, copy: Copy, index: int) -> str:
+        return "one after the other" if self._tables.pipeline.source_at(index)[0].traits.called else _MODES[copy.mode]
 
     def _when(self, copy: Copy) -> str:
         """Return which faults came during an episode, or else the nearest ones on both sides."""

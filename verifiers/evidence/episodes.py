@@ -16,7 +16,7 @@ from onceproof.harness.episodes.copies import BAIT_EPISODES, STANDARD, Copy, fir
 from onceproof.harness.episodes.effect import SHARED, Effect
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import Effects
-from onceproof.harness.record.events import OddRecordsSent
+from onceproof.harness.record.events import OddRecordsSent, Stalled, WorkloadFailed
 from onceproof.harness.record.tables import COPIES, EPISODE_EFFECTS
 from onceproof.verifiers.evidence import comparison
 from onceproof.verifiers.evidence.cached import cached
@@ -25,6 +25,7 @@ from onceproof.verifiers.spark.frames import each_row, rows, small
 
 _IDENTITY = "xxhash64(output, content, nth) AS effect"
 _EPISODES_OF_A_BLOCK = 64
+_OF_CALLS = ("ending", "status", "retried")
 
 
 class StoredEpisodes:
@@ -51,17 +52,23 @@ class StoredEpisodes:
         suspects = small(self._tables.spark, ([episode] for episode in self.suspects), "suspect bigint")
         marked = self._copies.join(F.broadcast(suspects), F.expr("episode = suspect"), "left")
         is_of_load = F.col("episode") >= first_of_load(self.standard.steps)
-        kinds = marked.groupBy("suspect", "length", "mode", "partition", "in_order", is_of_load)
+        kinds = marked.groupBy("suspect", "length", "mode", "partition", "in_order", *_OF_CALLS, is_of_load)
         of_last = (F.max_by(name, "ended").alias(name) for name in ("episode", "began", "ended"))
         fields = [name for name in COPIES.columns if name != "numbers"]
         found: list[Copy] = []
         for row in each_row(kinds.agg(F.count("*").alias("episodes"), *of_last)):
-            found += [Copy(**{name: row[name] for name in fields})] * row["episodes"]
+            found += [evidence.copy_of_row({name: row[name] for name in fields})] * row["episodes"]
         return sorted(found, key=lambda copy: copy.episode)
 
     @cached_property
     def suspects(self) -> frozenset[int]:
-        """The episodes whose effects are not exactly those of the standard."""
+        """The episodes whose effects are not exactly those of the standard, or whose last call was not acknowledged."""
+        if not self.standard.statuses:  # speed
+            return self._unequal()
+        unacknowledged = self._copies.where("ending != ''").select("episode")
+        return self._unequal().union(row["episode"] for row in each_row(unacknowledged))
+
+    def _unequal(self) -> frozenset[int]:
         wanted = (
             (length, row["output"], row["content"], row["nth"])
             for length, effects in enumerate(self.standard.beginnings)
@@ -86,6 +93,7 @@ class StoredEpisodes:
     def effects(self) -> Effects:
         """The effects of the suspects, and the shared ones."""
         found = Effects(tables=frozenset(self.summary.tables), highest_ids=frozenset(self.summary.highest_ids))
+        found.unread = frozenset(self.summary.unread)
         shared = self._effects.where(f"episode = {SHARED}").groupBy(*Effect._fields).count()
         found.shared.update({Effect(*row[:-1]): row["count"] for row in each_row(shared)})
         known: dict[Effect, Effect] = {}
@@ -136,6 +144,9 @@ class StoredEpisodes:
 
     def _unprocessed(self) -> set[int]:
         tables = self._tables
+        is_at_rest = not (tables.events.first(Stalled) or tables.events.first(WorkloadFailed))
+        if not is_at_rest and (self.promises.may_compensate or tables.pipeline.takes_calls):
+            return set(self.suspects)  # any of them may be waiting in a topic or in an outbox
         is_pending = tables.of_source("partition", lambda source: source.tracked) & F.expr("progress != 'processed'")
         left = tables.with_progress(tables.expected_inputs).where(is_pending | F.expr("offset IS NULL"))
         episodes = _steps(self._copies).join(left, "number", "left_semi").select("episode").distinct()

@@ -1,5 +1,6 @@
 """The samples of all inputs as the steps of one episode, and the encoded records of its copies."""
 
+import os
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 from itertools import islice
@@ -7,13 +8,17 @@ from pathlib import Path
 from typing import Any
 
 from onceproof.harness.base.errors import BadInput, suggestion
+from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.copies import BAIT_EPISODES, ODD_EPISODES
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.renaming import Renaming, can_rename
 from onceproof.harness.model.pipelines.numbering import BAIT
+from onceproof.harness.model.stores.databases import address
 from onceproof.workloads import sample_load
 from onceproof.workloads.load import Encoding, Record
 from onceproof.workloads.load_files import reader
+from onceproof.workloads.request_files import reader as request_files
+from onceproof.workloads.request_files.reader import RequestFile
 
 SAMPLES_MAX = 100  # of one input; the standard takes half the square of their number in records
 Source = Mapping[str, Any]
@@ -29,13 +34,11 @@ def read_renaming(sources: Sequence[Source], first_id: int) -> Renaming:
 def _read_steps(source: Source) -> list[Step]:
     where = source["where"]
     try:
-        with closing(reader.records(Path(source["samples"]))) as records:
-            contents = [sample_load.content(record) for record in islice(records, SAMPLES_MAX + 1)]
+        steps = _steps_of_file(source)
     except BadInput as error:
         raise BadInput(f"{where}.samples: {error}") from None
-    if len(contents) > SAMPLES_MAX:
+    if len(steps) > SAMPLES_MAX:
         raise BadInput(f"{where}.samples: {source['samples']} has too many records; allowed: at most {SAMPLES_MAX}")
-    steps = [Step(source=source["name"], record=vars(content)) for content in contents]
     paths = sorted({path for step in steps for path, value in list_fields(step.record) if can_rename(value)})
     for path in source["rename"]:
         if path not in paths:
@@ -44,6 +47,23 @@ def _read_steps(source: Source) -> list[Step]:
                 f"allowed: {', '.join(paths):.500}"
             )
     return steps
+
+
+def _steps_of_file(source: Source) -> list[Step]:
+    path = Path(source["samples"])
+    if source["traits"].get("called"):
+        return requests.as_steps(source["name"], read_requests(path).requests)
+    with closing(reader.records(path)) as records:
+        contents = map(sample_load.content, islice(records, SAMPLES_MAX + 1))
+        return [Step(source=source["name"], record=vars(content)) for content in contents]
+
+
+def read_requests(path: Path, *, route: str = "") -> RequestFile:
+    """Return the requests of a file, and give this process the variables for its secrets. Raises BadInput."""
+    found = request_files.read(path, route=route)
+    os.environ.update(found.secrets)
+    address(request_files.jsonl(found.requests))  # each variable must be set
+    return found
 
 
 class Script:
@@ -67,7 +87,8 @@ class Script:
     def check(self) -> None:
         """Raise BadInput if a renamed sample does not fit its format."""
         for step in self.renaming.steps:
-            self.record(step, 0, {}, 0)
+            if step.call is None:
+                self.record(step, 0, {}, 0)
 
 
 class SpareLoad:

@@ -10,10 +10,15 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import pairwise
+from math import inf
 from typing import Any, Protocol
 
+from onceproof.harness.episodes import words
 from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.renaming import VARIANTS
+from onceproof.harness.episodes.requests import MissingReference
+from onceproof.workloads.episodes.called_input import CalledInput, Session
+from onceproof.workloads.episodes.caller import Result
 from onceproof.workloads.episodes.resending import Placed, Resending
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.load import Record
@@ -22,6 +27,7 @@ from onceproof.workloads.processes.destinations import murmur2
 Place = tuple[str, int]  # the name of a source, and a partition of it
 PAUSE_S = 0.3
 _PARTITIONS_TRIED = 4
+_FAILURES_MAX = 5
 _UNPROVEN_WAIT_S = 1.0  # before a step on another partition, if the program commits no offsets
 
 
@@ -43,7 +49,14 @@ class _Open:
     copy: Copy
     variants: dict[int, int]
     places: list[Place]
+    session: Session
     offsets: dict[int, int | None] = field(default_factory=dict)
+    is_calling: bool = False
+
+    @property
+    def has_steps_left(self) -> bool:
+        """Whether a step is still to be sent."""
+        return len(self.copy.numbers) < self.copy.length
 
     @property
     def changes_of_partition(self) -> int:
@@ -54,7 +67,9 @@ class _Open:
 class Sender:
     """`committed` returns the first offset that the program has not processed, or None if it never tells.
 
-    `finished` gets each episode whose last step is sent.
+    `finished` gets each episode whose last step is sent. `called` has the inputs whose steps are calls, and `responses`
+    those to earlier steps of a single episode. `statuses` has the last status of each step, and `failures` says why the
+    first episodes have ended early.
     """
 
     def __init__(
@@ -65,7 +80,13 @@ class Sender:
         committed: Callable[[Place], int | None],
         finished: Callable[[Copy], None],
         timestamp_ms: int,
+        called: Mapping[str, CalledInput] | None = None,
+        responses: dict[str, dict[int, Any]] | None = None,
     ) -> None:
+        self._called = called or {}
+        self._responses = responses
+        self.failures: list[str] = []
+        self.statuses: dict[int, int] = {}
         self._script = script
         self._steps = script.renaming.steps
         self._key_slots = [script.renaming.key_slots(step) for step in self._steps]
@@ -92,30 +113,49 @@ class Sender:
         for shift in range(_PARTITIONS_TRIED):
             variants: dict[int, int] = {}
             places = list(self._place_steps(copy, variants, shift))
-            tried.append(_Open(copy=copy, variants=variants, places=places))
+            session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)
+            if self._responses is not None:
+                session.responses = self._responses
+            tried.append(_Open(copy=copy, variants=variants, places=places, session=session))
             if copy.mode == "spread" or not tried[-1].changes_of_partition:
                 break
         self._open.append(min(tried, key=lambda episode: episode.changes_of_partition))
+        self._note_reads(self._open[-1])
 
-    def advance(self, *, pause_s: float = PAUSE_S, patience_s: float = float("inf")) -> None:
+    @property
+    def calls(self) -> int:
+        """How many calls have not ended."""
+        return sum(episode.is_calling for episode in self._open)
+
+    @property
+    def steps_open(self) -> int:
+        """How many steps the episodes have that have not ended."""
+        return sum(episode.copy.length for episode in self._open)
+
+    def advance(self, *, pause_s: float = PAUSE_S, patience_s: float = inf, steps_max: float = inf) -> None:
         """Send the steps that are due. One that has waited `patience_s` for a commit is sent without it."""
+        for called in self._called.values():
+            called.caller.poll()
         now = time.monotonic()
         for resending in self.resendings:
             resending.advance()
         for episode in self._open:
-            while len(episode.copy.numbers) < episode.copy.length and self._is_due(episode, now, pause_s, patience_s):
+            while len(episode.copy.numbers) < min(episode.copy.length, steps_max):
+                if not self._is_due(episode, now, pause_s, patience_s):
+                    break
                 self._send(episode, now)
-            for resending in self.resendings if len(episode.copy.numbers) == episode.copy.length else ():
-                resending.offer(partial(self._resend, episode))
-        self._close(lambda copy: len(copy.numbers) == copy.length)
+            if not episode.has_steps_left and episode.places and episode.places[-1][0] not in self._called:
+                for resending in self.resendings:
+                    resending.offer(partial(self._resend, episode))
+        self._close(lambda episode: not (episode.has_steps_left or episode.is_calling))
 
     def cut_short(self) -> None:
-        """End each episode with the steps that it has."""
+        """End each episode with the steps that it has. No call may be under way."""
         self._close(lambda _: True)
 
-    def _close(self, is_over: Callable[[Copy], bool]) -> None:
-        over = [episode.copy for episode in self._open if is_over(episode.copy)]
-        self._open = [episode for episode in self._open if not is_over(episode.copy)]
+    def _close(self, is_over: Callable[[_Open], bool]) -> None:
+        over = [episode.copy for episode in self._open if is_over(episode)]
+        self._open = [episode for episode in self._open if not is_over(episode)]
         for copy in over:
             copy.length = len(copy.numbers)
             self._finished(copy)
@@ -125,6 +165,9 @@ class Sender:
         dice = random.Random(copy.episode)
         home = dice.getrandbits(30) + shift
         for step, slots in zip(self._steps[: copy.length], self._key_slots, strict=False):
+            if step.call is not None:
+                yield step.source, 0
+                continue
             partitions = self._inputs[step.source].source["partitions"]
             is_spread = copy.mode == "spread" and step.record["key"] is not None
             partition = wanted = (dice.getrandbits(30) if is_spread else home) % partitions
@@ -143,9 +186,9 @@ class Sender:
         if not step:
             return True
         waited_s = now - copy.ended
-        if copy.mode != "burst" and waited_s <= pause_s:
+        if episode.is_calling or (copy.mode != "burst" and waited_s <= pause_s):
             return False
-        if episode.places[step] == episode.places[step - 1]:
+        if episode.places[step] == episode.places[step - 1] or self._steps[step - 1].call:
             return True
         if step - 1 not in episode.offsets:
             return False
@@ -175,10 +218,54 @@ class Sender:
         step = len(copy.numbers)
         name, partition = episode.places[step]
         target = self._inputs[name]
-        record = self._script.record(self._steps[step], copy.episode, episode.variants, target.sent)
-        copy.numbers.append(target.source["first_number"] + target.sent)
+        number = target.source["first_number"] + target.sent
+        if name not in self._called:
+            record = self._script.record(self._steps[step], copy.episode, episode.variants, target.sent)
+            target.send(record, partition, self._timestamp_ms + step, partial(episode.offsets.__setitem__, step))
+        elif not self._call(episode, step):
+            return
+        copy.numbers.append(number)
         copy.partition = target.source["first_index"] + partition
         copy.began = copy.began or now
         copy.ended = now
-        target.send(record, partition, self._timestamp_ms + step, partial(episode.offsets.__setitem__, step))
         self.sent += 1
+
+    def _call(self, episode: _Open, step: int) -> bool:
+        """Begin a call, or else end the episode before it."""
+        copy = episode.copy
+        turn = copy.episode + (step if copy.mode == "spread" else 0)
+        sample = self._steps[step]
+        try:
+            self._called[sample.source].call(sample, episode.session, turn, partial(self._on_result, episode, step))
+        except MissingReference as error:
+            self._note_failure(step, f"it needs {error}, which that response does not have")
+            copy.length = step
+            return False
+        episode.is_calling = True
+        return True
+
+    def _on_result(self, episode: _Open, step: int, result: Result) -> None:
+        copy = episode.copy
+        call = self._steps[step].call
+        assert call is not None
+        episode.is_calling = False
+        copy.ended = time.monotonic()
+        copy.retried |= result.is_retried
+        self.statuses[step] = result.reply.status
+        self._note_reads(episode)
+        if call.only_reads:
+            return
+        if result.ending:
+            self._note_failure(step, result.reply.says)
+            copy.ending = result.ending
+            copy.status = result.reply.status
+        if result.ending or result.is_last:
+            copy.length = step + 1
+
+    def _note_reads(self, episode: _Open) -> None:
+        for called in self._called.values():
+            called.note_reads(self._steps, episode.session)
+
+    def _note_failure(self, step: int, why: str) -> None:
+        if len(self.failures) < _FAILURES_MAX:
+            self.failures.append(f"{words.of_step(self._steps[step])}: {why}")

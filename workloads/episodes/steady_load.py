@@ -12,6 +12,7 @@ from typing import Any
 
 from onceproof.harness.episodes import copies
 from onceproof.harness.record.tables import COPIES
+from onceproof.workloads.episodes.called_input import CalledInput
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script
 from onceproof.workloads.episodes.sender import Sender
@@ -22,12 +23,14 @@ _PART_ROWS = 10_000
 _WAITING_MAX = 5_000  # episodes
 _LAST_WAIT_S = 120.0  # for the commits that the last episodes wait for; the program may be stuck
 _TICK_S = 0.02
+_UNANSWERED_S = 400.0  # without an acknowledged call, which is longer than any fault; the load then ends
 
 
 class SteadyLoad:
     """Takes the place of the first stream in the generator's loop. `told` is what the command `begin` says.
 
-    `sent` counts the inputs of all episodes that have begun, and `ended` is whether no ids are left.
+    `sent` counts the inputs of all episodes that have begun, or with calls of those that have ended.
+    `ended` is whether no ids are left.
     """
 
     trickle = 1.0
@@ -42,12 +45,19 @@ class SteadyLoad:
         self._planned = islice(planned, script.renaming.episodes_max - copies.first_of_load(steps))
         for stream in streams:
             stream.sent = told["sent"].get(stream.source["name"], 0)
+        self.called = {
+            stream.source["name"]: CalledInput(stream, _usual_statuses(script, stream, told))
+            for stream in streams
+            if stream.source["traits"].get("called")
+        }
+        self._acknowledged_at = time.monotonic()
         self._sender = Sender(
             script,
             {stream.source["name"]: stream for stream in streams},
             committed=Commits([stream.source for stream in streams], told["groups"].get),
-            finished=lambda copy: self._parts.add(*astuple(copy)),
+            finished=self._on_finished,
             timestamp_ms=told["timestamp_ms"],
+            called=self.called,
         )
         self.resendings = self._sender.resendings
         self.rate = streams[0].rate
@@ -56,7 +66,9 @@ class SteadyLoad:
 
     def send_until(self, due: int, _began_ms: int) -> None:
         """Begin episodes until they have so many inputs, and send the steps that are due."""
-        while self.sent < due and not self.ended:
+        if self.called:
+            self._send_calls_until(due)
+        while self.sent < due and not (self.ended or self.called):
             copy = next(self._planned, None)
             self.ended = copy is None
             if copy is not None:
@@ -66,12 +78,35 @@ class SteadyLoad:
         self._sender.advance()
         self._streams[0].poll()
 
+    def _send_calls_until(self, due: int) -> None:
+        """Begin only as many episodes as the program takes, and count only the steps that it acknowledges."""
+        self.ended |= time.monotonic() - self._acknowledged_at > _UNANSWERED_S
+        at_once = min(called.caller.at_once for called in self.called.values())
+        while self.sent + self._sender.steps_open < due and self._sender.calls < at_once and not self.ended:
+            copy = next(self._planned, None)
+            self.ended = copy is None
+            if copy is not None:
+                self._sender.begin(copy)
+                self._sender.advance()
+
+    def _on_finished(self, copy: copies.Copy) -> None:
+        self._parts.add(*astuple(copy))
+        if self.called and (acknowledged := copy.length - bool(copy.ending)):
+            self.sent += acknowledged
+            self._acknowledged_at = time.monotonic()
+
     def finish(self) -> None:
         """End the open episodes. Shared totals need whole ones, and the run needs its least number of inputs."""
         deadline = time.monotonic() + _LAST_WAIT_S
-        while self._sender.open and (not self._shortens or self._sender.sent < self._streams[0].source["records"]):
+        needs_more = not self._shortens or bool(self.called)
+        while self._sender.open and (needs_more or self._sender.sent < self._streams[0].source["records"]):
             self._sender.advance(pause_s=0, patience_s=_LAST_WAIT_S if time.monotonic() < deadline else 0)
             self._streams[0].poll()
             time.sleep(_TICK_S)
         self._sender.cut_short()
         self._parts.write()
+
+
+def _usual_statuses(script: Script, stream: Stream, told: Mapping[str, Any]) -> dict[int, int]:
+    steps = zip(script.renaming.steps, told["statuses"], strict=False)
+    return {step.call.position: status for step, status in steps if step.call and step.source == stream.source["name"]}

@@ -13,6 +13,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any, Literal
 
 import psutil
@@ -28,14 +29,14 @@ _SAME_AS_LOCALHOST = {"127.0.0.1", "::1", "0.0.0.0", "::"}
 
 
 class ConnectionGuard:
-    """`report` takes the fields of an event `connecting`."""
+    """`report` takes the kind and the fields of an event."""
 
     def __init__(self, config: Mapping[str, Any], report: Callable[..., None]) -> None:
         self._config = config
         self._report = report
         self._resolved: dict[str, set[str]] = {}
         self._owners: dict[tuple[str, int], Owner] = {}
-        self._ports = PortSharing()
+        self._ports = PortSharing(partial(report, "port-moved"))
         self._reported: set[tuple[str, str]] = set()
 
     def start(self) -> None:
@@ -102,7 +103,7 @@ class ConnectionGuard:
     def _report_once(self, address: str, outcome: str) -> None:
         if (address, outcome) not in self._reported:
             self._reported.add((address, outcome))
-            self._report(address=address, outcome=outcome)
+            self._report("connecting", address=address, outcome=outcome)
 
 
 def _owner(host: str, port: int) -> Owner | None:

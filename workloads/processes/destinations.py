@@ -18,7 +18,7 @@ _MASK = 0xFFFFFFFF
 
 def destination(source: Mapping[str, Any], producer: Producer | RenewedProducer) -> Destination:
     """Return the destination of a source's configuration."""
-    if source["traits"]["log"]:
+    if source["traits"]["log"] or source["traits"].get("called"):  # calls write nothing there, and poll the producer
         return Topic(source, producer)
     return cast(Loadable, registry.store(source["kind"])).destination(source)
 

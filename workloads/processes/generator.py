@@ -40,12 +40,14 @@ from onceproof.workloads.processes.renewed_producer import RenewedProducer
 from onceproof.workloads.processes.streams import PART_RECORDS, PRELOADED_AT_ONCE, Ledger, Stream, producer_config
 
 if TYPE_CHECKING:
+    from onceproof.workloads.episodes.called_input import CalledInput, Disturbing
     from onceproof.workloads.episodes.steady_load import SteadyLoad
 
 _PRELOADED_MS = 1  # the timestamp of a preloaded input without one: a join by event time sees it before any other
 _TICK_S, _SLOWED = 0.02, 0.1
 _BEGIN_DEADLINE_S = 3_600  # the standard of episodes is measured before, which may take minutes
 _FLUSH_DEADLINE_S = 150
+_ANSWERS_EVERY_S = 0.1
 
 
 class Generator:
@@ -63,6 +65,9 @@ class Generator:
         self._producer = kind(producer_config(sources[0]))
         self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
         self._resendings: list[Resending] = []
+        self._called: Mapping[str, CalledInput] = {}
+        self._disturbings: list[Disturbing] = []
+        self._answers_reported = 0.0
         self._streams = [
             Stream(source, self._producer, self._ledger, self._contents, made)
             for source, made in zip(self._sources, self._loads(), strict=True)
@@ -94,6 +99,7 @@ class Generator:
 
             episodes = SteadyLoad(self._script, self._streams, self._child.episodes)
             self._resendings = episodes.resendings
+            self._called = episodes.called
             self._send(episodes, [])
             episodes.finish()
         else:
@@ -146,6 +152,8 @@ class Generator:
             command = self._child.changes.pop(0)
             if command["change"] == "resend":
                 self._resendings.append(Resending(command["fault"], command["episodes"]))
+            elif command["change"] == "disturb-calls":
+                self._disturb_calls(command)
             else:
                 by_name = {stream.source["name"]: stream for stream in self._streams}
                 by_name[command["source"]].change(command)
@@ -154,6 +162,25 @@ class Generator:
             self._child.emit("events-resent", fault=resending.fault, records=resending.acknowledged)
         for stream in self._streams:
             stream.report(self._child)
+        self._report_calls()
+
+    def _disturb_calls(self, command: Mapping[str, Any]) -> None:
+        from onceproof.workloads.episodes.called_input import Disturbing
+
+        self._disturbings.append(Disturbing(fault=command["fault"], how=command["how"], wanted=command["calls"]))
+        for called in self._called.values():
+            called.disturbings.append(self._disturbings[-1])
+
+    def _report_calls(self) -> None:
+        for disturbing in [disturbing for disturbing in self._disturbings if disturbing.is_complete]:
+            self._disturbings.remove(disturbing)
+            self._child.emit("calls-disturbed", fault=disturbing.fault, calls=disturbing.reached)
+        if time.monotonic() - self._answers_reported < _ANSWERS_EVERY_S:
+            return
+        self._answers_reported = time.monotonic()
+        for called in (called for called in self._called.values() if called.answered):
+            self._child.emit("calls-answered", workers=sorted(called.answered))
+            called.answered.clear()
 
     def _hold(self, command: Mapping[str, Any]) -> None:
         """Wait while a fault changes a topic, or while the load rests. For a rest, the ledger has all that was sent."""

@@ -6,15 +6,17 @@ connections to the fixed port follow it there.
 
 import errno
 import socket
+from collections.abc import Callable
 from contextlib import suppress
 
 from onceproof.harness.base import connect_calls
 
 
 class PortSharing:
-    """`moved` has the port that this instance has in place of each that it has asked for."""
+    """`moved` has the port that this instance has in place of each that it has asked for. `report` gets both."""
 
-    def __init__(self) -> None:
+    def __init__(self, report: Callable[..., None]) -> None:
+        self._report = report
         self._claims: dict[int, socket.socket] = {}
         self.moved: dict[int, int] = {}
 
@@ -44,3 +46,4 @@ class PortSharing:
                 raise
             theirs.bind((host, 0))
             self.moved[port] = theirs.getsockname()[1]
+            self._report(asked=port, port=self.moved[port])

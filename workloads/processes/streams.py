@@ -1,5 +1,6 @@
 """Send the inputs of one source, and enter each in the ledger of the run."""
 
+import time
 from collections.abc import Callable, Mapping
 from functools import partial
 from itertools import count
@@ -58,6 +59,7 @@ class Stream:
 
     - `sent`: how many were sent.
     - `ended`: whether its file has no more.
+    - `unacknowledged`: how many records of episodes the brokers have not acknowledged.
     """
 
     def __init__(
@@ -69,11 +71,13 @@ class Stream:
         made: load.Load,
     ) -> None:
         self.source, self._ledger, self._contents = source, ledger, contents
-        self._load, self._destination = made, destination(source, producer)
+        self._load = made
+        self._destination = destination(source, producer)
         self._bytes = 0
         self.rate: int = source["records_per_s"]
         self.bait = Bait(source, self._load, producer_config(source)) if source["aborted"] else None
         self.sent, self.ended = 0, False
+        self.unacknowledged = 0
         self._odd: list[OddRecords] = []
         self._odd_numbers = count(ODD)
         self._late: dict[str, LateCommits] = {}
@@ -142,10 +146,18 @@ class Stream:
 
         def stored(partition: int, offset: int | None, acknowledged: bool) -> None:
             entered(partition, offset, acknowledged)
+            self.unacknowledged -= acknowledged
             placed(offset)
 
+        self.unacknowledged += 1
         self._destination.write_to(partition, record, timestamp_ms, stored)
         self.sent += 1
+
+    def enter(self, record: load.Record) -> Callable[[bool], None]:
+        """Take a call as the next input, and return what must be told whether it was acknowledged."""
+        stored = partial(self._entered(self.sent, record, time.time_ns() // 1_000_000), 0, self.sent)
+        self.sent += 1
+        return stored
 
     def poll(self) -> None:
         """Take the acknowledgements that have come."""

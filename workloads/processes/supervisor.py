@@ -6,6 +6,7 @@ end of its input, and the kernel kills the command if this process is killed.
 
     spawned       the number of the command's process group, or the name of its container
     connecting    a connection to an unknown server, if the configuration has a `guard`
+    port-moved    the port that the command has got in place of one that was taken, if it has a `guard`
 """
 
 import contextlib
@@ -15,7 +16,6 @@ import subprocess
 import sys
 import threading
 from collections.abc import Mapping
-from functools import partial
 from typing import Any, Protocol
 
 from onceproof.harness.base import host, users_java
@@ -93,7 +93,7 @@ class Supervisor:
         self._child, self._config = child, child.config
         self._overdue = False  # whether this process has killed the command
         if guard := self._config.get("guard"):
-            ConnectionGuard(guard, partial(child.emit, "connecting")).start()
+            ConnectionGuard(guard, child.emit).start()
         self._instance = _started(self._config)
 
     def run(self) -> int:

@@ -17,8 +17,8 @@ from typing import Any
 from urllib.parse import unquote, unquote_plus
 
 from onceproof.harness.base.secret_parts import is_secret
+from onceproof.harness.base.text import is_named_id
 from onceproof.harness.episodes.requests import REFERENCE, Request
-from onceproof.harness.judge.id_fields import is_named_id
 from onceproof.workloads.request_files import json_values, urls
 from onceproof.workloads.request_files.exchanges import Exchange, Response, has_form
 from onceproof.workloads.request_files.placeholders import PLACEHOLDER, reference

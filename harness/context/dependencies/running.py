@@ -104,6 +104,13 @@ class Dependencies:
         assert isinstance(kind, Executing)  # `setup.problems`
         _with_name(f"dependencies.{name}", partial(kind.execute, self._login(name), script))
 
+    def spread_sequences(self, taken: int) -> None:
+        """Move the sequences of the servers that the run has started, as `database_scan.spread_sequences` does."""
+        for name in self._scenario.readable_dependencies:
+            spread = getattr(self.kind(name), "spread_sequences", None)
+            if spread and self._scenario.dependencies[name].is_started:
+                taken = _with_name(f"dependencies.{name}", partial(spread, self.reader(name), taken))
+
     def count_requests(self) -> None:
         """Note the beginning or the end of the load."""
         self._requests.append({name: tap.requests for name, tap in self.links.taps.items()})

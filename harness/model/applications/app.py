@@ -193,9 +193,10 @@ class StageSpec(Extended):
     """A table `[app.stages.NAME]`: one of several programs. What it leaves out is as in `[app]`.
 
     - `reads`: the inputs and outputs that this stage's group reads. Stages that read the same topic are judged as
-      separate services.
+      separate services, unless the inputs have `samples`. An input with `http` goes to the stage that lists it here.
     - `writes`: the outputs that this stage writes, if it is a separate service (default: the outputs that its own
-      `command` and `env` name).
+      `command` and `env` name). With `samples`, a finding names the first stage whose outputs differ, and the list may
+      also have tables of dependencies.
     - `instances`: the number of instances of this stage. Instances are numbered consecutively across the stages, in
       their order.
     - `command`: as in `[app]`.
@@ -212,7 +213,7 @@ class StageSpec(Extended):
     """
 
     reads: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)]
-    writes: Annotated[tuple[Name, ...], Field(strict=False, max_length=20)] = ()
+    writes: Annotated[tuple[Id, ...], Field(strict=False, max_length=200)] = ()
     instances: Annotated[int, Field(ge=1, le=_WORKERS_MAX)] = 1
     command: Command = ()
     image: Image | None = None

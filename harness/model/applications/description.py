@@ -141,8 +141,7 @@ class Description:
                 yield f"{self.key_of(name)}.samples: missing; allowed: `samples` in every input that is not preloaded"
         if self.model is not None:
             yield "model: cannot be combined with `samples`, whose episodes are the model; allowed: `value` instead"
-        if service_parts.are_several(self.app):
-            yield "app.stages: these are several services; allowed with `samples`: stages that form one service"
+        yield from self._of_requests()
         if self.done.by == "sentinel":
             yield "done.by: sentinel; allowed with `samples`: group, quiet: SECONDSs"
         for name, output in self.outputs.items():
@@ -155,6 +154,14 @@ class Description:
                 yield f"outputs.{name}.latest: allowed only for a topic, not for a {output.traits.noun}"
             if output.traits.read_after_stop:
                 yield f"outputs.{name}: it is read only at the end; allowed with `samples`: one that is read at once"
+
+    def _of_requests(self) -> Iterator[str]:
+        for name in (name for name, load in self.loads.items() if load.http):
+            serving = [stage for stage, spec in self.app.stages.items() if name in spec.reads]
+            if self.app.stages and len(serving) != 1:
+                yield f"app.stages: {len(serving)} stages read {name}; allowed for requests: exactly one"
+            elif self.app.of_stage(next(iter(serving), "")).in_container:
+                yield f"inputs.{name}.http: cannot be combined with image or compose; allowed: a command"
 
     def _of_outputs(self) -> Iterator[str]:
         if not self.compared:
@@ -239,8 +246,9 @@ class Description:
 
     def _of_stages(self) -> Iterator[str]:
         topics = (name for name, each in self.outputs.items() if each.traits.log)
-        several = service_parts.are_several(self.app)
+        several = service_parts.are_several(self.app) and not self.has_episodes
         readable = [
+            *(name for name, load in self.loads.items() if load.http),
             *(name for name, it in self.loads.items() if self.tracked(name) or (several and it.traits.log)),
             *topics,
         ]
@@ -250,7 +258,8 @@ class Description:
                 yield f"app.stages.{name}.reads: {wrong}; allowed: any of {', '.join(readable)}, each at most once"
         for name in (name for name in self.loads if self.app.stages and self.tracked(name) and name not in read):
             yield f"app.stages: no stage reads {name}; allowed: that name in `reads` of a stage"
-        yield from service_parts.problems(self.app, self.outputs, {name: self.origins(name) for name in self.outputs})
+        origins = {name: self.origins(name) for name in self.outputs}
+        yield from service_parts.problems(self.app, self.outputs, origins, are_divided=several)
 
     def _of_progress(self) -> Iterator[str]:
         if self.app.assignment == "fixed" and self.app.ready == "group":
@@ -273,5 +282,6 @@ class Description:
         if self.done.by == "sentinel" and not self._shows_its_end:
             says = "if the model is a query, or if every output sets `input` and every input has an output"
             yield f"done.by: sentinel; allowed only {says}"
-        if self.app.ready in ("group", "reading") and not any(each.traits.log for each in self.loads.values()):
+        shows_readiness = any(load.traits.log or load.http for load in self.loads.values())
+        if self.app.ready in ("group", "reading") and not shows_readiness:
             yield f"app.ready: {self.app.ready}; allowed if no input is a topic: log: REGEX, tcp: PORT"

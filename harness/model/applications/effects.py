@@ -16,7 +16,7 @@ from typing import Annotated
 
 from pydantic import Field
 
-from onceproof.harness.model.spec import Strict
+from onceproof.harness.model.spec import Extended, Strict
 
 FIRST_ID_MIN = 100_000_000
 FIRST_ID_MAX = 700_000_000
@@ -41,7 +41,7 @@ class EffectsSpec(Strict):
     questions: Annotated[tuple[_Sentence, ...], Field(strict=False, max_length=200)] = ()
 
 
-class EpisodesSpec(Strict):
+class EpisodesSpec(Extended):
     """The table `[episodes]` of a scenario whose inputs have `samples`.
 
     - `without_effect`: the samples that rightly cause nothing, as those that a filter drops. They are counted from 1,
@@ -51,6 +51,11 @@ class EpisodesSpec(Strict):
       needs no control run.
     - `settle_s`: for how many seconds the outputs must stay unchanged before the effects of the standard episode count
       as complete. Raise it if a relay or a timer writes them late.
+    - `endings`: the other ways in which an episode may end after a fault, as a saga does that compensates. Each key is
+      a field, and has the values that mark such an ending, as in `"orders.status" = ["CANCELLED"]`. A `*` stands for
+      any text. Of such an episode only duplicates are found, so state `invariants` too.
+    - `invariants`: Spark SQL queries by name, each of which must return no row when the application is at rest. Each
+      table and topic is a view, in whose name any character but a letter or a digit becomes `_`.
     - `first_id`: the number from which the new ids count. By default it differs in each run. Set it to the `first_id`
       in a run's `tables/episodes/standard.json` to send exactly the ids of that run again.
     """
@@ -59,6 +64,11 @@ class EpisodesSpec(Strict):
     independent: bool = False
     settle_s: Annotated[float, Field(ge=0.1, le=600)] = 1.0
     first_id: Annotated[int, Field(ge=FIRST_ID_MIN, le=FIRST_ID_MAX)] | None = None
+    endings: dict[_Line, Annotated[tuple[_Sentence, ...], Field(strict=False, min_length=1, max_length=50)]] = Field(
+        default={}, max_length=50
+    )
+    invariants: dict[_Line, Annotated[str, Field(min_length=1, max_length=20_000)]] = Field(default={}, max_length=50)
+    _later_keys = ("endings", "invariants")
 
 
 def is_waived(waivers: Iterable[str], output: str, field: str = "") -> bool:

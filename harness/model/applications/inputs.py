@@ -16,6 +16,7 @@ from pydantic import Field, field_validator, model_validator
 
 from onceproof.harness.model.applications import selector
 from onceproof.harness.model.applications.endpoints import EndpointSpec, Selects, Text
+from onceproof.harness.model.stores.store_traits import HTTP_API, StoreTraits
 
 _FUNCTION = re.compile(r".+\.py:[A-Za-z_]\w*")
 _FILE = re.compile(r".+\.((jsonl|ndjson|json|csv|tsv)(\.gz)?|parquet)", re.IGNORECASE)
@@ -33,6 +34,8 @@ class LoadSpec(EndpointSpec):
       Parquet file, and the load ends where that file ends.
     - `samples`: a file of sample records, in place of `value`. The samples of all inputs, in their order, are one
       episode. The load consists of copies of it, and each copy must have the same effects.
+    - `http`: the port on which the application takes HTTP requests, if this input is its API. `samples` is then a
+      `.http` file, a HAR file or JSON lines of requests. They go only to the instances, whatever host the file names.
     - `rename`: with `samples`, the fields that get new values in each copy, such as `key`, `value.customer.id` or
       `headers.id`. Equal values stay equal, and different ones stay different.
     - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`. By default, the id
@@ -65,6 +68,7 @@ class LoadSpec(EndpointSpec):
 
     value: Text = "json"
     samples: Annotated[str, Field(max_length=4_000)] = ""
+    http: Annotated[int, Field(ge=1, le=65_535)] | None = None
     rename: Annotated[tuple[Text, ...], Field(strict=False, max_length=1_000)] = ()
     id: Selects = ""
     aborted: Annotated[float, Field(ge=0, le=0.5)] = 0.0
@@ -78,7 +82,7 @@ class LoadSpec(EndpointSpec):
     layout: Literal["auto", "records", "values"] = "auto"
     key_field: Annotated[str, Field(max_length=400)] = ""
     timestamp_field: Annotated[str, Field(max_length=400)] = ""
-    _later_keys = ("never", "rests", "samples", "rename")
+    _later_keys = ("never", "rests", "samples", "rename", "http")
 
     @field_validator("value")
     @classmethod
@@ -91,6 +95,8 @@ class LoadSpec(EndpointSpec):
     def _one_place(self) -> "LoadSpec":
         if self.file and self.jdbc:
             raise ValueError("allowed: either file or jdbc")
+        if self.http and (self.file or self.jdbc):
+            raise ValueError("http: cannot be combined with file or jdbc; allowed: one of them")
         return self
 
     @model_validator(mode="after")
@@ -107,18 +113,27 @@ class LoadSpec(EndpointSpec):
     @property
     def stores(self) -> dict[str, dict[str, Any]]:
         """The keys that name a store, each as the table `store` of an output."""
+        if self.http:
+            return {"http": {"name": "http", "port": self.http}}
         return super().stores | ({"file": {"name": "file"}} if self.file else {})
+
+    @property
+    def traits(self) -> StoreTraits:
+        """What its store declares. An API holds nothing, and so is no registered store."""
+        return HTTP_API if self.http else super().traits
 
     def problem(self) -> str:
         """Return the first key that does not fit the others, as `key: problem`; empty if all do."""
         if self.rename and not self.samples:
             return "rename: allowed only with samples"
-        if self.samples and not _FILE.fullmatch(self.samples):
+        if self.http and not self.samples:
+            return "samples: missing; allowed with `http`: a .http file, a HAR file or JSON lines of requests"
+        if self.samples and not (self.http or _FILE.fullmatch(self.samples)):
             return f"samples: {self.samples:.80}; allowed: a .jsonl, .ndjson, .json, .csv, .tsv or .parquet file"
         if self.samples and (self.value != "json" or self.id or self.preload or self.records_per_s):
             return "samples: cannot be combined with value, id, preload or records_per_s; allowed: samples alone"
-        if self.samples and not self.traits.log:
-            return f"samples: allowed only for a topic, not for a {self.traits.noun}"
+        if self.samples and not (self.traits.log or self.traits.called):
+            return f"samples: allowed only for a topic or with `http`, not for a {self.traits.noun}"
         if self.aborted and self.from_file:
             return (
                 f"aborted: {self.aborted}; allowed with {self.value}: 0, since onceproof would have to generate "

@@ -149,17 +149,18 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
             chosen |= {"window_ms": round(window.size_s * 1000), "grace_ms": round(window.grace_s * 1000)}
         expectation = replace(expectation, model=sql, reference=bool(model.reference), **chosen)
     tracked = tuple(each.name for each in sources if each.tracked or (each.traits.log and app.position == "none"))
-    stages = [_stage(name, app.of_stage(name), each.reads) for name, each in app.stages.items()]
+    served = tuple(name for name, load in described.loads.items() if load.http)
+    stages = [_program(described, name, served) for name in app.stages]
     services = (
         replace(each, outputs=_expected(sources, [it for it in sinks if it.name in each.sinks], expectation))
-        for each in service_parts.services(app, described.outputs)
+        for each in ([] if described.has_episodes else service_parts.services(app, described.outputs))
     )
     pipeline = Pipeline(
         name="application",
         about="What the tables [outputs] and [model] of the scenario say.",
         sources=sources,
         sinks=sinks,
-        stages=tuple(stages) or (_stage("", app, tracked),),
+        stages=tuple(stages) or (replace(_stage("", app, tracked), serves=served),),
         schedule=app.schedule,
         expectation=replace(expectation, outputs=_expected(sources, sinks, expectation)),
         guarantee=described.guarantee,
@@ -172,6 +173,14 @@ def of_application(described: Description, work: WorkloadSpec) -> Pipeline:
     if pipeline.emits_later:
         pipeline = replace(pipeline, sinks=tuple(_unordered(each, described.outputs[each.name]) for each in sinks))
     return with_share_groups(pipeline, [each.name for each in pipeline.share_stages])
+
+
+def _program(described: Description, name: str, served: Collection[str]) -> Stage:
+    """Return a stage of an application. `served` are the inputs that are requests."""
+    reads = described.app.stages[name].reads
+    stage = _stage(name, described.app.of_stage(name), tuple(topic for topic in reads if topic not in served))
+    writes = service_parts.writes(described.app, name, described.outputs) if described.has_episodes else ()
+    return replace(stage, serves=tuple(source for source in reads if source in served), writes=writes)
 
 
 def _unordered(made: Sink, spec: OutputSpec) -> Sink:
@@ -230,7 +239,7 @@ def _endpoint(described: Description, work: WorkloadSpec, name: str, spec: Endpo
     only = next(iter(app.stages), "")
     traits = spec.traits
     is_in_dependency = isinstance(spec, OutputSpec) and bool(spec.dependency)
-    own_name = app.names_are == "fixed" if traits.log else traits.provided or is_in_dependency
+    own_name = app.names_are == "fixed" if traits.log else traits.provided or traits.called or is_in_dependency
     location = name if own_name else (generated_topic if traits.log else generated_identifier)(name)
     group = _stage(only, app.of_stage(only), ()).group
     return {

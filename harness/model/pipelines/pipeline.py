@@ -134,7 +134,8 @@ class Stage:
     """A read-process-write step: a group, and the names of the sources and sinks that it reads.
 
     In `transactional_id`, `{instance}` is the number of a worker. `share` is whether the group is a share group, and
-    `group_config` has the settings that the run gives it.
+    `group_config` has the settings that the run gives it. It `serves` the sources that are requests. With episodes,
+    `writes` has the sinks that it is known to write.
     """
 
     name: str
@@ -143,6 +144,8 @@ class Stage:
     transactional_id: str
     share: bool = False
     group_config: Mapping[str, str] = field(default_factory=dict)
+    serves: tuple[str, ...] = ()
+    writes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -300,6 +303,26 @@ class Pipeline:
     def input_topics(self) -> tuple[str, ...]:
         """The names of the sources that are topics."""
         return tuple(each.name for each in self.sources if each.traits.log)
+
+    @property
+    def takes_calls(self) -> bool:
+        """Whether some of its inputs are calls, which wait for an answer."""
+        return any(source.traits.called for source in self.sources)
+
+    @property
+    def takes_requests(self) -> bool:
+        """Whether some of these are HTTP requests."""
+        return any(stage.serves for stage in self.stages)
+
+    @property
+    def has_lags(self) -> bool:
+        """Whether committed offsets show if work is left: in the inputs, or between the programs of a system."""
+        return self.claim.records_progress or (self.expectation.episodes and self.has_loops_or_chains)
+
+    @property
+    def has_loops_or_chains(self) -> bool:
+        """Whether a stage reads a topic that a stage writes."""
+        return any(name in self.topics for name in self.read_topics)
 
     @property
     def topics(self) -> tuple[str, ...]:

@@ -4,7 +4,8 @@
            └► shipping ─► parcels
 
 A service is a stage whose outputs no other stage reads, with the stages before it. Those that write to the same output
-are one. Stages form a single pipeline unless two read the same topic, or they promise different things.
+are one. Stages form a single pipeline unless two read the same topic, or they promise different things. With
+episodes they are never divided, since all effects of a system are compared at once.
 """
 
 from collections import Counter
@@ -81,23 +82,26 @@ def common_claim(claims: list[Claim]) -> Claim:
     return Claim(transactional=all(each.transactional for each in claims), position=position)
 
 
-def problems(app: AppSpec, outputs: Mapping[str, OutputSpec], origins: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+def problems(
+    app: AppSpec, outputs: Mapping[str, OutputSpec], origins: Mapping[str, tuple[str, ...]], *, are_divided: bool
+) -> Iterator[str]:
     """Yield what keeps services from being judged apart, as `key: problem`. `origins` has the inputs of each output."""
-    several = are_several(app)
     for name, stage in app.stages.items():
-        for wrong in (each for each in stage.writes if each not in outputs):
+        for wrong in (each for each in stage.writes if each not in outputs and "." not in each):
             yield f"app.stages.{name}.writes: {wrong}; allowed: {', '.join(outputs)}"
-        if several and not writes(app, name, outputs):
+        if are_divided and not writes(app, name, outputs):
             yield (
                 f"app.stages.{name}.writes: missing; allowed: the outputs that this stage writes, from among "
                 f"{', '.join(outputs)}"
             )
+    if not are_divided:
+        return
     found = services(app, outputs)
-    for name in app.stages if several else ():
+    for name in app.stages:
         if not any(name in each.stages for each in found):
             yield (
                 f"app.stages.{name}: its outputs lead back to it; allowed: a chain whose last stage has outputs that "
-                "no stage reads"
+                "no stage reads, or any graph if the inputs have `samples`"
             )
     for name in (name for name in outputs if found and not any(name in each.sinks for each in found)):
         yield f"outputs.{name}: no stage writes it; allowed: that name in `writes` of a stage"
@@ -105,7 +109,7 @@ def problems(app: AppSpec, outputs: Mapping[str, OutputSpec], origins: Mapping[s
         where, read = f"app.stages.{service.name}", [it for name in service.stages for it in app.stages[name].reads]
         for twice in (name for name, count in Counter(read).items() if count > 1):
             says = f"{twice} is read twice on the way to {', '.join(service.sinks)}"
-            yield f"{where}.reads: {says}; allowed: outputs of its own for each stage that reads it"
+            yield f"{where}.reads: {says}; allowed: such a diamond only if the inputs have `samples`"
         if len({app.of_stage(name).guarantee for name in service.stages} - {"exactly-once"}) > 1:
             yield f"{where}.guarantee: at-least-once and at-most-once in one chain; allowed: one of them"
         if all(outputs[name].internal for name in service.sinks):

@@ -39,7 +39,8 @@ class FaultTraits(Strict):
     - `raises_feature`: the feature that it raises.
     - `feature_level`: the level of that feature afterwards; None for the highest.
     - `dependency`: the dependency whose links it acts on.
-    - `repeats_inputs`: inputs come again, at the same offsets (`rewound`) or at new ones (`resent`).
+    - `repeats_inputs`: inputs come again, at the same offsets (`rewound`), at new ones (`resent`), or as requests
+      (`retried`).
     - `topic`: the topic or table that the remaining traits are about, by the pipeline's name of it.
     - `deletes_records`: it deletes the oldest records.
     - `adds_partitions`: how many partitions it adds.
@@ -60,7 +61,7 @@ class FaultTraits(Strict):
     raises_feature: str = ""
     feature_level: int | None = None
     dependency: str = ""
-    repeats_inputs: Literal["rewound", "resent"] | None = None
+    repeats_inputs: Literal["rewound", "resent", "retried"] | None = None
     topic: str = ""
     deletes_records: bool = False
     adds_partitions: Annotated[int, Field(ge=0, le=63)] = 0

@@ -36,6 +36,7 @@ class StoreTraits:
                     between (`conditional`), or that `overwrite`; empty if it does not see them
     `maintenance`   what a run can do to it as another client: rewrite its files, or let its old versions expire
     `servers`       the servers of the run that keep it, which are then started early
+    `called`        whether it is an input whose steps are calls, which are answered
     """
 
     __pydantic_config__ = NO_OTHER_FIELDS
@@ -59,6 +60,7 @@ class StoreTraits:
     commits: Literal["", "conditional", "overwrite"] = ""
     maintenance: tuple[Maintenance, ...] = ()
     servers: tuple[Server, ...] = ()
+    called: bool = False
 
     @property
     def staged(self) -> bool:
@@ -66,6 +68,7 @@ class StoreTraits:
         return self.buffered or bool(self.commits) or (self.provided and not self.observed)
 
 
+HTTP_API = StoreTraits(noun="list of requests", row="a request to", called=True)
 KAFKA_LOG = StoreTraits(
     noun="topic",
     row="a record of the topic",

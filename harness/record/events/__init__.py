@@ -28,6 +28,7 @@ from onceproof.harness.record.events.of_effects import (
     DependencyUsed,
     EventsResent,
     InputsKept,
+    PortMoved,
     RetryAwaited,
     WritesSeen,
     WrittenPlace,
@@ -69,6 +70,8 @@ from onceproof.harness.record.events.of_faults import (
     ZombieLate,
 )
 from onceproof.harness.record.events.of_loads import (
+    CallsAnswered,
+    CallsDisturbed,
     HeldRowsCommitted,
     KeysRetired,
     LoadRested,
@@ -140,6 +143,8 @@ __all__ = [
     "AtPhase",
     "Began",
     "Behind",
+    "CallsAnswered",
+    "CallsDisturbed",
     "ClientError",
     "ClientFailed",
     "ClusterSample",
@@ -198,6 +203,7 @@ __all__ = [
     "OutputMaintained",
     "OutputsDisturbed",
     "PartitionsAdded",
+    "PortMoved",
     "PositionReset",
     "PowerLost",
     "Prepared",

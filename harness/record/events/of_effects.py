@@ -42,6 +42,14 @@ class Connecting(ProcessEvent):
     outcome: Literal["allowed", "refused", "no-listener"]
 
 
+class PortMoved(ProcessEvent):
+    """An instance has `asked` for a port that was taken, and listens on `port` instead."""
+
+    kind: ClassVar = "port-moved"
+    asked: int
+    port: int
+
+
 class ConnectionsUnwatched(Event):
     """The application could reach any server unseen. `remedy` says how to change that."""
 

@@ -65,3 +65,18 @@ class RowsCommittedLate(FaultEvent):
 
     kind: ClassVar = "rows-committed-late"
     offsets: list[int]
+
+
+class CallsAnswered(ProcessEvent):
+    """These instances have acknowledged requests that write, since the last such event."""
+
+    kind: ClassVar = "calls-answered"
+    workers: list[int]
+
+
+class CallsDisturbed(ProcessEvent):
+    """The requests of the fault `disturb-requests` have ended. So many of these `calls` have reached the program."""
+
+    kind: ClassVar = "calls-disturbed"
+    fault: str
+    calls: int

@@ -64,13 +64,16 @@ _HELP = CommandHelp(
         "Describe your own service, from its command and ten of its input records": (
             "onceproof init chaos --sample orders.jsonl -- java -jar billing.jar"
         ),
+        "Describe two programs as one system, from a file of HTTP requests": (
+            "onceproof init chaos --sample orders.http \\\n  --stage 'api=node api.js' --stage 'relay=node relay.js'"
+        ),
         "Describe a service of your Compose project": (
             "onceproof init chaos --sample orders.jsonl \\\n  --compose compose.yaml --service billing"
         ),
     },
     headings={
         "what to write": "folder --for",
-        "your program": "program --env --env-file --instances --port",
+        "your program": "program --stage --env --env-file --instances --port",
         "its other servers": "--dependency --start --responses --kind --connections",
         "what seeds a run": "--before-start --after-start",
         "what you promise": "--guarantee --idempotent --yes --no --waive",
@@ -109,7 +112,7 @@ def add(subcommands: Any) -> None:
 def command(options: argparse.Namespace) -> int:
     """Write the files and say what to do with them. Raises BadInput when one of them is there already."""
     framework = getattr(options, "framework", None)
-    is_own = getattr(options, "program", None) or getattr(options, "compose", None) or getattr(options, "service", None)
+    is_own = any(getattr(options, name, None) for name in ("program", "stage", "compose", "service"))
     if is_own and framework:
         raise BadInput(
             "--for: cannot be combined with a command or --compose; allowed: either an example or your own program"

@@ -2,6 +2,8 @@
 
 import argparse
 import os
+import re
+import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,6 +17,8 @@ if TYPE_CHECKING:
     from onceproof.suite.drafting.start import Start
 
 _GUARANTEES = ("exactly-once", "at-least-once", "at-most-once")
+_STAGE = re.compile(r"[a-z0-9][a-z0-9-]{0,39}")
+_STAGES = range(2, 5)
 # Those that mean nothing without a program.
 OF_A_PROGRAM = (
     "sample",
@@ -39,6 +43,14 @@ def add(init: argparse.ArgumentParser) -> None:
     """Add the options to the parser of the command."""
     init.add_argument("program", nargs="*", metavar="COMMAND", help="after --, the command that starts your program")
     add_one = init.add_argument
+    add_one(
+        "--stage",
+        action="append",
+        default=[],
+        metavar="NAME=COMMAND",
+        help="one of several programs that work together, in place of the command after --; variables may stand before "
+        "its command, as in a shell; give two to four, in the order in which they start",
+    )
     add_one(
         "--env",
         action="append",
@@ -148,7 +160,31 @@ def start(options: argparse.Namespace) -> "Start":
         setup=setup_options.steps(options),
         preloaded=tuple(text.partition("=")[0] for text in setup_options.records(options)),
         idempotent=getattr(options, "idempotent", False),
+        stages=_stages(options),
     )
+
+
+def _stages(options: argparse.Namespace) -> "tuple[tuple[str, Start], ...]":
+    from onceproof.suite.drafting.start import Start
+
+    given = getattr(options, "stage", [])
+    if given and (options.program or options.compose or options.instances):
+        raise BadInput(
+            "--stage: cannot be combined with a command after --, --compose or --instances; allowed: one way"
+        )
+    stages = {}
+    for text in given:
+        name, _, line = text.partition("=")
+        try:
+            env, command = init_environment.read(None, (), shlex.split(line))
+        except ValueError as error:
+            raise BadInput(f"--stage {name:.40}: {error}; allowed: a command as a shell would read it") from None
+        if not (_STAGE.fullmatch(name) and command) or name in stages:
+            raise BadInput(f"--stage {name:.40}: allowed: NAME=COMMAND, with a name of its own of a-z, 0-9 and -")
+        stages[name] = Start(command=tuple(command), env=env)
+    if given and len(stages) not in _STAGES:
+        raise BadInput(f"--stage: given {len(stages)} times; allowed: two to four, or a single command after --")
+    return tuple(stages.items())
 
 
 def _compose(options: argparse.Namespace) -> "ComposeSpec | None":

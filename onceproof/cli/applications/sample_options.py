@@ -14,12 +14,14 @@ if TYPE_CHECKING:
     from onceproof.suite.drafting.samples import Samples
 
 _OF_TOPIC = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]*)=(.+)")
+_ROUTE = re.compile(r"[A-Za-z]+ +(/|https?:)")
 # Each may be given for all files, or with TOPIC= for one.
 OF_A_FILE: Mapping[str, tuple[str, str]] = {
     "sample_format": (
         "FORMAT",
         "how to read the file: records, base64, values or lines, or the columns of each line: key,value or "
-        "headers,value or headers,key,value (default: its content decides)",
+        "headers,value or headers,key,value (default: its content decides); or a route such as "
+        "'POST /orders', to send each line as the body of a request",
     ),
     "key_separator": ("TEXT", "the text between the columns of a line (default: a tab)"),
     "key_field": ("FIELD", "the field to use as the record key, if the file has only values"),
@@ -39,7 +41,8 @@ def add(init: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="[TOPIC=]FILE",
-        help="a file of sample input records (JSON, CSV, Parquet, or a consumer's output); give one for each input",
+        help="a file of sample records (JSON, CSV, Parquet, or a consumer's output) or of HTTP requests (.http, HAR or "
+        "JSON lines); give one for each input",
     )
     for name, (metavar, help_text) in OF_A_FILE.items():
         init.add_argument(_flag(name), action="append", default=[], metavar=f"[TOPIC=]{metavar}", help=help_text)
@@ -64,7 +67,9 @@ def samples(options: argparse.Namespace, scratch: Path, seeds: Sequence[str] = (
     from onceproof.suite.drafting import topic_reads
 
     if not options.sample and not options.sample_topic:
-        raise BadInput("--sample: missing; allowed: a file with about ten input records, or --sample-topic TOPIC")
+        raise BadInput(
+            "--sample: missing; allowed: a file with about ten input records or some requests, or --sample-topic TOPIC"
+        )
     if options.bootstrap and not options.sample_topic:
         raise BadInput(
             "--sample-topic: missing, but --bootstrap needs it; allowed: both, or neither of these two options"
@@ -79,6 +84,9 @@ def samples(options: argparse.Namespace, scratch: Path, seeds: Sequence[str] = (
     for number, (topic, path) in enumerate(files):
         settings = {name: values[name][number] for name in OF_A_FILE}
         found.append(_of_file(path, topic, settings, registry=not options.no_registry))
+    names = [given.topic for given in found if given.requests]
+    if len(set(names)) < len(names):
+        raise BadInput("--sample: several files have requests; allowed: one, or STAGE=FILE for each program")
     access = options.bootstrap, options.command_config, options.schema_registry
     return found + [topic_reads.samples(topic, *access, scratch) for topic in options.sample_topic]
 
@@ -136,8 +144,12 @@ def _check(settings: Mapping[str, str]) -> None:
 
 
 def _of_file(path: Path, topic: str, settings: Mapping[str, str], *, registry: bool) -> "Samples":
-    from onceproof.suite.drafting.samples import of_file, with_schema
+    from onceproof.suite.drafting.samples import of_file, of_request_file, with_schema
+    from onceproof.workloads.request_files.reader import is_request_file
 
+    route = settings["sample_format"] if _ROUTE.match(settings["sample_format"]) else ""
+    if route or (not settings["sample_format"] and is_request_file(path)):
+        return of_request_file(path, name=topic, route=route)
     _check(settings)
     prefixes = {part: prefix for part, prefix in (("key", "key_"), ("value", "")) if settings[f"{prefix}schema"]}
     found = of_file(

@@ -2,6 +2,7 @@
 
 commit_pace  says what the program's commits show
 outputs      reads all tables and topics of the program
+responses    reads the responses to its requests as further tables
 rig          sends single episodes, and waits for their effects
 conduct      measures the standard, waits for the effects of the load, and stores them
 control      repeats the load without faults

@@ -24,11 +24,14 @@ from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.reading import EffectReader, Effects
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.harness.model.pipelines.numbering import STRIDE
+from onceproof.harness.model.stores.databases import POSTGRESQL
 from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import OddRecordsSent
 from onceproof.run import rest
+from onceproof.run.episodes import outputs
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
 from onceproof.run.episodes.outputs import RunOutputs
+from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
 from onceproof.workloads.episodes.script import read_renaming
 
@@ -55,6 +58,7 @@ class EpisodeConduct:
         context.workers.dependencies.know_samples(self._renaming.steps)
         self._steps = len(self._renaming.steps)
         self._outputs = self._new_outputs()
+        self._responses = Responses(folder.resolve() / "state")
         self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()
         self._before: Look = []
         self._reader = self._new_reader()
@@ -65,11 +69,11 @@ class EpisodeConduct:
 
     def look(self) -> Look:
         """Return what the outputs hold."""
-        return self._outputs.look()
+        return self._outputs.look() + self._responses.look()
 
     def is_behind(self) -> bool:
         """Return whether the program has a lag."""
-        return self._records_progress and self._pace.is_behind(lags(self._context))
+        return self._context.names.pipeline.has_lags and self._pace.is_behind(lags(self._context))
 
     def groups(self, source: str) -> Collection[str]:
         """Return the consumer groups that commit offsets of a source."""
@@ -86,6 +90,9 @@ class EpisodeConduct:
         plan = self._context.plan
         if any(step.preload or step.when == "after-start" for step in plan.scenario.setup):
             self._new_rig().settle(self._quiet_s)  # the program may still work on what it was seeded with
+        if self._context.names.pipeline.takes_requests:
+            is_ours = plan.scenario.workload.database == POSTGRESQL
+            outputs.spread_sequences(self._context, self._context.workers.processes.database if is_ours else "")
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
             self._reader = self._new_reader()
@@ -96,12 +103,14 @@ class EpisodeConduct:
         groups = {step.source: list(self.groups(step.source)) for step in self._renaming.steps}
         # The partitions of a spread episode would be repeated in another order.
         repeats_inputs = any(fault.traits.repeats_inputs for fault in plan.faults)
+        is_called = all(step.call for step in self._renaming.steps)
         return {
             "sent": self._sent,
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
+            "statuses": self._standard.statuses if self._standard else [],
             "shortens": self._standard is None or self._standard.allows_short_episodes,
-            "spreads": self._pace.is_quick and all(groups.values()) and not repeats_inputs,
+            "spreads": is_called or (self._pace.is_quick and all(groups.values()) and not repeats_inputs),
         }
 
     def await_effects(self) -> None:
@@ -126,6 +135,8 @@ class EpisodeConduct:
                     last = found
                     changed_at = time.monotonic()
             assert last is not None
+            if self._promises.may_compensate and last.differences and self.is_behind():
+                changed_at = time.monotonic()
             quiet_s = time.monotonic() - changed_at
             differences = counted(len(last.differences), "difference")
             if last.may_change and quiet_s > _WRONG_S and not has_told:
@@ -144,7 +155,8 @@ class EpisodeConduct:
         if self._standard is None:
             return
         sent = self._copies()
-        effects = self._effects(self._new_outputs().look(), sent)
+        look = self._new_outputs().look() + self._responses.look(reads=False)
+        effects = self._effects(look, sent)
         summary = evidence.Summary(
             first_id=self._renaming.first_id,
             samples=[words.of_step(step) for step in self._renaming.steps],
@@ -152,22 +164,25 @@ class EpisodeConduct:
             standard=self._standard,
             tables=sorted(effects.tables),
             highest_ids=sorted(effects.highest_ids),
+            unread=sorted(effects.unread),
         )
         evidence.write(self._folder / evidence.OF_RUN, summary, sent, effects)
+        if self._context.plan.scenario.episodes.invariants:
+            evidence.write_outputs(self._folder / evidence.OF_RUN, look)
         self.needs_control = self._outcome(sent, effects).needs_control and not self._promises.independent
 
     @property
     def load(self) -> tuple[int, int]:
         """The number of inputs that the generator has sent, and their timestamp."""
-        return sum(copy.length for copy in self._copies()[len(self._own_copies) :]), self._timestamp_ms
-
-    @property
-    def _records_progress(self) -> bool:
-        return self._context.names.pipeline.claim.records_progress
+        return sum(
+            copy.length - bool(copy.ending) for copy in self._copies()[len(self._own_copies) :]
+        ), self._timestamp_ms
 
     @property
     def _quiet_s(self) -> float:
-        return self._context.plan.scenario.episodes.settle_s + (0 if self._records_progress else UNTRACKED_S)
+        is_tracked = self._context.names.pipeline.claim.records_progress
+        is_answered = all(step.call for step in self._renaming.steps)
+        return self._context.plan.scenario.episodes.settle_s + (0 if is_tracked or is_answered else UNTRACKED_S)
 
     def _patience_s(self, found: Outcome) -> float:
         if all(difference.doubt == "question" for difference in found.differences):
@@ -198,17 +213,21 @@ class EpisodeConduct:
 
         self._say(f"sending the {counted(self._steps, 'sample')} without faults, to learn their effects")
         began = time.monotonic()
-        rig.send(self._renaming, copies.beginnings(self._steps, "burst"))
+        rig.send_beginnings(self._renaming, "burst")
+        _refuse_failures(rig)
         beginnings = rig.settle(
             self._quiet_s, is_complete=has_all_outputs, patience_s=FIRST_COMMIT_S, needs_commits=True
         )
         patience_s = _UNEQUAL_S + time.monotonic() - began
-        rig.send(self._renaming, [Copy(episode=STANDARD, length=self._steps, mode="paced")])
+        between = rig.send_standard(self._renaming, "paced", self._quiet_s)
+        _refuse_failures(rig)
         whole = rig.settle(self._quiet_s, is_complete=equals_the_burst, patience_s=patience_s, needs_commits=True)
         rig.write_ledger()
         self._own_copies = rig.copies
         self._sent = rig.sent
-        moments = Moments(before=self._before, beginnings=beginnings, whole=whole)
+        moments = Moments(
+            before=self._before, beginnings=beginnings, whole=whole, between=between, statuses=rig.statuses
+        )
         return standard.of_moments(self._reader, moments, steps=self._steps, episodes=episodes)
 
     def _new_rig(self) -> Rig:
@@ -241,3 +260,8 @@ class EpisodeConduct:
         assert self._standard is not None
         odd_records = sum(len(event.places) for event in self._context.history.events().of(OddRecordsSent))
         return outcome.of_run(self._standard, self._promises, sent, effects, odd_records=odd_records)
+
+
+def _refuse_failures(rig: Rig) -> None:
+    if rig.failures:
+        raise WorkloadError(f"a copy of the samples has failed before any fault: {rig.failures[0]}")

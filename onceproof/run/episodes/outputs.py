@@ -83,6 +83,13 @@ def of_dependencies(context: FaultContext) -> Iterator[Written]:
         yield from (table.renamed(names) for table in tables)
 
 
+def spread_sequences(context: FaultContext, database: str) -> None:
+    """Give each sequence in the run's own PostgreSQL servers a range of its own. `database` is a URL, or empty."""
+    assert isinstance(context.workers, Instances)
+    taken = database_scan.spread_sequences(database) if database else 0
+    context.workers.dependencies.spread_sequences(taken)
+
+
 def name_of_table(table: str, topics: Collection[str]) -> str:
     """Return the name of a table as an output, which must differ from those of the topics."""
     return f"{table}-table" if table in topics else table

@@ -11,11 +11,13 @@ from confluent_kafka import Producer
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, HarnessError
 from onceproof.harness.base.text import counted
-from onceproof.harness.episodes.copies import Copy
+from onceproof.harness.episodes.copies import EMPTY, STANDARD, Copy, Mode, beginnings
+from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.record.tables import LOAD
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes.news import News
+from onceproof.workloads.episodes.called_input import CalledInput
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script, SpareLoad
 from onceproof.workloads.episodes.sender import Sender
@@ -24,6 +26,7 @@ from onceproof.workloads.processes.streams import PART_RECORDS, Ledger, Stream, 
 
 Look = Sequence[Written]
 _DEADLINE_S = 90.0  # without progress; Kafka Connect commits once a minute
+_FIRST_CALL_S = 30.0  # a cold program is slow
 _SEND_EVERY_S = 0.01
 _AFTER_COMMIT_S = 0.4
 _PAUSE_MIN_S = 0.7
@@ -60,7 +63,8 @@ class Rig:
     """`sources` are configured as for the generator. `sent` counts their inputs, and `copies` has the episodes.
 
     `draining_s` is for how long the outputs kept changing in the last `settle`. `safe_quiet_s` is longer than
-    the pauses that the program has made between effects of committed inputs, as a slow relay does.
+    the pauses that the program has made between effects of committed inputs, as a slow relay does. `statuses` is as in
+    `Standard`, and `failures` says why the last episodes that were sent have ended early.
     """
 
     def __init__(self, program: Program, sources: Sequence[Mapping[str, Any]], ledger: Path, timestamp_ms: int) -> None:
@@ -75,6 +79,10 @@ class Rig:
         self.copies: list[Copy] = []
         self.draining_s = 0.0
         self.safe_quiet_s = 0
+        self.statuses: list[int] = []
+        self.failures: Sequence[str] = ()
+        self._streams: dict[str, Stream] = {}
+        self._responses: dict[str, dict[int, Any]] = {}
         self._news: News | None = None
 
     def can_send(self, renaming: Renaming) -> bool:
@@ -85,13 +93,45 @@ class Rig:
             return False
         return True
 
-    def send(self, renaming: Renaming, copies: Sequence[Copy], *, first_step: int = 0) -> None:
-        """Send episodes side by side, until the brokers have them. Raises BadInput and HarnessError.
+    def send(self, renaming: Renaming, copies: Sequence[Copy]) -> None:
+        """Send episodes side by side, until the brokers have them. Raises BadInput and HarnessError."""
+        self._send(renaming, copies, self._new_sender(renaming, copies))
 
-        The timestamps are those of the steps from `first_step` on.
-        """
+    def send_alone(self, step: Step, index: int, first_id: int) -> None:
+        """Send a sample as it is, as the step `index` of the samples. It may refer to the earlier ones."""
+        renaming = Renaming([step], (), first_id)
+        copies = [Copy(episode=0, length=1, mode="burst")]
+        self._send(renaming, copies, self._new_sender(renaming, copies, index, self._responses))
+
+    def send_beginnings(self, renaming: Renaming, mode: Mode) -> None:
+        """Send the episodes with the first step, with the first two, and so on."""
+        if any(step.call for step in renaming.steps):
+            self._new_sender(renaming, [Copy(episode=EMPTY, length=0, mode=mode)])
+        self.send(renaming, beginnings(len(renaming.steps), mode))
+
+    def send_standard(self, renaming: Renaming, mode: Mode, quiet_s: float) -> list[Look]:
+        """Send the standard episode. If it has calls, return the outputs at rest after each step but the last."""
+        copies = [Copy(episode=STANDARD, length=len(renaming.steps), mode=mode)]
+        sender = self._new_sender(renaming, copies)
+        between: list[Look] = []
+        for sent, step in enumerate(renaming.steps[:-1], 1) if any(step.call for step in renaming.steps) else ():
+            self._send(renaming, copies, sender, steps_max=sent)
+            only_reads = step.call is not None and step.call.only_reads
+            between.append(self._program.look() if only_reads else self.settle(quiet_s, needs_commits=True))
+        self._send(renaming, copies, sender)
+        self.statuses = [sender.statuses.get(step, 0) for step in range(len(renaming.steps))] if sender.statuses else []
+        return between
+
+    def _new_sender(
+        self,
+        renaming: Renaming,
+        copies: Sequence[Copy],
+        first_step: int = 0,
+        responses: dict[str, dict[int, Any]] | None = None,
+    ) -> Sender:
+        """Return a sender that has begun these episodes, with the timestamps of the steps from `first_step` on."""
         script = Script(renaming, self._sources)
-        streams = {}
+        self._streams = streams = {}
         for source in self._sources:
             name = source["name"]
             streams[name] = Stream(source, self._producer, self._ledger, self._contents, SpareLoad(script, name))
@@ -102,22 +142,32 @@ class Rig:
             committed=self._commits,
             finished=self.copies.append,
             timestamp_ms=self.timestamp_ms + first_step,
+            called={
+                name: CalledInput(stream, None, timeout_s=_FIRST_CALL_S)
+                for name, stream in streams.items()
+                if stream.source["traits"].get("called")
+            },
+            responses=responses,
         )
-        acknowledged = self._ledger.acknowledged
         for copy in copies:
             sender.begin(copy)
+        return sender
 
+    def _send(self, renaming: Renaming, copies: Sequence[Copy], sender: Sender, steps_max: float = math.inf) -> None:
         def remaining() -> str:
-            sender.advance()
+            sender.advance(steps_max=steps_max)
             self._producer.poll(0)
+            if sender.sent >= steps_max and not sender.calls:
+                return ""
             return f"{sender.sent} steps are sent, and {counted(sender.open, 'episode')} wait" if sender.open else ""
 
-        what = "the program to commit the steps that others wait for"
+        what = "the program to commit or answer the steps that others wait for"
         until_none(what, remaining, deadline_s=_DEADLINE_S, every_s=_SEND_EVERY_S, abort=self._program.check)
         self._producer.flush(_DEADLINE_S)
         self._news = News(renaming, copies, began_s=self.timestamp_ms / 1000)
-        self.sent = {name: stream.sent for name, stream in streams.items()}
-        if lacking := sender.sent - (self._ledger.acknowledged - acknowledged):
+        self.sent = {name: stream.sent for name, stream in self._streams.items()}
+        self.failures = sender.failures
+        if lacking := sum(stream.unacknowledged for stream in self._streams.values()):
             raise HarnessError(f"the brokers have not acknowledged {counted(lacking, 'input')} of the episodes")
 
     def settle(

@@ -46,12 +46,15 @@ class PostgreSql:
 
     def scan(self, address: ServerAddress) -> Iterator[Written]:
         yield from database_scan.tables(jdbc_url(address))
-        with databases.transaction(jdbc_url(address)) as cursor:
-            others = cursor.execute(_OTHER_DATABASES).fetchall()
-        for (database,) in others:
+        for database in _other_databases(address):
             tables = database_scan.tables(jdbc_url(replace(address, database=database)))
             names = {table.name: f"{database}/{table.name}" for table in tables}
             yield from (table.renamed(names) for table in tables)
+
+    def spread_sequences(self, address: ServerAddress, taken: int) -> int:
+        for database in (address.database, *_other_databases(address)):
+            taken = database_scan.spread_sequences(jdbc_url(replace(address, database=database)), taken)
+        return taken
 
     def execute(self, address: ServerAddress, script: str) -> None:
         databases.execute(jdbc_url(address), script)
@@ -66,6 +69,11 @@ class PostgreSql:
 
     def refused_logins(self, log: str) -> list[str]:
         return _REFUSED.findall(log)
+
+
+def _other_databases(address: ServerAddress) -> list[str]:
+    with databases.transaction(jdbc_url(address)) as cursor:
+        return [name for (name,) in cursor.execute(_OTHER_DATABASES).fetchall()]
 
 
 def _accounts(pairs: Sequence[Sequence[str]]) -> Iterator[str]:

@@ -3,10 +3,11 @@
     start, offers                 how the program is started, and the addresses that it is offered
     samples, sampling, feeding    the user's records, and the input and the order that they belong to
     trial, trial_program          start the program, create the topics that it asks for, and watch it
+    programs                      what each of several programs does, and when it is ready
     traffic, footprint            what the trial sees beside the outputs: requests, ports and files
     experiment                    finds the fields that a copy of the samples must rename
     observation                   all that was seen; what follows needs no cluster
-    behaviour, endpoints          the keys of `[app]`, and those of `[inputs]` and `[outputs]`
+    behaviour, stages, endpoints  the keys of `[app]`, and those of `[inputs]` and `[outputs]`
     learned                       what each sample caused
     questions, effect_questions   what only the user can decide
     draft, text                   all steps in their order, and the file with its comments

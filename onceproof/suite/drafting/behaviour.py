@@ -8,6 +8,7 @@ from pathlib import Path
 
 from onceproof.harness.base import listening
 from onceproof.harness.record import memberships
+from onceproof.suite.drafting import stages
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
 from onceproof.suite.drafting.secret_settings import without_secrets
@@ -49,11 +50,22 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     app.set("guarantee", start.guarantee, "what you promise; the others are at-least-once and at-most-once")
     if start.idempotent:
         app.set("idempotent", True, "you promise that a repeated event has no further effect")
-    for question in (*_progress(app, seen, has_files=bool(kept) or start.names("state")), *_leftovers(seen, kept)):
+    progress = _progress(app, seen, has_files=bool(kept) or start.names("state"))
+    is_system = stages.are_needed(seen)
+    consumes_nothing = seen.takes_calls and all(samples.requests for samples in seen.inputs.values())
+    if is_system:
+        app.set("transactional", False, "unless a stage says otherwise")
+    elif consumes_nothing:
+        app.set("transactional", bool(seen.traffic.in_transactions), "whether it wrote in Kafka transactions")
+    for question in (*(() if is_system or consumes_nothing else progress), *_leftovers(seen, kept)):
         answers.decide(question, tables)
     _environment(tables.of("app", "env"), start, seen)
     work = tables.of("workload")
-    _instances(work, seen, why_alone)
+    if is_system:
+        instances = 1 if start.stages else start.instances or 1 + (not why_alone)
+        stages.describe(replace(seen, start=start), tables, instances)
+    else:
+        _instances(work, seen, why_alone)
     work.set(
         "records", seen.experiment.records_per_s * _LOAD_S, "the minimum; the load continues while there are faults"
     )
@@ -121,7 +133,7 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> Iterator[Que
 def _with_state(seen: Observation, folder: Path) -> tuple[Start, list[Path]]:
     """Return the start with `{state}` for each setting that names where it kept files, and the files that are left."""
     start, working = seen.start, seen.start.folder.resolve()
-    kept = seen.footprint.kept_files(working) if start.command else set()
+    kept = seen.footprint.kept_files(working) if start.is_process else set()
     kept = {each for each in kept if not each.is_relative_to(seen.folder.parent)}
     for name, value in list(start.settings()):
         written = value.removeprefix("file://").removeprefix("file:")
@@ -161,7 +173,8 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
     moves_ports = seen.start.is_guarded and seen.start.can_redirect
     reasons = {
         f"it listens on the port {min(seen.footprint.listens, default=0)}": seen.footprint.listens and not moves_ports,
-        "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING,
+        "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING
+        and bool(seen.traffic.fetched or not seen.takes_calls),
         of_shared_id: shared_id,
         "two would be the same static member of its group": seen.traffic.static_members
         and not seen.start.names("instance"),

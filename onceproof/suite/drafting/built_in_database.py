@@ -1,11 +1,13 @@
 """Provide a PostgreSQL to a program that has `localhost:5432` built in, with the users and databases that it tries."""
 
+import re
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
 from onceproof.harness.context.dependencies.protocols import Providing
 from onceproof.harness.model import registry
+from onceproof.harness.model.applications import server_address
 from onceproof.harness.model.applications.dependencies import DependencySpec
 from onceproof.suite.drafting.experiment.conduct import StartAfresh
 from onceproof.suite.drafting.start import Start
@@ -13,7 +15,8 @@ from onceproof.suite.drafting.start import Start
 _NAME = "postgres"
 _PROVIDED = DependencySpec(address="postgresql://localhost:5432", provided=True)
 _TRIED = ("127.0.0.1:5432", "[::1]:5432")
-_LOGINS_MAX = 5  # a program may make up a new database at each start
+_LOCAL_URL = re.compile(r"postgres(?:ql)?://(?:[^@/\s]+@)?(?:localhost|127\.0\.0\.1)(?::\d+)?(?:/[\w-]*)?(?![\w.:])")
+_LOGINS_MAX = 9  # a program may make up a new database at each start
 
 
 class NeedsDatabase(StartAfresh):
@@ -22,6 +25,27 @@ class NeedsDatabase(StartAfresh):
     def __init__(self, says: str, start: Start) -> None:
         super().__init__(says)
         self.start = start
+
+
+def for_stages(start: Start) -> Start:
+    """Return a start that has a server at each address of this machine which its programs have for PostgreSQL.
+
+    So each keeps its own database, whereas `{database}` would be the same for all.
+    """
+    if not (start.stages and start.is_guarded and start.can_redirect):
+        return start
+    dependencies = dict(start.dependencies)
+    for url in (url for text in start.texts for url in _LOCAL_URL.findall(text)):
+        server = server_address.parse(url)
+        name = _NAME if server.port == _PROVIDED.server.port else f"{_NAME}-{server.port}"
+        if start.declares(server.host, server.port):
+            continue
+        spec = dependencies.get(name) or DependencySpec(address=f"postgresql://localhost:{server.port}", provided=True)
+        user = server.user or _NAME
+        login = f"{user}/{server.database or user}"
+        is_known = login in (f"{spec.server.user}/{spec.server.database}", *spec.logins)
+        dependencies[name] = spec if is_known else _with_login(spec, login)
+    return replace(start, dependencies=tuple(dependencies.items()))
 
 
 def check(start: Start, tried: Iterable[str], logs: Path) -> None:

@@ -17,7 +17,16 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.model.applications.effects import EpisodesSpec
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.model.scenarios.scenario import Scenario
-from onceproof.suite.drafting import behaviour, effect_questions, endpoints, http_apis, learned, servers, trial
+from onceproof.suite.drafting import (
+    behaviour,
+    built_in_database,
+    effect_questions,
+    endpoints,
+    http_apis,
+    learned,
+    servers,
+    trial,
+)
 from onceproof.suite.drafting.endpoints import SAMPLES
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.questions import Answers, Question
@@ -62,6 +71,7 @@ def observe(runner: Runner, start: Start, given: Sequence[Samples], folder: Path
         )
         start = replace(start, connections="any")
     start = replace(start, can_redirect=not connect_calls.obstacle(redirects=True))
+    start = built_in_database.for_stages(start)
     start = http_apis.with_endpoints(with_placeholders(servers.with_services(start)))
     with runner:
         seen = trial.observe(runner, start, given, folder / LOG)
@@ -80,7 +90,7 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     servers.describe(seen.start, tables, folder)
     named_files = endpoints.describe_inputs(seen, tables, folder, answers)
     disposable = Tables()
-    for question in servers.questions(seen):
+    for question in (*servers.questions(seen), *effect_questions.of_emptied_tables(seen, given)):
         answers.decide(question, disposable)
     waivers |= disposable.of("effects", "waive").keys
     given = replace(given, waivers=list(waivers))
@@ -117,7 +127,8 @@ def _beginning(seen: Observation) -> Tables:
     name = re.sub(r"[^a-z0-9]+", "-", seen.start.folder.resolve().name.lower()).strip("-")[:40]
     top.set("name", name or "application")
     writes = ", ".join(seen.written) or "elsewhere"
-    top.set("about", words.shortened(f"It reads {', '.join(seen.inputs)}, and writes {writes}.", _SENTENCE_MAX))
+    reads = (f"the requests of {name}" if name in seen.ports else name for name in seen.inputs)
+    top.set("about", words.shortened(f"It reads {', '.join(reads)}, and writes {writes}.", _SENTENCE_MAX))
     for path in (("app",), ("app", "compose"), ("app", "env"), ("workload",)):
         tables.of(*path)
     return tables

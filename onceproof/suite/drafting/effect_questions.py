@@ -14,6 +14,7 @@ from onceproof.harness.episodes.promises import Promises
 from onceproof.suite.drafting import learned
 from onceproof.suite.drafting.experiment.conduct import Experiment, Load
 from onceproof.suite.drafting.learned import Caused
+from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.questions import Question, Setting, waiver
 
 _INDEPENDENT = (Setting(("episodes",), "independent", True),)
@@ -104,14 +105,27 @@ def _weakenings(load: Load, found: Outcome, output: str, promises: Promises) -> 
         yield question, replace(promises, waivers=[*promises.waivers, *patterns])
 
 
+def of_emptied_tables(seen: Observation, promises: Promises) -> Iterator[Question]:
+    """Yield those about tables whose rows were deleted again, although no topic got anything."""
+    for table in () if seen.topics else seen.experiment.original.after:
+        if table.has_had_rows and not table.items and not promises.waives(table.name):
+            yield Question(
+                name=f"{table.name}.deleted",
+                text=f"It deletes the rows of {table.name} again, so a lost or repeated insert there cannot be judged. "
+                "If it is an outbox, draft again with its relay or connector as a --stage. May it be left out?",
+                if_yes=[waiver(escape(table.name), "Its rows are deleted at once, and nothing here reads them.")],
+                if_no=None,
+            )
+
+
 def of_samples(experiment: Experiment, promises: Promises) -> Iterator[Question]:
     """Yield the questions about what every copy does alike."""
     caused = learned.of_samples(experiment, promises)
-    if idle := [step for step, effects in enumerate(caused) if not (effects.added or effects.removed)]:
+    if idle := [step for step, effects in enumerate(caused) if effects.is_nothing]:
         yield Question(
             name="without-effect",
-            text=f"{words.of_samples(idle).capitalize()} caused nothing. A filter does that, but so does a swallowed "
-            "error or a deduplication by the wrong key. Is it intended?",
+            text=f"{words.of_samples(idle).capitalize()} caused nothing. A filter or a rejection does that, but so "
+            "does a swallowed error or a deduplication by the wrong key. Is it intended?",
             if_yes=[Setting(("episodes",), "without_effect", [step + 1 for step in idle])],
             if_no=None,
         )

@@ -31,11 +31,19 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
             if topic not in seen.assigned:
                 table.set("offsets", "none")
         else:
-            table.set("samples", path, "the load consists of copies of these records")
+            if samples.secrets:
+                table.note(f"Secrets are not written here. Before a run, export {', '.join(samples.secrets)}.")
+            if topic in seen.ports:
+                table.set("http", seen.ports[topic], "the port on which it takes these requests")
+            table.set(
+                "samples", path, f"the load consists of copies of these {'requests' if samples.requests else 'records'}"
+            )
             renamed = sorted(field for source, field in seen.experiment.fields if source == topic)
             table.set(
                 "rename", renamed, "new in each copy" if seen.experiment.load else "a guess, which no trial confirmed"
             )
+            if samples.requests:
+                continue
             if seen.has_changelog or len(seen.inputs) > 1 or seen.traffic.fetched.keys() & set(seen.traffic.written):
                 table.set("never", ["new-partition"], "the other topics that it reads may need the same partitions")
         if seen.partitions.get(topic, PARTITIONS) != PARTITIONS:

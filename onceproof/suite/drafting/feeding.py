@@ -13,6 +13,7 @@ from onceproof.harness.base.grouping import grouped
 from onceproof.harness.context.processes import Processes
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.model.pipelines.numbering import STRIDE
+from onceproof.harness.model.stores.store_traits import HTTP_API
 from onceproof.suite.drafting.samples import Samples
 from onceproof.workloads.processes.odd_records import POISON
 
@@ -61,7 +62,7 @@ def _names_keys(samples: Samples, table: Samples) -> bool:
 
 def steps(given: Mapping[str, Samples]) -> list[Step]:
     """Return the samples of inputs as the steps of an episode."""
-    return [Step(source=topic, record=vars(record)) for topic, samples in given.items() for record in samples.records]
+    return [step for topic, samples in given.items() for step in samples.steps(topic)]
 
 
 def sources(given: Mapping[str, Samples], partitions: Mapping[str, int], processes: Processes) -> list[dict[str, Any]]:
@@ -77,6 +78,7 @@ def sources(given: Mapping[str, Samples], partitions: Mapping[str, int], process
             "first_number": index * STRIDE,
             "key": asdict(samples.key),
             "value": asdict(samples.value),
+            **({"traits": asdict(HTTP_API)} if samples.requests else {}),
         }
         for index, (topic, samples) in enumerate(given.items())
     ]

@@ -16,10 +16,11 @@ _SHOWN_MAX = 8
 
 @dataclass(frozen=True, kw_only=True)
 class Caused:
-    """What a sample wrote, and what it replaced or deleted."""
+    """What a sample wrote, and what it replaced or deleted. `is_nothing` is whether a write got only a response."""
 
     added: list[Effect]
     removed: list[Effect]
+    is_nothing: bool
 
 
 def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
@@ -44,13 +45,17 @@ def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
         effects += [effect for effect in seen.elements() if effect.output not in of_copies]
         return [effect for effect in effects if not promises.waives(effect.output)]
 
-    return [
-        Caused(
-            added=joined(standard.added_by(step), later - earlier),
-            removed=joined(standard.removed_by(step), earlier - later),
+    caused = []
+    for step, (earlier, later) in enumerate(pairwise(looks)):
+        added = joined(standard.added_by(step), later - earlier)
+        removed = joined(standard.removed_by(step), earlier - later)
+        if step in standard.reading_steps:
+            added = [effect for effect in (later - earlier).elements() if effect.output in standard.reads]
+        is_nothing = all(effect.output in standard.responses for effect in (*added, *removed))
+        caused.append(
+            Caused(added=added, removed=removed, is_nothing=is_nothing and step not in standard.reading_steps)
         )
-        for step, (earlier, later) in enumerate(pairwise(looks))
-    ]
+    return caused
 
 
 def lines(experiment: Experiment, promises: Promises) -> Iterator[str]:

@@ -1,13 +1,14 @@
 """All that a trial has shown of a program."""
 
 from collections.abc import Mapping, Sequence, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from onceproof.harness.codecs.codec import Codec
 from onceproof.suite.drafting.experiment.conduct import Experiment
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.offers import Taken
+from onceproof.suite.drafting.programs import Program
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
@@ -34,7 +35,7 @@ class Observation:
     `given_topics` were created because it asked for them, and `assigned` are those that a group assigned to it.
     `has_database` is whether it used PostgreSQL, and `has_temporary_stores` whether it kept state among its
     temporary files. `in_dependencies` has the tables of dependencies that the samples changed, and `called` each API
-    that it called.
+    that it called. `programs` has what each program did, and `ports` where each input of requests went.
     """
 
     start: Start
@@ -58,6 +59,13 @@ class Observation:
     has_temporary_stores: bool
     in_dependencies: Sequence[str] = ()
     called: Sequence[tuple[str, Calls]] = ()
+    programs: Sequence[Program] = ()
+    ports: Mapping[str, int] = field(default_factory=dict)
+
+    @property
+    def takes_calls(self) -> bool:
+        """Whether some of the samples are calls."""
+        return any(step.call for step in self.experiment.steps)
 
     @property
     def written(self) -> list[str]:

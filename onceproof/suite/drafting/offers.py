@@ -69,16 +69,16 @@ _SETTINGS_BYTES_MAX = 200_000
 
 
 class _Entrance(Forwarder):
-    """A port that leads to a server. `targets` is called for each connection, and may start the server."""
+    """A port that leads to a server. `targets` gets the two ports of each connection, and may start the server."""
 
-    def __init__(self, port: int, targets: Callable[[], str]) -> None:
+    def __init__(self, port: int, targets: Callable[[int, int], str]) -> None:
         self.used, self._find = False, targets
         super().__init__((_HOST, port), self._use)
         self.port: int = self.server_address[1]
 
-    def _use(self, _client_port: int) -> str:
+    def _use(self, client_port: int) -> str:
         self.used = True
-        return self._find()
+        return self._find(self.port, client_port)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -97,15 +97,15 @@ class Offers:
     another program listens on. Also raises BadInput if the program could reach the user's server in spite of that.
     """
 
-    def __init__(self, start: Start, address: Callable[[Server], str]) -> None:
-        offers = _offers(start) if start.command else []
+    def __init__(self, start: Start, address: Callable[[Server, int, int], str]) -> None:
+        offers = _offers(start) if start.is_process else []
         self._port = start.port
         self._variables: list[tuple[Server, Mapping[str, str], _Entrance]] = []
         self._built_in: list[_Entrance] = []
         self.busy: list[int] = []
-        for port in _ports(start) if start.command else ():
+        for port in _ports(start) if start.is_process else ():
             try:
-                self._built_in.append(_Entrance(port, lambda: address("kafka")))
+                self._built_in.append(_Entrance(port, partial(address, "kafka")))
             except OSError as error:
                 if start.port:
                     raise BadInput(f"--port {port}: {error.strerror}; allowed: a free port of {_HOST}") from None

@@ -3,14 +3,20 @@
 from onceproof.harness.base.text import counted
 from onceproof.harness.codecs import avro_schemas, encoders
 from onceproof.harness.codecs.codec import Codec
+from onceproof.harness.episodes import words
 from onceproof.suite.drafting.samples import Samples
 
 _SHOWN_CHARACTERS_MAX = 300
+_REQUESTS_SHOWN_MAX = 10
 _SCHEMA_FORMATS = {"avro": "Avro", "protobuf": "Protobuf", "json": "JSON"}
 
 
 def text(samples: Samples) -> str:
     """Return how the samples were read, the first one, and what was left out."""
+    if samples.requests:
+        listed = (words.shortened(str(request)) for request in samples.requests[:_REQUESTS_SHOWN_MAX])
+        heading = f"{samples.topic}: {counted(len(samples.requests), 'request')}, which go only to your program:"
+        return "\n  ".join([heading, *listed, *samples.notes])
     first = samples.records[0]
     how = f", read as --sample-format {samples.read_as}" if samples.read_as else ""
     lines = [

@@ -8,8 +8,12 @@ from typing import Any, cast
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.codecs import encoders
 from onceproof.harness.codecs.codec import Codec, Format
+from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.requests import Request, as_steps
 from onceproof.suite.drafting.sampling import containers, schemas, selection
 from onceproof.suite.drafting.sampling.export import Reading
+from onceproof.workloads.episodes.script import read_requests
+from onceproof.workloads.request_files import reader as request_files
 from onceproof.workloads.sample_load import Content
 
 
@@ -18,7 +22,8 @@ class Samples:
     """Records with their formats. `topic` is empty if the user has not said which input they are of.
 
     `stem` is the name of their file or topic. `schemas` has the file of the schema of `key` and of `value`.
-    `read_as` is the `--sample-format` of their file, and `notes` say what was left out or moved.
+    `read_as` is the `--sample-format` of their file, and `notes` say what was left out or moved. If the file has
+    `requests` in place of records, `port` is the one that it names, and `secrets` are the variables that they need.
     """
 
     records: Sequence[Content]
@@ -29,9 +34,18 @@ class Samples:
     schemas: Mapping[str, Path] = field(default_factory=dict)
     read_as: str = ""
     notes: Sequence[str] = ()
+    requests: Sequence[Request] = ()
+    port: int | None = None
+    secrets: Sequence[str] = ()
+
+    def steps(self, source: str) -> list[Step]:
+        """Return them as the steps of an input."""
+        return as_steps(source, self.requests) or [Step(source=source, record=vars(record)) for record in self.records]
 
     def jsonl(self) -> str:
         """Return the records as a load file."""
+        if self.requests:
+            return request_files.jsonl(self.requests)
         rows = (
             {"key": each.key, "value": each.value, **({"headers": each.headers} if each.headers else {})}
             for each in self.records
@@ -49,6 +63,20 @@ def of_file(path: Path, *, topic: str = "", **options: Any) -> Samples:
         return found
     codec = Codec(format=cast("Format", reading.key_format))
     return _with_codec(found, "key", codec, f"--key-format {reading.key_format}")
+
+
+def of_request_file(path: Path, *, name: str, route: str) -> Samples:
+    """Return the requests of a file, for the program or the input `name`. Raises BadInput."""
+    found = read_requests(path, route=route)
+    return Samples(
+        records=(),
+        stem=name or path.name.partition(".")[0],
+        topic=f"{name}-api" if name else "api",
+        notes=found.notes,
+        requests=found.requests,
+        port=found.port,
+        secrets=sorted(found.secrets),
+    )
 
 
 def with_schema(

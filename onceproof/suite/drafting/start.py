@@ -51,6 +51,7 @@ class Start:
     `is_promised` is whether the user has named the `guarantee`, and `guarantees` has those of single outputs.
     `preloaded` are the topics that its `setup` fills, and `unwatched` the services of its project that are no
     dependencies. `can_redirect` is whether this machine can lead its connections and its own ports elsewhere.
+    Several programs are `stages`, of which only the command and the variables count. It then has no command itself.
     """
 
     command: tuple[str, ...] = ()
@@ -71,6 +72,12 @@ class Start:
     unwatched: tuple[str, ...] = ()
     idempotent: bool = False
     can_redirect: bool = False
+    stages: tuple[tuple[str, "Start"], ...] = ()
+
+    @property
+    def is_process(self) -> bool:
+        """Whether it is one command or several, and no Compose service."""
+        return not self.compose
 
     @property
     def setup_steps(self) -> list[SetupSpec]:
@@ -115,8 +122,8 @@ class Start:
 
     @property
     def texts(self) -> list[str]:
-        """Its arguments and the values of its variables."""
-        return [*self.command, *self.env.values()]
+        """Its arguments and the values of its variables, and then those of its stages."""
+        return [*self.command, *self.env.values(), *(text for _, stage in self.stages for text in stage.texts)]
 
     def names(self, *placeholders: str) -> bool:
         """Return whether it has one of these placeholders."""
@@ -128,6 +135,8 @@ class Start:
             name, equals, value = each.partition("=")
             yield (name, value) if equals else (before if before.startswith("-") else "", each)
         yield from self.env.items()
+        for _, stage in self.stages:
+            yield from stage.settings()
 
     def addresses(self) -> Iterator[tuple[str, str, int]]:
         """Yield the setting, host and port of each `HOST:PORT` that is no part of a URL."""
@@ -143,7 +152,9 @@ class Start:
             for text, each in zip(self.texts, self.settings(), strict=True)
         ]
         count = len(self.command)
-        return replace(self, command=tuple(own[:count]), env=dict(zip(self.env, own[count:], strict=True)))
+        stages = tuple((stage, start.with_value(name, old, new)) for stage, start in self.stages)
+        env = dict(zip(self.env, own[count:], strict=False))
+        return replace(self, command=tuple(own[:count]), env=env, stages=stages)
 
     def changed(self, change: Callable[[str], str]) -> "Start":
         """Return it with a function applied to each of its texts."""
@@ -160,6 +171,8 @@ def with_placeholders(given: Start) -> Start:
     Raises BadInput for a broker or database that cannot be replaced, and for a placeholder that names a table of a
     description, since there is none yet.
     """
+    if given.stages:
+        return _of_stages_with_placeholders(given)
     start = given.changed(_escape)
     if start.compose:  # its addresses lead nowhere but to the run
         return start
@@ -167,6 +180,18 @@ def with_placeholders(given: Start) -> Start:
     _refuse_two_databases(start)
     _report_other_servers(start)
     return start
+
+
+def _of_stages_with_placeholders(given: Start) -> Start:
+    """Each stage is treated with the common variables, since a host may be among those and its port among its own."""
+    common = with_placeholders(replace(given, stages=()))
+    stages = []
+    for name, stage in given.stages:
+        whole = with_placeholders(replace(given, command=stage.command, env={**given.env, **stage.env}, stages=()))
+        env = {variable: value for variable, value in whole.env.items() if common.env.get(variable) != value}
+        stages.append((name, Start(command=whole.command, env=env)))
+        common = replace(common, port=common.port or whole.port)
+    return replace(common, stages=tuple(stages))
 
 
 def _escape(text: str) -> str:

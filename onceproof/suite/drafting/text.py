@@ -21,7 +21,7 @@ class Table:
     def set(self, key: str, value: object, why: str = "") -> None:
         """Add a key, with a comment that says what was observed."""
         self.keys[key] = value
-        is_exact = self.path == ("app", "env")  # a block of lines would add a final line break
+        is_exact = self.path[:1] == ("app",) and self.path[-1] == "env"  # a block of lines would add a final line break
         line = f"{toml_key(key)} = {toml_value(value) if is_exact else _value(value)}"
         beside = f"{line:<{_COMMENT_COLUMN - 2}}  # {shown(why)}"
         fits = len(beside) <= _WIDTH and "\n" not in line
@@ -49,6 +49,10 @@ class Tables:
     def of(self, *path: str) -> Table:
         """Return a table, which is added if it is new."""
         return self._tables.setdefault(path, Table(path))
+
+    def below(self, name: str) -> list[str]:
+        """Return the names of the tables `[name.NAME]`."""
+        return [path[1] for path in self._tables if len(path) == 2 and path[0] == name]
 
     def text(self) -> str:
         """Return the file."""

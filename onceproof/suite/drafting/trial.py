@@ -37,15 +37,17 @@ from onceproof.harness.model.stores.databases import POSTGRESQL, is_sqlite, is_s
 from onceproof.harness.record import apis
 from onceproof.harness.record.events import Connecting
 from onceproof.run import ready, setup
+from onceproof.run.episodes import outputs
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
-from onceproof.suite.drafting import built_in_database, feeding, http_apis
+from onceproof.suite.drafting import built_in_database, feeding, http_apis, programs
 from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
 from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Calls, Observation
 from onceproof.suite.drafting.offers import Offers, Server
+from onceproof.suite.drafting.programs import SETTLED_S, Program, Readiness
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import USUAL_PORTS, Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
@@ -57,7 +59,6 @@ _START_S = 90.0
 _UNCONNECTED_S = 10.0
 _SETTLE_S = (EpisodesSpec().settle_s, 6.0, 16.0, 35.0)  # each in turn, for a program that writes some effects late
 _REFUSALS_MAX = 4
-_SETTLED_S = 1.5  # without a new topic or partition, after which the program is taken to be ready
 _DEAD_LETTER_S = 2.0
 _LOOK_S = 0.5
 _STOP_S = 5
@@ -107,7 +108,7 @@ def _explained(trial: "_Trial", log: Path) -> Iterator[None]:
 def _trial(runner: Runner, start: Start) -> Iterator["_Trial"]:
     trials: list[_Trial] = []
     with ExitStack() as stack:
-        offers = stack.enter_context(closing(Offers(start, lambda server: trials[0].address(server))))
+        offers = stack.enter_context(closing(Offers(start, lambda *asked: trials[0].offered_address(*asked))))
         provisional = _provisional(start, offers.env)
         runner.check({"init": provisional})
         runner.progress.phase("up")
@@ -119,14 +120,19 @@ def _trial(runner: Runner, start: Start) -> Iterator["_Trial"]:
 def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
     """Return a scenario that starts the program. Its topics are made up, and stay empty."""
     env = {**offered, **start.env}
-    if start.command:
+    if start.is_process:
         options = [start.env.get("JAVA_TOOL_OPTIONS", os.environ.get("JAVA_TOOL_OPTIONS", "")), TEMPORARY_FILES]
         env["JAVA_TOOL_OPTIONS"] = " ".join(filter(None, options))
     env["ONCEPROOF_SERVERS"] = "{bootstrap} {schema_registry}"  # what the offered ports and the samples need
     app = {"command": list(start.command), "env": env, "folder": str(start.folder), "stop_s": _STOP_S}
     app |= {"compose": start.compose} if start.compose else {}
     app |= {"connections": "declared"} if start.is_guarded else {}
-    work = {"workers": 1, "partitions": 1, "observer": False}
+    if start.stages:
+        app["stages"] = {
+            name: {"command": list(stage.command), "env": dict(stage.env), "reads": [] if nth else ["input"]}
+            for nth, (name, stage) in enumerate(start.stages)
+        }
+    work = {"workers": len(start.stages) or 1, "partitions": 1, "observer": False}
     has_database = start.names("database", "database_port") or (start.project and start.project.postgresql)
     work |= {"database": POSTGRESQL} if has_database else {}  # type: ignore[dict-item]
     tables = {
@@ -163,6 +169,9 @@ class _Trial:
         self._instances.on_prepared = partial(self._set_up, "before-start")
         self._named = TopicNames(self._admin.topic_names).named
         self._traffic, self._footprint = Traffic(), Footprint()
+        self._programs = [Program(name=name) for name, _ in start.stages] or [Program(name="")]
+        self._ports: dict[str, int] = {}
+        self._latest = 0  # the program that was started last
         self._topics: list[str] = []  # those that were created for the program
         self._database, self._starting = "", threading.Lock()
         self._began = self._looked_at = 0.0
@@ -177,7 +186,10 @@ class _Trial:
 
     @property
     def log(self) -> Path:
-        return self._instances.incarnations.process(0).log
+        """That of the first program that has ended, or else of the one that was started last."""
+        incarnations = self._instances.incarnations
+        restarted = (worker for worker in range(self._latest) if incarnations.number(worker) > 1)
+        return incarnations.process(next(restarted, self._latest)).log
 
     @property
     def called(self) -> dict[str, Calls]:
@@ -188,6 +200,11 @@ class _Trial:
             for api in self._start.apis
             if (calls := stores[api.name].calls())
         }
+
+    def offered_address(self, server: Server, called: int, port: int) -> str:
+        """Return where a server is for the program that has called an offered port from a port of its own."""
+        is_for_one = server == "kafka" and len(self._programs) > 1
+        return (is_for_one and self._instances.bootstrap_of_caller(called, port)) or self.address(server)
 
     def address(self, server: Server) -> str:
         """Return where a server is. PostgreSQL is started only for a program that asks for it."""
@@ -211,22 +228,23 @@ class _Trial:
         run.prepare()
         if databases.of_cluster(run.plan) or self._start.names("database_file"):
             self._database = databases.url(run.plan, run.cluster, run.folder)
-        self._admit([each.topic for each in samples if each.topic])
+        self._admit([each.topic for each in samples if each.topic and each.records])
         self._instances.prepare()
-        self._instances.incarnations.start_workers()
-        self._began = time.monotonic()
-        self._wait("the program to read a topic", self._not_reading, _START_S)
+        self._start_programs(samples)
         inputs = feeding.in_order(feeding.inputs(samples, self._read_topics()))
-        self._say(f"it reads {', '.join(inputs)}")
+        topics = [name for name, given in inputs.items() if given.records]
+        if topics:
+            self._say(f"it reads {', '.join(topics)}")
         self._set_up("after-start")
+        self._find_ports(inputs)
         assigned = self._assigned()
-        preloaded = {topic: inputs[topic] for topic in inputs.keys() - assigned if assigned & inputs.keys()}
+        preloaded = {topic: inputs[topic] for topic in set(topics) - assigned if assigned & inputs.keys()}
         preloaded |= {topic: inputs[topic] for topic in self._start.preloaded}
         steps = feeding.steps({topic: given for topic, given in inputs.items() if topic not in preloaded})
         run.dependencies.know_samples(steps)
         run.progress.phase("work")
-        program = TrialProgram(run.context, self._traffic, inputs, database=lambda: self._database, pump=self._pump)
-        partitions = {topic: len(self._admin.partitions(topic)) for topic in inputs}
+        program = self._new_program(topics)
+        partitions = {topic: len(self._admin.partitions(topic)) if topic in topics else 1 for topic in inputs}
         partitions |= dict.fromkeys(filter(self._traffic.reads_only_first_partition, inputs), 1)
         sources = feeding.sources(inputs, partitions, self._instances.processes)
         rig = Rig(program, sources, run.folder / "ledger", common_timestamp_ms())
@@ -252,6 +270,43 @@ class _Trial:
         self.check_servers()
         self._say(f"it writes {', '.join(seen.written) or 'no topic and no table'}")
         return seen
+
+    def _new_program(self, topics: Sequence[str]) -> TrialProgram:
+        state = self._run.folder.resolve() / "state"
+        context = self._run.context
+        return TrialProgram(
+            context, self._traffic, topics, state=state, database=lambda: self._database, pump=self._pump
+        )
+
+    def _start_programs(self, samples: Sequence[Samples]) -> None:
+        """Start one after the other, so that it shows which one makes a table."""
+        is_alone = len(self._programs) == 1
+        tables: set[str] = set()
+        for worker, program in enumerate(self._programs):
+            self._latest = worker
+            self._instances.incarnations.start_workers(worker)
+            self._began = time.monotonic()
+            if is_alone and any(given.records for given in samples):
+                self._wait("the program to read a topic", self._not_reading, _START_S)
+            if not is_alone or any(given.requests for given in samples):
+                readiness = Readiness(self._instances, worker, program, must_listen=is_alone)
+                self._wait(f"{program.name or 'the program'} to be ready", readiness.remaining, _START_S)
+            if not is_alone:
+                self._say(f"{program.name} is ready")
+                program.tables = {output.name for output in self._new_program(()).look() if output.is_table} - tables
+                tables |= program.tables
+
+    def _find_ports(self, inputs: Mapping[str, Samples]) -> None:
+        web = self._instances.web
+        for name in (name for name, given in inputs.items() if given.requests):
+            ports = [web.ports(worker) for worker in range(len(self._programs))]
+            worker, self._ports[name] = programs.find_port(inputs[name], self._programs, ports)
+            self._programs[worker].serves.append(name)
+            web.watch(name, self._ports[name], [worker])
+            self._say(f"{self._programs[worker].name or 'it'} takes requests on the port {self._ports[name]}")
+        if self._ports:
+            self._wait("the program to take requests", web.remaining, _START_S)
+            outputs.spread_sequences(self._run.context, self._database)
 
     def _set_up(self, moment: Moment) -> None:
         if any(step.when == moment and step.sql and not step.dependency for step in self._start.setup_steps):
@@ -294,13 +349,20 @@ class _Trial:
         self._instances.failures.check()
         while not self._events.empty():
             event = self._events.get()
+            program = self._programs[topology.worker_of_link(event["link"])] if "link" in event else None
             if event["event"] == "asked":
+                if program is not None:
+                    program.traffic.on_asked(event["topics"], event["at"])
                 self._admit(self._traffic.on_asked(event["topics"], event["at"]))
             elif event["event"] == "request":
                 _refuse_old_client(event)
-                self._traffic.on_request(event["api"], self._named(event["body"]), event["at"])
+                body = self._named(event["body"])
+                self._traffic.on_request(event["api"], body, event["at"])
+                if program is not None:
+                    program.on_request(event["api"], body, event["at"])
         if time.monotonic() - self._looked_at > _LOOK_S:
-            self._footprint.look(self._instances.process_group(0))
+            for worker in range(self._latest + 1):
+                self._footprint.look(self._instances.process_group(worker))
             self._refuse_other_brokers()
             self._looked_at = time.monotonic()
 
@@ -353,7 +415,7 @@ class _Trial:
             return f"{self._hint()}; its log has: {last_error(self.log)}"
         if self._tracker.last_requests.rebalancing or self._assigned() - traffic.fetched.keys():
             return "its group is rebalancing"
-        return "it is still asking for new topics" if time.monotonic() - traffic.news_at < _SETTLED_S else ""
+        return "it is still asking for new topics" if time.monotonic() - traffic.news_at < SETTLED_S else ""
 
     def _hint(self) -> str:
         if self._traffic.asked:
@@ -394,15 +456,17 @@ class _Trial:
     ) -> Observation:
         instances, traffic, ports = self._instances, self._traffic, self._run.cluster.address.ports
         assigned = self._assigned()
-        self._find_dead_letter_topics(experiment.steps[0].source)
+        if experiment.steps[0].call is None:
+            self._find_dead_letter_topics(experiment.steps[0].source)
         state = instances.state_folder(0)
-        has_stores = (state / "kafka-streams").exists()
+        has_stores = any(state.parent.glob("worker-*/kafka-streams"))
         if not traffic.commits:  # it may commit when it ends
             instances.stop_workers()
             with suppress(WorkloadError):
                 self._pump()
-        if instances.incarnations.process(0).running:
-            instances.kill(0)
+        for worker in instances.incarnations.workers:
+            if instances.incarnations.process(worker).running:
+                instances.kill(worker)
         if self._start.dependencies:
             self._footprint.note_open_files(self._start.folder.resolve())
         ours = {*self._offers.ports, *([int(self._registry.rpartition(":")[2])] if self._registry else [])}
@@ -438,4 +502,6 @@ class _Trial:
             has_temporary_stores=has_stores,
             in_dependencies=[name for name in program.in_dependencies if name in experiment.outputs],
             called=list(self.called.items()),
+            programs=self._programs,
+            ports=self._ports,
         )

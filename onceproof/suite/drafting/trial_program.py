@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable, Collection
+from pathlib import Path
 
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.harness.cluster.admin_api.described import Partition
@@ -18,6 +19,7 @@ from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.written import Written
 from onceproof.run.episodes import outputs
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
+from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look
 from onceproof.suite.drafting import topic_reads
 from onceproof.suite.drafting.traffic import Traffic
@@ -27,6 +29,8 @@ _RECORDS_MAX = 100
 
 class TrialProgram:
     """`database` returns the URL of its database, if it has one, and `pump` takes its requests.
+
+    `inputs` are the topics that have samples, and `state` is that folder of the trial's run.
 
     `formats` has the codecs of the key and the value of each topic that it has written, and `table_names` the name of
     each table as an output. `in_dependencies` has those names for the tables of its dependencies.
@@ -38,6 +42,7 @@ class TrialProgram:
         traffic: Traffic,
         inputs: Collection[str],
         *,
+        state: Path,
         database: Callable[[], str],
         pump: Callable[[], None],
     ) -> None:
@@ -49,6 +54,7 @@ class TrialProgram:
         self._database = database
         self._pump = pump
         self._topics = outputs.TopicReader(context)
+        self._responses = Responses(state)
         self._began = self._sent_at = time.monotonic()
         self._ends: dict[Partition, int] = {}
         self._last: Look | None = None
@@ -73,6 +79,7 @@ class TrialProgram:
         found += of_dependencies
         waivers = self._context.plan.scenario.effects.waive
         found += [store.scan(waivers) for store in self._context.stores.values() if isinstance(store, Scanned)]
+        found += self._responses.look()
         if self._last is not None and found != self._last:
             self._has_written = True
         self._last = found
@@ -82,6 +89,8 @@ class TrialProgram:
         """Return whether it has a lag. One that commits nothing is given some seconds after each input."""
         if self._commits:
             return not self._traffic.commits or self.pace.is_behind(self._lags())
+        if not self._inputs:
+            return False
         now = time.monotonic()
         ends = self._context.cluster.admin.offsets(self._partitions(self._inputs), "latest", "read_uncommitted")
         if ends != self._ends:

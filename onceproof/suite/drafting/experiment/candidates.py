@@ -8,10 +8,10 @@ import re
 from collections.abc import Callable, Collection, Sequence
 
 from onceproof.harness.base.grouping import grouped
+from onceproof.harness.base.text import is_named_id
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.masking import is_time
 from onceproof.harness.episodes.renaming import Field, Renaming, can_rename
-from onceproof.harness.judge.id_fields import is_named_id
 from onceproof.harness.record.written import Written
 
 Fields = frozenset[Field]
@@ -88,8 +88,9 @@ class Candidates:
 
 
 def is_key(field: Field) -> bool:
-    """Return whether a field is the key of the records, or a part of it."""
-    return field[1].partition(".")[0] == "key"
+    """Return whether a field is the key of the records or a part of it, or the header with an idempotency key."""
+    part, _, name = field[1].partition(".")
+    return part == "key" or (part == "headers" and name.endswith("idempotency-key"))
 
 
 def stored_values(tables: Sequence[Written]) -> set[str]:

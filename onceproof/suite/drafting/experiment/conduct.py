@@ -8,7 +8,7 @@ from itertools import islice
 
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.episodes import copies, outcome, standard, words
-from onceproof.harness.episodes.copies import STANDARD, Copy, Mode
+from onceproof.harness.episodes.copies import Copy, Mode
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
@@ -127,6 +127,10 @@ class Experimenter:
             if index and step.source != self._steps[index - 1].source:
                 self._after_steps[-1] = self._last = self._rig.settle(_GLANCE_S)
             self._send_alone(step, index)
+            if step.call is not None:  # its response comes before its other effects, on which the next call may depend
+                self._last = self._rig.settle(self._settle_s, at_most_s=_FIRST_STEP_S)
+                self._after_steps.append(self._last)
+                continue
             at_most_s = _STEP_S if index else _FIRST_STEP_S
             self._last = self._rig.settle(_GLANCE_S, is_complete=partial(_differ, self._last), at_most_s=at_most_s)
             self._after_steps.append(self._last)
@@ -176,9 +180,9 @@ class Experimenter:
         return max(self._least_settle_s, self._rig.safe_quiet_s)
 
     def _send_alone(self, step: Step, index: int) -> None:
-        self._rig.send(
-            Renaming([step], (), self._first_id), [Copy(episode=0, length=1, mode="burst")], first_step=index
-        )
+        self._rig.send_alone(step, index, self._first_id - 1)  # so that its response belongs to no copy
+        if self._rig.failures:
+            raise WorkloadError(f"a sample has failed without any fault: {self._rig.failures[0]}")
 
     @cached_property
     def _candidates(self) -> Candidates:
@@ -191,7 +195,7 @@ class Experimenter:
 
     def _new_renaming(self, fields: Fields) -> Renaming:
         renaming = Renaming(self._steps, fields, self._first_id)
-        self._first_id += len(renaming.tokens(COPIES))
+        self._first_id = renaming.mark(COPIES)
         return renaming
 
     def _try_both_modes(self, fields: Fields) -> Fit:
@@ -245,12 +249,15 @@ class Experimenter:
         before = self._last
         self._say("sending copies side by side, to see whether they all have the same effects")
         self._rig.copies.clear()
-        of_beginnings = self._work(renaming, copies.beginnings(steps, self._mode))
+        between: list[Look] = []
+        of_beginnings = self._work(partial(self._rig.send_beginnings, renaming, self._mode))
         beginnings = self._last
-        of_whole = self._work(renaming, [Copy(episode=STANDARD, length=steps, mode=self._mode)])
+        of_whole = self._work(lambda: between.extend(self._rig.send_standard(renaming, self._mode, self._settle_s)))
         self._refuse_late_effects()
         self._earlier_trial = renaming, copies.first_of_load(steps), self._last
-        moments = Moments(before=before, beginnings=beginnings, whole=self._last)
+        moments = Moments(
+            before=before, beginnings=beginnings, whole=self._last, between=between, statuses=self._rig.statuses
+        )
 
         def load_with(look: Look) -> Load:
             sent = list(self._rig.copies)
@@ -262,25 +269,28 @@ class Experimenter:
         affordable = _SLOW_LOAD_S * pace.records_per_s(of_whole, of_beginnings) // steps
         size = min(_LOAD_EPISODES, max(_SLOW_LOAD_EPISODES, affordable))
         planned = list(islice(copies.of_load(steps, 1, shortens=False, spreads=spreads), size))
-        of_load = self._work(renaming, [copy for copy in planned if copy.mode != "spread"], is_complete)
+        send = partial(self._rig.send, renaming)
+        of_load = self._work(partial(send, [copy for copy in planned if copy.mode != "spread"]), is_complete)
         if spreads:  # these wait for commits, so their time says nothing about the program's rate
-            self._work(renaming, [copy for copy in planned if copy.mode == "spread"], is_complete)
+            self._work(partial(send, [copy for copy in planned if copy.mode == "spread"]), is_complete)
         self._refuse_late_effects()
-        return load_with(self._last), pace.records_per_s(of_whole, max(of_load, of_beginnings))
+        rate = pace.records_per_s(of_whole, max(of_load, of_beginnings))
+        return load_with(self._last), pace.calls_per_s(rate, of_load) if any(
+            step.call for step in self._steps
+        ) else rate
 
-    def _work(
-        self, renaming: Renaming, sent: Sequence[Copy], is_complete: Callable[[Look], bool] | None = None
-    ) -> pace.Work:
+    def _work(self, send: Callable[[], object], is_complete: Callable[[Look], bool] | None = None) -> pace.Work:
         """Send copies, and wait for their effects."""
         began = time.monotonic()
-        self._rig.send(renaming, sent)
+        earlier = len(self._rig.copies)
+        send()
         sending_s = time.monotonic() - began
         if is_complete is None:
             self._last = self._rig.settle(self._settle_s)
         else:
             patience_s = self._settle_s + _LOAD_PATIENCE_S
             self._last = self._rig.settle(_GLANCE_S, is_complete=is_complete, patience_s=patience_s)
-        return pace.Work(sum(copy.length for copy in sent), sending_s, self._rig.draining_s)
+        return pace.Work(sum(copy.length for copy in self._rig.copies[earlier:]), sending_s, self._rig.draining_s)
 
 
 def _differ(one: Look, other: Look) -> bool:

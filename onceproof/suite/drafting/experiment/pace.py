@@ -3,6 +3,7 @@
 from typing import NamedTuple
 
 USUAL_PER_S = 250
+_CALLS_PER_S_MAX = 40
 _BACKLOG_MIN_S = 2.0
 
 
@@ -24,3 +25,8 @@ def records_per_s(small: Work, large: Work) -> int:
         return USUAL_PER_S
     done_per_s = (large.inputs - small.inputs) / (large.sending_s + backlog_s)
     return max(1, min(USUAL_PER_S, round(done_per_s / 2)))
+
+
+def calls_per_s(most: int, load: Work) -> int:
+    """Return the rate for a load of calls. A run sends fewer while the program answers slowly."""
+    return max(1, min(most, _CALLS_PER_S_MAX, round(load.inputs / load.sending_s / 2)))

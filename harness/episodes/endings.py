@@ -1,0 +1,33 @@
+"""The other endings that the user allows, such as that of a saga which compensates after a time-out.
+
+[episodes.endings]
+"orders.status" = ["CANCELLED"]
+"""
+
+from collections.abc import Iterable
+from fnmatch import fnmatchcase
+
+from onceproof.harness.episodes.differences import Difference
+from onceproof.harness.episodes.effect import Effect, field_of, unmarked
+from onceproof.harness.episodes.promises import Promises
+
+
+def is_allowed(differences: Iterable[Difference], promises: Promises) -> bool:
+    """Return whether an episode has a value that marks an allowed ending, where the standard has another."""
+    return any(
+        fnmatchcase(text, pattern)
+        for difference in differences
+        if difference.doubt == "ends-otherwise"
+        for name, text in _new_values(difference)
+        for pattern in promises.endings.get(name, ())
+    )
+
+
+def _new_values(difference: Difference) -> Iterable[tuple[str, str]]:
+    for expected, actual in difference.pairs():
+        if actual is not None:
+            yield from sorted(_values(actual) - (_values(expected) if expected else set()))
+
+
+def _values(effect: Effect) -> set[tuple[str, str]]:
+    return {(f"{effect.output}.{field_of(path)}", unmarked(text)) for path, text in effect.cells.items()}

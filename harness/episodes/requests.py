@@ -1,0 +1,171 @@
+"""An HTTP request as a step of an episode.
+
+    POST /accounts/17/payments?mode=card   {"cents": 250}        path.accounts_id, query.mode, value.cents
+
+A text may refer to the response to an earlier request of its file, as `{{1.body.id}}` and `{{1.headers.location}}` do,
+or to a secret, as `{env:TOKEN}` does. Such a text is never renamed.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
+
+from onceproof.harness.codecs.encoders import json_text
+from onceproof.harness.episodes.fields import Call, Step
+
+REFERENCE = re.compile(r"\{\{(?P<request>[1-9][0-9]{0,2})\.(?P<path>body(?:\.[^.{}]+)*|headers\.[^{}]+)\}\}")
+READING_METHODS = ("GET", "HEAD")
+_PLACEHOLDER = re.compile(rf"{REFERENCE.pattern}|\{{env:\w+\}}")
+_ID_SEGMENT = re.compile(r"(?!v[0-9.]+$).*[0-9@].*")
+_NOT_FIELDS = ("accept", "accept-language", "content-type", "user-agent")
+_FORM = "application/x-www-form-urlencoded"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """`path` has the query too, and never a host. `body` is parsed if it is JSON. Headers have lower-case names."""
+
+    method: str
+    path: str
+    headers: Mapping[str, str]
+    body: Any = None
+
+    def __str__(self) -> str:
+        body = self.body if isinstance(self.body, str | None) else json_text(self.body)
+        return " ".join(filter(None, [self.method, self.path, body]))
+
+
+class MissingReference(Exception):
+    """The response to which a request refers is not known, or lacks that field."""
+
+
+class _Template(str):
+    """A text with a placeholder. Only a plain `str` is renamed."""
+
+    __slots__ = ()
+
+
+def is_form(request: Request) -> bool:
+    """Return whether its body is that of an HTML form."""
+    return isinstance(request.body, str) and request.headers.get("content-type", "").startswith(_FORM)
+
+
+def names_an_id(step: Step) -> bool:
+    """Return whether a request is about one thing, as `GET /orders/17` is and `GET /orders` is not."""
+    assert step.call is not None
+    return ":id" in step.call.name or bool(REFERENCE.search(step.call.sample.path))
+
+
+def as_steps(source: str, requests: Sequence[Request]) -> list[Step]:
+    """Return the requests of a file as steps."""
+    return [_as_step(source, request, position) for position, request in enumerate(requests, 1)]
+
+
+def _as_step(source: str, request: Request, position: int) -> Step:
+    route, _, query = request.path.partition("?")
+    segments = route.split("/")
+    general = "/".join(":id" if _is_id(segment) else segment for segment in segments)
+    record = {
+        "key": None,
+        "path": {name: unquote(segment) for name, segment in zip(_names(segments), segments, strict=True)},
+        "query": _parameters(query),
+        "headers": {name: text for name, text in request.headers.items() if name not in _NOT_FIELDS},
+        "value": _parameters(request.body) if is_form(request) else request.body,
+    }
+    call = Call(
+        position=position,
+        name=f"{request.method} {general}",
+        only_reads=request.method in READING_METHODS,
+        sample=request,
+    )
+    return Step(source=source, record=_with_templates(record), call=call)
+
+
+def _is_id(segment: str) -> bool:
+    return bool(_ID_SEGMENT.fullmatch(segment) or _PLACEHOLDER.search(segment))
+
+
+def _names(segments: Sequence[str]) -> list[str]:
+    """Name an id after the word before it, so that it is one field in all routes."""
+    names: list[str] = []
+    for position, segment in enumerate(segments):
+        before = segments[position - 1] if position else ""
+        name = f"{before}_id" if _is_id(segment) and re.fullmatch(r"[A-Za-z][\w-]*", before) else str(position)
+        names.append(str(position) if name in names or _is_id(before) else name)
+    return names
+
+
+def _parameters(text: str) -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    for name, value in parse_qsl(text, keep_blank_values=True):
+        found.setdefault(name, []).append(value)
+    return found
+
+
+def _with_templates(content: Any) -> Any:
+    if isinstance(content, Mapping):
+        return {name: _with_templates(member) for name, member in content.items()}
+    if isinstance(content, list):
+        return list(map(_with_templates, content))
+    return _Template(content) if isinstance(content, str) and _PLACEHOLDER.search(content) else content
+
+
+def of_record(sample: Request, record: Mapping[str, Any], responses: Mapping[int, Any]) -> Request:
+    """Return a sample with the fields of a copy, and with the values of earlier responses. Raises MissingReference.
+
+    `responses` has the `headers` and the `body` of each, by the position of its request.
+    """
+    filled = _filled(record, responses)
+    first, *others = map(str, filled["path"].values())
+    link = urlsplit(first)  # a Location, whose host is never used
+    path = "/".join([link.path, *map(_quoted, others)])
+    query = "&".join(filter(None, [link.query, _encoded(filled["query"])]))
+    return replace(
+        sample,
+        path=f"/{path.removeprefix('/')}?{query}".removesuffix("?"),
+        headers={**sample.headers, **{name: str(value) for name, value in filled["headers"].items()}},
+        body=_encoded(filled["value"]) if is_form(sample) else filled["value"],
+    )
+
+
+def _quoted(segment: str) -> str:
+    return quote(segment, safe="@:,;=+*!$&'(){}")
+
+
+def _encoded(parameters: Mapping[str, Any]) -> str:
+    return urlencode(parameters, doseq=True, safe=":{}")
+
+
+def _filled(content: Any, responses: Mapping[int, Any]) -> Any:
+    if isinstance(content, Mapping):
+        return {name: _filled(member, responses) for name, member in content.items()}
+    if isinstance(content, list):
+        return [_filled(member, responses) for member in content]
+    if not isinstance(content, str):
+        return content
+    if whole := REFERENCE.fullmatch(content):
+        return _look_up(whole, responses)
+    return REFERENCE.sub(lambda found: str(_look_up(found, responses)), content)
+
+
+def _look_up(reference: re.Match[str], responses: Mapping[int, Any]) -> Any:
+    value = responses.get(int(reference["request"]))
+    for name in reference["path"].split("."):
+        if isinstance(value, Mapping):
+            value = value.get(name)
+        elif isinstance(value, list) and name.isdecimal() and int(name) < len(value):
+            value = value[int(name)]
+        elif isinstance(value, str) and name == "last":
+            value = last_segment(value)
+        else:
+            value = None
+    if value is None:
+        raise MissingReference(reference[0])
+    return value
+
+
+def last_segment(location: str) -> str:
+    """Return the id with which a URL ends."""
+    return unquote(urlsplit(location).path.rstrip("/").rpartition("/")[2])

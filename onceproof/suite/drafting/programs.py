@@ -1,0 +1,87 @@
+"""The programs of a trial, which are started one after the other: when each is ready, and what it does."""
+
+import time
+from collections.abc import Collection, Sequence, Set
+from dataclasses import dataclass, field
+
+from onceproof.harness.base.errors import BadInput
+from onceproof.harness.context.instances import Instances
+from onceproof.harness.record import apis
+from onceproof.harness.record.requests import Body, partition_entries
+from onceproof.suite.drafting.samples import Samples
+from onceproof.suite.drafting.traffic import Traffic
+
+SETTLED_S = 1.5  # without a new topic or partition, after which a program is taken to be ready
+_SILENT_S = 20.0  # after which a program of a system that shows nothing is taken to wait for work
+
+
+@dataclass(kw_only=True)
+class Program:
+    """What one program was seen to do.
+
+    `tables` appeared while it started, `serves` are the inputs whose requests it takes, and `committed` has the topics
+    of each of its groups.
+    """
+
+    name: str
+    traffic: Traffic = field(default_factory=Traffic)
+    tables: Set[str] = frozenset()
+    serves: list[str] = field(default_factory=list)
+    committed: dict[str, set[str]] = field(default_factory=dict)
+    seeks_group: bool = False
+
+    def on_request(self, api: int, body: Body, at: float) -> None:
+        """Take one of its requests."""
+        self.traffic.on_request(api, body, at)
+        self.seeks_group |= api == apis.FIND_COORDINATOR and not body.get("keyType")
+        if api in (apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT):
+            for (topic, _), _ in partition_entries(body):
+                self.committed.setdefault(body.get("groupId", ""), set()).add(topic)
+
+
+class Readiness:
+    """Follows the start of a program that need not read a topic. One that `must_listen` is the only one to ask."""
+
+    def __init__(self, instances: Instances, worker: int, program: Program, *, must_listen: bool) -> None:
+        self._instances = instances
+        self._worker = worker
+        self._program = program
+        self._must_listen = must_listen
+        self._began = self._changed_at = time.monotonic()
+        self._ports: Collection[int] = ()
+
+    def remaining(self) -> str:
+        """Return what it has yet to do; empty if it is ready."""
+        traffic = self._program.traffic
+        now = time.monotonic()
+        if (ports := self._instances.web.ports(self._worker).keys()) != self._ports:
+            self._ports = set(ports)
+            self._changed_at = now
+        is_silent = now - max(self._began, traffic.news_at) > _SILENT_S
+        if not ports and (self._must_listen or not (traffic.fetched or is_silent)):
+            return "it listens on no port" if self._must_listen else "it neither listens on a port nor reads a topic"
+        if self._instances.tracker.last_requests.rebalancing:
+            return "its group is rebalancing"
+        if self._program.seeks_group and not (traffic.fetched or is_silent):
+            return "it has a group, but reads no topic"
+        return "it is still starting" if now - max(self._changed_at, traffic.news_at) < SETTLED_S else ""
+
+
+def find_port(samples: Samples, programs: Sequence[Program], ports: Sequence[Collection[int]]) -> tuple[int, int]:
+    """Return the program and the port for some requests, given the `ports` of each program. Raises BadInput.
+
+    That is the first program with the port that their file names, or else the only port of the first that has any.
+    """
+    named = [number for number, program in enumerate(programs) if program.name == samples.stem]
+    numbers = named or range(len(programs))
+    for number in numbers:
+        if samples.port in ports[number]:
+            return number, samples.port or 0
+    number = next((number for number in numbers if ports[number]), numbers[0])
+    if len(ports[number]) == 1:
+        return number, min(ports[number])
+    listed = ", ".join(map(str, sorted(ports[number]))) or "none"
+    raise BadInput(
+        f"--sample: it is not clear to which port the requests of {samples.stem} go; allowed: URLs in that file with "
+        f"one of the ports on which the program listens, which are {listed}"
+    )

@@ -1,0 +1,36 @@
+"""A request writes to a database and to Kafka, and only one of the two takes effect.
+
+INSERT order 41; COMMIT; the process is killed; the event is never sent
+"""
+
+from onceproof.verifiers.causes.damaged_requests import Request, explained, in_words
+from onceproof.verifiers.causes.mistake import Episode, Finding, Mistake, Run
+
+
+def _finding(_run: Run, finding: Finding) -> Episode | None:
+    def fits(request: Request) -> bool:
+        if finding.cls == "phantom":
+            return bool(request["is_topic"] and not request["outcome"].startswith("rejected"))
+        return bool(request["is_topic"] and request["stored"] and not request["outbox"])
+
+    def says(request: Request) -> str:
+        topic = finding.samples[0]["topic"]
+        if finding.cls == "phantom":
+            return (
+                f"This is a dual write: {in_words(request)} has a record in {topic}, but its rows were not committed."
+            )
+        return (
+            f"This is a dual write: {in_words(request)} has rows in {request['stored'][0]}, but no record in {topic}."
+        )
+
+    return explained(finding, fits, says)
+
+
+MISTAKE = Mistake(
+    name="dual-write",
+    about="A request has left its rows without its record, or its record without its rows.",
+    advice="Insert the event into an outbox table in the transaction of the rows, and let a relay publish it.",
+    explains=("lost", "phantom"),
+    precedence=2,
+    finding=_finding,
+)

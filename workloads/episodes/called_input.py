@@ -1,0 +1,125 @@
+"""An input whose steps are calls: make them, enter them in the ledger, and keep their responses for later steps."""
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field
+from pathlib import Path
+from typing import Any
+
+from onceproof.harness.episodes.fields import Step
+from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.episodes.requests import MissingReference, names_an_id
+from onceproof.workloads.episodes.call_log import CallLog, Entry
+from onceproof.workloads.episodes.caller import Callee, Caller, Disturbance, Result
+from onceproof.workloads.episodes.http_callee import TIMEOUT_S, HttpCallee
+from onceproof.workloads.load import Record
+from onceproof.workloads.processes.streams import Stream
+
+
+@dataclass(kw_only=True)
+class Session:
+    """The calls of one episode. `responses` has those to each input, by the positions of their calls."""
+
+    renaming: Renaming
+    episode: int
+    variants: Mapping[int, int]
+    responses: dict[str, dict[int, Any]] = field(default_factory=dict)
+    noted_reads: set[tuple[str, int]] = field(default_factory=set)
+
+
+@dataclass(kw_only=True)
+class Disturbing:
+    """The course of a fault that disturbs `wanted` calls. `reached` counts those that have got to the program."""
+
+    fault: str
+    how: Disturbance
+    wanted: int
+    running: int = 0
+    reached: int = 0
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all have ended."""
+        return not (self.wanted or self.running)
+
+
+class CalledInput:
+    """`usual` has the status that each call gets without faults, by its position; None while that is measured.
+
+    `answered` has the instances that have acknowledged a write since the set was emptied.
+    """
+
+    def __init__(self, stream: Stream, usual: Mapping[int, int] | None, *, timeout_s: float = TIMEOUT_S) -> None:
+        self.source = stream.source
+        self._stream = stream
+        self._usual = usual
+        self._callee = callee_of(self.source, timeout_s)
+        self._log = CallLog(Path(self.source["state"]))
+        self.caller = Caller(self._callee, is_idempotent=self.source["idempotent"])
+        self.disturbings: deque[Disturbing] = deque()
+        self.answered: set[int] = set()
+
+    def call(self, step: Step, session: Session, turn: int, then: Callable[[Result], None]) -> None:
+        """Begin a call as the next input. Raises MissingReference."""
+        assert step.call is not None
+        prepared = self._prepare(step, session)
+        # The ledger has the sample, since the call may have a token from an earlier response.
+        stored = self._stream.enter(Record(step.call.name.encode(), str(step.call.sample).encode(), ()))
+        disturbing = None if step.call.only_reads else next((fault for fault in self.disturbings if fault.wanted), None)
+        if disturbing is not None:
+            disturbing.wanted -= 1
+            disturbing.running += 1
+
+        def on_result(result: Result) -> None:
+            stored(not result.ending)
+            self._keep(step, session, result)
+            if disturbing is not None:
+                disturbing.running -= 1
+                disturbing.reached += result.reply.outcome != "unsent"
+            then(result)
+
+        usual = None if self._usual is None or step.call.only_reads else self._usual.get(step.call.position, 0)
+        self.caller.start(prepared, turn, on_result, usual=usual, how=disturbing.how if disturbing else "")
+
+    def note_reads(self, steps: Sequence[Step], session: Session) -> None:
+        """Note each read of an episode whose ids are known by now, whether the episode will get so far or not."""
+        name = self.source["name"]
+        for step in steps:
+            call = step.call
+            if call is None or not call.only_reads or step.source != name:
+                continue
+            with suppress(MissingReference):
+                if (name, call.position) not in session.noted_reads:
+                    read = self._prepare(step, session)
+                    session.noted_reads.add((name, call.position))
+                    is_shared = session.renaming.is_same_in_all(step) and not names_an_id(step)
+                    self._log.append(self._entry(step, session, read=asdict(read), is_shared=is_shared))
+
+    def _prepare(self, step: Step, session: Session) -> Any:
+        record = session.renaming.copy(step, session.episode, session.variants)
+        return self._callee.prepare(step, record, session.responses.get(step.source, {}))
+
+    def _keep(self, step: Step, session: Session, result: Result) -> None:
+        assert step.call is not None
+        reply = result.reply
+        if result.ending:
+            return
+        session.responses.setdefault(step.source, {})[step.call.position] = reply.content
+        if step.call.only_reads:
+            return
+        if reply.worker is not None:
+            self.answered.add(reply.worker)
+        if reply.content is not None:
+            answer = {"status": reply.status, "content": reply.content, "is_repeated": result.is_retried}
+            self._log.append(self._entry(step, session, **answer))
+
+    def _entry(self, step: Step, session: Session, **fields: Any) -> Entry:
+        assert step.call is not None
+        mark = session.renaming.mark(session.episode)
+        return Entry(source=step.source, name=step.call.name, position=step.call.position, mark=mark, **fields)
+
+
+def callee_of(source: Mapping[str, Any], timeout_s: float) -> Callee:
+    """Return what takes the calls of a source's configuration."""
+    return HttpCallee(source["name"], Path(source["state"]), timeout_s=timeout_s)
