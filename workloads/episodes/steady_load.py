@@ -50,7 +50,7 @@ class SteadyLoad:
             for stream in streams
             if stream.source["traits"].get("called")
         }
-        self._acknowledged_at = time.monotonic()
+        self._acknowledged_at = self._next_at = time.monotonic()
         self._sender = Sender(
             script,
             {stream.source["name"]: stream for stream in streams},
@@ -79,13 +79,21 @@ class SteadyLoad:
         self._streams[0].poll()
 
     def _send_calls_until(self, due: int) -> None:
-        """Begin only as many episodes as the program takes, and count only the steps that it acknowledges."""
-        self.ended |= time.monotonic() - self._acknowledged_at > _UNANSWERED_S
+        """Begin only as many episodes as the program takes, and count only the steps that it acknowledges.
+
+        It never catches up, since a program that fails quickly would otherwise be flooded.
+        """
+        now = time.monotonic()
+        self.ended |= now - self._acknowledged_at > _UNANSWERED_S
+        self._next_at = max(self._next_at, now - 2 * _TICK_S)
         at_once = min(called.caller.at_once for called in self.called.values())
-        while self.sent + self._sender.steps_open < due and self._sender.calls < at_once and not self.ended:
+        while self._next_at <= now and self._sender.calls < at_once and not self.ended:
+            if self.sent + self._sender.steps_open >= due:
+                return
             copy = next(self._planned, None)
             self.ended = copy is None
             if copy is not None:
+                self._next_at += copy.length / self.rate
                 self._sender.begin(copy)
                 self._sender.advance()
 
