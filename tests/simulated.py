@@ -68,12 +68,14 @@ class World:
     def __init__(self, file, schema, program):
         file.unlink(missing_ok=True)
         self._url = f"jdbc:sqlite:{file}"
-        self._database = sqlite3.connect(file)
+        self._database = sqlite3.connect(file, check_same_thread=False)
         self._database.executescript(f"PRAGMA synchronous = OFF; {schema}")
         self._program = program
         self.topics = {}
         self.memory = {}
         self.copies = []
+        self.statuses = []
+        self.failures = []
         self.draining_s = 0.0
         self.safe_quiet_s = 0
         self.timestamp_ms = common_timestamp_ms()
@@ -109,6 +111,19 @@ class World:
         for batches in zip_longest(*turns, fillvalue=()):
             self.fault(self, [record for batch in batches for record in batch])
 
+    def send_alone(self, step, _index, first_id):
+        self.send(Renaming([step], (), first_id), [Copy(episode=0, length=1, mode="burst")])
+
+    def note_reads(self, *_, **__):
+        """Records have none."""
+
+    def send_beginnings(self, renaming, mode):
+        self.send(renaming, copies.beginnings(len(renaming.steps), mode))
+
+    def send_standard(self, renaming, mode, _quiet_s):
+        self.send(renaming, [Copy(episode=STANDARD, length=len(renaming.steps), mode=mode)])
+        return []
+
     def settle(self, *_, **__):
         topics = [Written(name=name, items=list(records)) for name, records in self.topics.items()]
         return topics + outputs.scan(self._url)
@@ -125,7 +140,9 @@ class Service:
             topic: Samples(stem=topic, records=[Content(**{"headers": {}, **record}) for record in records])
             for topic, records in (samples if isinstance(samples, dict) else {"orders": samples}).items()
         }
-        inputs = feeding.in_order(given)
+        return self.draft_of(feeding.in_order(given), yes=yes, no=no, traffic=traffic, **seen)
+
+    def draft_of(self, inputs, *, yes=(), no=(), traffic=(), **seen):
         self.experiment = self._experiment(feeding.steps(inputs))
         written = [output for output in self.experiment.original.after if output.name in self.experiment.outputs]
         topics = [output.name for output in written if not output.is_table]
@@ -146,7 +163,7 @@ class Service:
             "preloaded": set(),
             "experiment": self.experiment,
             "topics": {topic: {} for topic in topics},
-            "tables": {output.name: output.name for output in written if output.is_table},
+            "tables": {output.name: output.name for output in written if output.is_table and not output.answers},
             "given_topics": [*inputs, *topics],
             "partitions": Counter(dict.fromkeys([*inputs, *topics, *seen.get("given_topics", ())], 4)),
             "assigned": set(inputs),
@@ -183,9 +200,9 @@ class Service:
         steps = len(renaming.steps)
         with self._start() as world:
             before = world.settle()
-            world.send(renaming, copies.beginnings(steps, "burst"))
+            world.send_beginnings(renaming, "burst")
             beginnings = world.settle()
-            world.send(renaming, [Copy(episode=STANDARD, length=steps, mode="paced")])
+            world.send_standard(renaming, "paced", 0)
             moments = Moments(before=before, beginnings=beginnings, whole=world.settle())
 
             def judge():

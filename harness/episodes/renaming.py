@@ -86,9 +86,9 @@ class Renaming:
         episode, rest = divmod(token - self.first_id, self._tokens_per_episode)
         return episode, self._parts[rest // VARIANTS].text
 
-    def is_same_in_all(self, step: Step) -> bool:
-        """Return whether nothing is renamed in a step."""
-        return not self._renamed_in(step)
+    def renames_in(self, step: Step, *parts: str) -> bool:
+        """Return whether anything is renamed in these parts of a step, such as its `path`."""
+        return any(path.partition(".")[0] in parts for path, _ in self._renamed_in(step))
 
     def key_slots(self, step: Step) -> list[int]:
         """Return the numbers of the parts that are renamed in the key of a step."""

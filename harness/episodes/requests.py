@@ -14,6 +14,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 
 from onceproof.harness.codecs.encoders import json_text
 from onceproof.harness.episodes.fields import Call, Step
+from onceproof.harness.episodes.renaming import Renaming
 
 REFERENCE = re.compile(r"\{\{(?P<request>[1-9][0-9]{0,2})\.(?P<path>body(?:\.[^.{}]+)*|headers\.[^{}]+)\}\}")
 READING_METHODS = ("GET", "HEAD")
@@ -52,10 +53,17 @@ def is_form(request: Request) -> bool:
     return isinstance(request.body, str) and request.headers.get("content-type", "").startswith(_FORM)
 
 
-def names_an_id(step: Step) -> bool:
-    """Return whether a request is about one thing, as `GET /orders/17` is and `GET /orders` is not."""
+def name_of_read(step: Step, renaming: Renaming | None) -> tuple[str, bool]:
+    """Return the name of a read as an output, and whether it asks the same in each copy.
+
+    Without a `renaming`, any id or query is taken to be renamed.
+    """
     assert step.call is not None
-    return ":id" in step.call.name or bool(REFERENCE.search(step.call.sample.path))
+    sample: Request = step.call.sample
+    is_renamed = renaming.renames_in(step, "path", "query") if renaming else ":id" in step.call.name or "?" in sample.path
+    if is_renamed or REFERENCE.search(sample.path):
+        return step.call.name if ":id" in step.call.name else f"{step.call.name}?:id", False
+    return f"{sample.method} {sample.path.partition('?')[0]}", True
 
 
 def as_steps(source: str, requests: Sequence[Request]) -> list[Step]:

@@ -109,9 +109,6 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
     earlier = reader.read(moments.beginnings, episodes)
     later = reader.read(moments.whole, episodes)
     changed = (before.shared.items() ^ earlier.shared.items()) | (earlier.shared.items() ^ later.shared.items())
-    answered = {output.name for output in moments.whole if output.answers}
-    # Nothing was asked before the first input.
-    changed = {change for change in changed if change[0].output not in answered or change not in earlier.shared.items()}
     numbers = [*range(STANDARD + 1, STANDARD + steps), STANDARD]
     whole, burst = (Counter(later.of_episodes.get(episode, ())) for episode in (STANDARD, STANDARD + steps))
     unequal = (effect.output for effect, _ in whole.items() ^ burst.items() if effect.output != LINKS)

@@ -3,13 +3,13 @@
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.renaming import Renaming
-from onceproof.harness.episodes.requests import MissingReference, names_an_id
+from onceproof.harness.episodes.requests import MissingReference, name_of_read
 from onceproof.workloads.episodes.call_log import CallLog, Entry
 from onceproof.workloads.episodes.caller import Callee, Caller, Disturbance, Result
 from onceproof.workloads.episodes.http_callee import TIMEOUT_S, HttpCallee
@@ -19,12 +19,16 @@ from onceproof.workloads.processes.streams import Stream
 
 @dataclass(kw_only=True)
 class Session:
-    """The calls of one episode. `responses` has those to each input, by the positions of their calls."""
+    """The calls of one episode. `responses` has those to each input, by the positions of their calls.
+
+    It `is_of_samples` if they are sent as they are, before anything says what is to be renamed.
+    """
 
     renaming: Renaming
     episode: int
     variants: Mapping[int, int]
     responses: dict[str, dict[int, Any]] = field(default_factory=dict)
+    is_of_samples: bool = False
     noted_reads: set[tuple[str, int]] = field(default_factory=set)
 
 
@@ -93,8 +97,9 @@ class CalledInput:
                 if (name, call.position) not in session.noted_reads:
                     read = self._prepare(step, session)
                     session.noted_reads.add((name, call.position))
-                    is_shared = session.renaming.is_same_in_all(step) and not names_an_id(step)
-                    self._log.append(self._entry(step, session, read=asdict(read), is_shared=is_shared))
+                    route, is_shared = name_of_read(step, None if session.is_of_samples else session.renaming)
+                    entry = self._entry(step, session, read=asdict(read), is_shared=is_shared)
+                    self._log.append(replace(entry, name=route))
 
     def _prepare(self, step: Step, session: Session) -> Any:
         record = session.renaming.copy(step, session.episode, session.variants)

@@ -68,7 +68,7 @@ class Sender:
     """`committed` returns the first offset that the program has not processed, or None if it never tells.
 
     `finished` gets each episode whose last step is sent. `called` has the inputs whose steps are calls, and `responses`
-    those to earlier steps of a single episode. `statuses` has the last status of each step, and `failures` says why the
+    those to the samples, if these are sent as they are. `statuses` has the last status of each step, and `failures` says why the
     first episodes have ended early.
     """
 
@@ -116,6 +116,7 @@ class Sender:
             session = Session(renaming=self._script.renaming, episode=copy.episode, variants=variants)
             if self._responses is not None:
                 session.responses = self._responses
+                session.is_of_samples = True
             tried.append(_Open(copy=copy, variants=variants, places=places, session=session))
             if copy.mode == "spread" or not tried[-1].changes_of_partition:
                 break

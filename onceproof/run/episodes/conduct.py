@@ -93,6 +93,7 @@ class EpisodeConduct:
         if self._context.names.pipeline.takes_requests:
             is_ours = plan.scenario.workload.database == POSTGRESQL
             outputs.spread_sequences(self._context, self._context.workers.processes.database if is_ours else "")
+            self._new_rig().note_reads(self._renaming)
         if measures:
             self._before = self._new_rig().settle(0, at_most_s=0)
             self._reader = self._new_reader()

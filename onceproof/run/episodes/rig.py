@@ -103,10 +103,14 @@ class Rig:
         copies = [Copy(episode=0, length=1, mode="burst")]
         self._send(renaming, copies, self._new_sender(renaming, copies, index, self._responses))
 
+    def note_reads(self, renaming: Renaming, *, of_samples: bool = False) -> None:
+        """Let each look from now on make the reads of an episode that has no step."""
+        if any(step.call for step in renaming.steps):
+            empty = Copy(episode=EMPTY, length=0, mode="burst")
+            self._new_sender(renaming, [empty], responses={} if of_samples else None)
+
     def send_beginnings(self, renaming: Renaming, mode: Mode) -> None:
         """Send the episodes with the first step, with the first two, and so on."""
-        if any(step.call for step in renaming.steps):
-            self._new_sender(renaming, [Copy(episode=EMPTY, length=0, mode=mode)])
         self.send(renaming, beginnings(len(renaming.steps), mode))
 
     def send_standard(self, renaming: Renaming, mode: Mode, quiet_s: float) -> list[Look]:

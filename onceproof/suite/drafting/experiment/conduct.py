@@ -14,6 +14,7 @@ from onceproof.harness.episodes.outcome import Outcome
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.reading import EffectReader
 from onceproof.harness.episodes.renaming import Renaming, new_first_id
+from onceproof.harness.episodes.requests import name_of_read
 from onceproof.harness.episodes.standard import Moments, Standard
 from onceproof.run.episodes.rig import Look, Rig
 from onceproof.suite.drafting.experiment import candidates, fit, pace
@@ -114,6 +115,8 @@ class Experimenter:
         self._mode: Mode = "burst"
         for step in preloaded:
             self._send_alone(step, 0)
+        lists = [step for step in steps if step.call and step.call.only_reads and name_of_read(step, None)[1]]
+        rig.note_reads(Renaming(lists, (), self._first_id - 1), of_samples=True)
         self._last = rig.settle(_STEP_S, at_most_s=_STEP_S if preloaded else 0)
         self._after_steps: list[Look] = []
         self._original = Original(before=self._last, after=self._last, began_s=rig.timestamp_ms / 1000)
@@ -250,6 +253,7 @@ class Experimenter:
         self._say("sending copies side by side, to see whether they all have the same effects")
         self._rig.copies.clear()
         between: list[Look] = []
+        self._rig.note_reads(renaming)
         of_beginnings = self._work(partial(self._rig.send_beginnings, renaming, self._mode))
         beginnings = self._last
         of_whole = self._work(lambda: between.extend(self._rig.send_standard(renaming, self._mode, self._settle_s)))

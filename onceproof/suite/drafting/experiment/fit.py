@@ -106,6 +106,10 @@ def _measure(original: Original, renaming: Renaming, before: Look, after: Look, 
     created = {total for total in by_samples if total.effect in moved_rows and Total(total.effect, COUNT) in by_samples}
     differing = shared.moves({total: COPIES * step for total, step in by_samples.items()}, by_copies)
     wrong = {total for total, amount in differing.items() if abs(amount) > _ROUNDING} - created
+    # A read of something that all copies share has another name than that of the samples.
+    reads = {output.name for output in after if output.answers == "reads"}
+    in_both = {total.effect.output for total in by_copies} & {output.name for output in original.after}
+    wrong = {total for total in wrong if total.effect.output not in reads - in_both}
     unsettled = {*unequal, *(total.effect for total in (*wrong, *common, *created))}
     return Fit(
         wrong=frozenset(wrong),

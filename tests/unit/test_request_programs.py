@@ -1,0 +1,209 @@
+"""Small APIs get true verdicts from their sample requests alone."""
+
+import json
+
+import pytest
+
+from onceproof.harness.base.errors import WorkloadError
+from onceproof.workloads.episodes import sender
+from tests.simulated_api import Api
+
+SCHEMA = """
+CREATE TABLE orders (id text PRIMARY KEY, cents int);
+CREATE TABLE carts (id integer PRIMARY KEY, who text, paid int);
+CREATE TABLE payments (id integer PRIMARY KEY, ref text, cents int);
+CREATE TABLE totals (name text PRIMARY KEY, cents int);
+INSERT INTO totals VALUES ('all', 0);
+"""
+ORDERS = """
+POST http://shop.example/orders
+
+{"id": "A-1001", "cents": 150}
+
+###
+POST http://shop.example/orders
+
+{"id": "A-1002", "cents": 275}
+"""
+READ = "\n###\nGET http://shop.example/orders/A-1001\n"
+
+
+@pytest.fixture(autouse=True)
+def _no_pauses(monkeypatch):
+    monkeypatch.setitem(sender.Sender.advance.__kwdefaults__, "pause_s", 0)
+
+
+def drafted(tmp_path, handle, requests=ORDERS, **keys):
+    api = Api(tmp_path, SCHEMA, handle, **keys)
+    api.tables = api.draft(requests)
+    assert not api.questions
+    return api
+
+
+def insert(world, order):
+    return world.sql("INSERT OR IGNORE INTO orders VALUES (?, ?)", order["id"], order["cents"]).rowcount
+
+
+def atomic(world, request):
+    """The row and its record take effect together, as with an outbox."""
+    world.crash_at("before")
+    if world.is_hit("sold-out"):
+        return 409, {"error": "sold out"}
+    if world.is_hit("throttled"):
+        return 429, None, {"retry-after": "0.01"}
+    if insert(world, request.body):
+        world.commit()
+        world.produce("placed", request.body["id"], request.body)
+    world.crash_at("after")
+    return (503 if world.is_hit("error-after") else 409 if world.is_hit("conflict-after") else 201), None
+
+
+@pytest.mark.parametrize("fault", ["before", "after", "error-after", "sold-out", "throttled", "hang-up"])
+def test_a_request_without_an_answer_may_have_all_of_its_effects_or_none(tmp_path, fault):
+    api = drafted(tmp_path, atomic)
+    assert api.verdict(fault) == "valid"
+    endings = {copy.ending for copy in api.copies} - {""}
+    assert endings == {"throttled": set(), "sold-out": {"rejected"}}.get(fault, {"unknown"})
+
+
+def test_a_rejected_request_must_have_no_effect(tmp_path):
+    assert drafted(tmp_path, atomic).findings("conflict-after") == {("orders", "phantom"), ("placed", "phantom")}
+
+
+def test_a_row_without_its_record_is_a_loss_also_without_a_response(tmp_path):
+    def handle(world, request):
+        insert(world, request.body)
+        world.commit()
+        world.crash_at("gap")
+        world.produce("placed", request.body["id"], request.body)
+        return 201, None
+
+    assert drafted(tmp_path, handle).findings("gap") == {("placed", "lost")}
+
+
+def test_a_record_without_its_row_is_a_phantom_although_records_may_repeat(tmp_path):
+    def handle(world, request):
+        insert(world, request.body)
+        world.produce("placed", request.body["id"], request.body)
+        world.crash_at("gap")
+        return 201, None
+
+    assert drafted(tmp_path, handle).findings("gap") == {("placed", "phantom")}
+
+
+def test_an_error_inside_a_200_is_no_acknowledgement(tmp_path):
+    def handle(world, request):
+        if world.is_hit("database"):
+            return 200, {"ok": False}
+        insert(world, request.body)
+        return 200, {"ok": True}
+
+    assert drafted(tmp_path, handle).verdict("database") == "unknown"
+
+
+@pytest.mark.parametrize("read", [READ, "\n###\nGET /orders\n"])
+def test_state_that_only_the_api_shows_is_compared(tmp_path, read):
+    def handle(world, request):
+        if request.path == "/orders" and request.method == "GET":
+            return 200, list(world.memory.values())
+        if request.method == "GET":
+            order = world.memory.get(request.path.rpartition("/")[2])
+            return (200, order) if order else (404, {"path": request.path})
+        world.crash_at("before")
+        if not world.is_hit("forgets"):
+            world.memory[request.body["id"]] = request.body
+        world.produce("placed", request.body["id"], request.body)
+        world.crash_at("after")
+        return 201, None
+
+    api = drafted(tmp_path, handle, ORDERS + read)
+    assert [api.verdict(fault) for fault in ("before", "after", "forgets")] == ["valid", "valid", "invalid"]
+
+
+def test_an_id_of_a_response_ties_later_requests_and_records_to_their_episode(tmp_path):
+    def handle(world, request):
+        if request.path == "/carts":
+            cart = world.sql("INSERT INTO carts VALUES (NULL, ?, 0)", request.body["who"]).lastrowid
+            world.commit()
+            world.crash_at("created")
+            return 201, {"id": cart}, {"location": f"http://elsewhere.example/carts/{cart}"}
+        cart = int(request.path.split("/")[2])
+        world.sql("UPDATE carts SET paid = 1 WHERE id = ?", cart)
+        world.commit()
+        world.crash_at("gap")
+        world.produce("paid", None, {"cart_id": cart})
+        return 200, None
+
+    requests = '# @name new\nPOST /carts\n\n{"who": "u-1"}\n\n###\nPOST {{new.response.headers.Location}}/pay\n'
+    api = drafted(tmp_path, handle, requests)
+    assert api.verdict("created") == "valid"
+    assert api.findings("gap") == {("paid", "lost")}
+
+
+@pytest.mark.parametrize("fault", ["after", "repeat"])
+@pytest.mark.parametrize(("checks_key", "verdict"), [(True, "valid"), (False, "invalid")])
+def test_a_retry_with_the_same_key_must_have_no_further_effect(tmp_path, fault, checks_key, verdict):
+    def handle(world, request):
+        key = request.headers["idempotency-key"]
+        if checks_key and (known := world.sql("SELECT id FROM payments WHERE ref = ?", key).fetchone()):
+            return 200, {"id": known[0]}
+        payment = world.sql("INSERT INTO payments VALUES (NULL, ?, ?)", key, request.body["cents"]).lastrowid
+        world.commit()
+        world.crash_at("after")
+        return 201, {"id": payment}
+
+    api = drafted(tmp_path, handle, 'POST /payments\nIdempotency-Key: abc\n\n{"cents": 5}\n', idempotent=True)
+    assert api.tables["inputs"]["api"]["rename"] == ["headers.idempotency-key"]
+    assert api.verdict(fault) == verdict
+    assert any(copy.retried for copy in api.copies)
+
+
+def test_a_shared_total_follows_the_requests_that_have_taken_effect(tmp_path):
+    def handle(world, request):
+        insert(world, request.body)
+        world.crash_at("before")
+        if not world.is_hit("forgets"):
+            world.sql("UPDATE totals SET cents = cents + ?", request.body["cents"])
+        world.commit()
+        world.crash_at("after")
+        return 201, None
+
+    api = drafted(tmp_path, handle)
+    assert [api.verdict(fault) for fault in ("before", "after", "forgets")] == ["valid", "valid", "invalid"]
+
+
+def test_an_unanswered_request_with_only_a_shared_effect_could_hide_a_loss(tmp_path):
+    def handle(world, _request):
+        world.sql("UPDATE totals SET cents = cents + 1")
+        world.crash_at("before")
+        return 204, None
+
+    api = drafted(tmp_path, handle, "POST /clicks\n")
+    assert api.verdict() == "valid"
+    assert api.findings("before") == {("totals", "unanswered")}
+
+
+def test_a_sample_that_fails_without_a_fault_is_named(tmp_path):
+    with pytest.raises(WorkloadError, match=r"a sample has failed without any fault: api: POST /orders .*status 500"):
+        drafted(tmp_path, lambda *_: (500, None))
+
+
+def test_samples_that_are_all_rejected_leave_a_question(tmp_path):
+    api = Api(tmp_path, SCHEMA, lambda *_: (401, None))
+    api.draft(ORDERS)
+    assert "without-effect" in api.questions
+
+
+def test_secrets_are_sent_but_not_stored(tmp_path, monkeypatch):
+    monkeypatch.setattr("os.environ", {})
+
+    def handle(world, request):
+        if request.headers["authorization"] != "Bearer s3cr3t-t0ken":
+            return 401, None
+        insert(world, request.body)
+        return 201, {"access_token": "issued-for-you"}
+
+    api = drafted(tmp_path, handle, ORDERS.replace("/orders\n", "/orders\nAuthorization: Bearer s3cr3t-t0ken\n"))
+    stored = [path.read_text() for path in (tmp_path / "chaos").rglob("*.*")] + [json.dumps(api.said)]
+    assert not [text for text in stored if "s3cr3t" in text or "issued-for-you" in text]
+    assert api.verdict() == "valid"
