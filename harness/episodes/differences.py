@@ -15,6 +15,7 @@ A response is compared only if it came. If that to a write differs, the write ma
 all differences are open.
 """
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -56,6 +57,7 @@ Doubt = Literal[
 ]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]
+_STATUS_NAME = re.compile(r"(?i)(status|state)(_?(code|id))?$")
 _ABSENT = ("404", "410")
 _ALLOWS = {"at-least-once": "repeated", "at-most-once": "dropped"}
 
@@ -242,8 +244,13 @@ class EpisodeJudge:
         ]
 
     def _is_flag(self, output: str, field: str) -> bool:
-        """Return whether a field says nothing about the samples: it is absent, or always the same word, 0 or 1."""
+        """Return whether a field says nothing about the samples: it is absent, or always the same word, 0 or 1.
+
+        A status may be any number. Its name is only a guess, but one that opens a difference and never proves one.
+        """
         texts = self._standard.values.get((output, field), set())
+        if _STATUS_NAME.search(field) and all(map(is_amount, texts)):
+            return True
         return len(texts) <= 1 and all(text in ("0", "1") or not (is_amount(text) or OPENS in text) for text in texts)
 
     def _has_new_words(self, effect: Effect) -> bool:

@@ -19,7 +19,8 @@ from onceproof.harness.episodes.renaming import Renaming
 REFERENCE = re.compile(r"\{\{(?P<request>[1-9][0-9]{0,2})\.(?P<path>body(?:\.[^.{}]+)*|headers\.[^{}]+)\}\}")
 READING_METHODS = ("GET", "HEAD")
 _PLACEHOLDER = re.compile(rf"{REFERENCE.pattern}|\{{env:\w+\}}")
-_ID_SEGMENT = re.compile(r"(?!v[0-9.]+$).*[0-9@].*")
+_VERSION = re.compile(r"v[0-9.]+(?:(?:alpha|beta)[0-9]*)?")
+_ID_SEGMENT = re.compile(rf"(?!{_VERSION.pattern}$).*[0-9@].*")
 _NOT_FIELDS = ("accept", "accept-language", "content-type", "user-agent")
 _FORM = "application/x-www-form-urlencoded"
 
@@ -42,8 +43,8 @@ class MissingReference(Exception):
     """The response to which a request refers is not known, or lacks that field."""
 
 
-class _Template(str):
-    """A text with a placeholder. Only a plain `str` is renamed."""
+class _Fixed(str):
+    """A text with a placeholder, or the version of an API. Only a plain `str` is renamed."""
 
     __slots__ = ()
 
@@ -77,7 +78,7 @@ def _as_step(source: str, request: Request, position: int) -> Step:
     general = "/".join(":id" if _is_id(segment) else segment for segment in segments)
     record = {
         "key": None,
-        "path": {name: unquote(segment) for name, segment in zip(_names(segments), segments, strict=True)},
+        "path": {name: _segment(segment) for name, segment in zip(_names(segments), segments, strict=True)},
         "query": _parameters(query),
         "headers": {name: text for name, text in request.headers.items() if name not in _NOT_FIELDS},
         "value": _parameters(request.body) if is_form(request) else request.body,
@@ -89,6 +90,10 @@ def _as_step(source: str, request: Request, position: int) -> Step:
         sample=request,
     )
     return Step(source=source, record=_with_templates(record), call=call)
+
+
+def _segment(text: str) -> str:
+    return _Fixed(text) if _VERSION.fullmatch(text) else unquote(text)
 
 
 def _is_id(segment: str) -> bool:
@@ -117,7 +122,7 @@ def _with_templates(content: Any) -> Any:
         return {name: _with_templates(member) for name, member in content.items()}
     if isinstance(content, list):
         return list(map(_with_templates, content))
-    return _Template(content) if isinstance(content, str) and _PLACEHOLDER.search(content) else content
+    return _Fixed(content) if isinstance(content, str) and _PLACEHOLDER.search(content) else content
 
 
 def of_record(sample: Request, record: Mapping[str, Any], responses: Mapping[int, Any]) -> Request:

@@ -151,7 +151,7 @@ class _Teller:
     def _ranges(self, damages: Sequence[Damage], happened: Happened) -> Iterator[InputRange]:
         """Yield the steps to which this has happened. Between them may lie others that leave no trace on the output."""
         places = sorted(
-            (index, offset, copy.began)
+            (index, offset, copy.ended if copy.ending else copy.began)
             for copy, difference in damages
             if difference.happened == happened
             for _, index, offset in (self._inputs[copy.episode, step] for step in difference.steps)

@@ -38,7 +38,7 @@ def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
     original = experiment.original
     reader = EffectReader(load.renaming, original.after, promises, began_s=original.began_s)
     looks = [reader.read(look, 0).shared for look in (original.before, *experiment.after_steps)]
-    of_copies = standard.outputs - set(standard.shared_outputs) - unsteady
+    of_copies = standard.outputs.union(standard.responses, standard.emptied) - set(standard.shared_outputs) - unsteady
 
     def joined(own: list[Effect], seen: Counter[Effect]) -> list[Effect]:
         effects = [effect for effect in own if effect.output in of_copies]

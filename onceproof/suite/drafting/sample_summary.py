@@ -15,7 +15,7 @@ def text(samples: Samples) -> str:
     """Return how the samples were read, the first one, and what was left out."""
     if samples.requests:
         listed = (words.shortened(str(request)) for request in samples.requests[:_REQUESTS_SHOWN_MAX])
-        heading = f"{samples.topic}: {counted(len(samples.requests), 'request')}, which go only to your program:"
+        heading = f"{samples.topic}: {counted(len(samples.requests), 'request')}, for your program alone:"
         return "\n  ".join([heading, *listed, *samples.notes])
     first = samples.records[0]
     how = f", read as --sample-format {samples.read_as}" if samples.read_as else ""

@@ -22,6 +22,7 @@ from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
 from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look
 from onceproof.suite.drafting import topic_reads
+from onceproof.suite.drafting.programs import SETTLED_S
 from onceproof.suite.drafting.traffic import Traffic
 
 _RECORDS_MAX = 100
@@ -87,6 +88,8 @@ class TrialProgram:
 
     def is_behind(self) -> bool:
         """Return whether it has a lag. One that commits nothing is given some seconds after each input."""
+        if not self._inputs and time.monotonic() - self._traffic.news_at < SETTLED_S:
+            return True  # its send has waited for us to create the topic
         if self._commits:
             return not self._traffic.commits or self.pace.is_behind(self._lags())
         if not self._inputs:
