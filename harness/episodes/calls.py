@@ -8,14 +8,17 @@ An episode ends at its first call that is not acknowledged, since its later step
 """
 
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from onceproof.harness.episodes.copies import Copy
-from onceproof.harness.episodes.differences import Difference, EpisodeJudge, in_doubt
-from onceproof.harness.episodes.effect import LINKS, Effect
+from onceproof.harness.episodes.differences import Difference, Doubt, EpisodeJudge, in_doubt
+from onceproof.harness.episodes.effect import REPEATED, STATUS, UNSTORED_ID, Effect, differing_fields
 from onceproof.harness.episodes.promises import Promises
 from onceproof.harness.episodes.standard import Standard
+
+_REJECTED = 400
+_FAILED = 500
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -37,57 +40,122 @@ class CallJudge:
 
     def of_copy(self, copy: Copy, effects: Sequence[Effect]) -> Judged:
         """Return what is wrong with the effects of an episode."""
+        judged = self._by_ending(copy, effects)
+        if not self._standard.statuses:  # it has no calls
+            return judged
+        differences = [self._unless_overtaken(copy, difference) for difference in judged.differences]
+        if copy.retried:
+            differences = self._after_retries(copy, effects, differences)
+        return replace(judged, differences=[*differences, *self._of_unseen_steps(copy)])
+
+    def _by_ending(self, copy: Copy, effects: Sequence[Effect]) -> Judged:
         with_last = self._judge.differences(copy.length, effects)
         if not copy.ending:
             return Judged(differences=with_last, lengths=(copy.length,))
         step = copy.length - 1
         without_last = self._judge.differences(step, effects)
-        begun = self._begun(step, effects)
-        if not begun:
-            is_invisible = copy.ending == "unknown" and not self._compared(self._standard.added_by(step))
-            is_invisible &= not self._compared(self._standard.removed_by(step))
-            return Judged(differences=without_last, lengths=(step, copy.length) if is_invisible else (step,))
-        is_whole = all(difference.is_allowed for difference in with_last)
-        if copy.ending == "rejected":
-            return self._of_rejected(step, begun, without_last, is_whole=is_whole)
-        if is_whole:
-            return Judged(differences=with_last, lengths=(copy.length,))
-        return Judged(differences=self._of_torn(step, begun, with_last, without_last), lengths=(step, copy.length))
-
-    def _compared(self, effects: Collection[Effect]) -> list[Effect]:
-        ignored = (LINKS, *self._standard.responses)
-        return [effect for effect in effects if not (effect.output in ignored or self._promises.waives(effect.output))]
-
-    def _begun(self, step: int, effects: Sequence[Effect]) -> set[str]:
-        """Return the outputs that show something of a step."""
+        added, removed = self._signs(step, effects)
         before = Counter(self._standard.beginnings[step])
         actual = Counter(effects)
-        changed = {effect.output for effect in self._standard.added_by(step)}
-        new = [effect for effect in actual - before if effect.output in changed and not self._is_repeat(effect, step)]
-        gone = [effect for effect in self._standard.removed_by(step) if actual[effect] < before[effect]]
+        begun = {effect.output for effect in actual - before if self._is_of_step(effect, added, step)}
+        begun.update(effect.output for effect in removed if actual[effect] < before[effect])
+        if not begun:
+            is_invisible = copy.ending == "unknown" and not (added or removed)
+            return Judged(differences=without_last, lengths=(step, copy.length) if is_invisible else (step,))
+        is_whole = all(difference.is_allowed for difference in with_last)
+        if is_whole and (copy.ending == "unknown" or self._standard.statuses[step] >= _REJECTED):
+            return Judged(differences=with_last, lengths=(copy.length,))
+        if copy.ending == "rejected":
+            found = self._of_rejected(copy, begun, without_last, is_whole=is_whole)
+        else:
+            found = self._of_torn(step, begun, with_last, without_last)
+        return Judged(differences=found, lengths=(step, copy.length))
+
+    def _signs(self, step: int, effects: Sequence[Effect]) -> tuple[list[Effect], list[Effect]]:
+        """Return the effects that would show by their presence, and by their absence, that a step has begun."""
         asked = {(effect.output, effect.key) for effect in effects}
-        gone = [effect for effect in gone if effect.output not in self._standard.reads or effect[:2] in asked]
-        return {effect.output for effect in self._compared([*new, *gone])}
 
-    def _is_repeat(self, effect: Effect, step: int) -> bool:
-        """Return whether an effect is that of an earlier step again, or a response that says that nothing is there."""
-        if effect.output in self._standard.reads:
-            return effect not in self._standard.added_by(step)
-        return effect in self._standard.beginnings[step] and effect not in self._standard.added_by(step)
+        def shows(effect: Effect) -> bool:
+            is_unasked = (
+                effect.output in self._standard.reads and effect.key and (effect.output, effect.key) not in asked
+            )
+            return not (is_unasked or effect.output in self._standard.responses or self._promises.waives(effect.output))
 
-    def _of_rejected(self, step: int, begun: set[str], found: Sequence[Difference], *, is_whole: bool) -> Judged:
-        """Without a rejected sample, nothing shows what a rejection may leave, such as a row in an audit log."""
-        rejections = [number for number, status in enumerate(self._standard.statuses) if status >= 400]
-        excused = {effect.output for number in rejections for effect in self._standard.added_by(number)}
+        earlier = self._standard.beginnings[step]
+        may_repeat = [effect for effect in earlier if self._promises.guarantee(effect.output) == "at-least-once"]
+        added = [effect for effect in self._standard.added_by(step) if shows(effect) and effect not in may_repeat]
+        return added, list(filter(shows, self._standard.removed_by(step)))
+
+    def _is_of_step(self, effect: Effect, added: Sequence[Effect], step: int) -> bool:
+        """Return whether a surplus effect is one of a step, or something unknown on one of its outputs."""
+        is_unknown = effect not in self._standard.beginnings[step] and effect.output not in self._standard.reads
+        return effect in added or (is_unknown and any(effect.output == own.output for own in added))
+
+    def _of_rejected(
+        self, copy: Copy, begun: set[str], found: Sequence[Difference], *, is_whole: bool
+    ) -> Sequence[Difference]:
+        """Only a sample that is rejected alike shows what a rejection may leave, such as a row in an audit log."""
+        alike = [step for step, status in enumerate(self._standard.statuses) if status == copy.status]
+        alike = [step for step in alike if step not in self._standard.reading_steps]
+        excused = {effect.output for step in alike for effect in self._standard.added_by(step)}
         differences = []
         for difference in found:
+            is_of_success = self._standard.known.issuperset(difference.extra)
             if difference.output not in begun:
                 differences.append(difference)
-            elif is_whole or (rejections and difference.output not in excused):
-                differences.append(_as_phantom(difference, step))
+            elif is_whole or (alike and is_of_success and difference.output not in excused):
+                differences.append(_as_phantom(difference, copy.length - 1))
             else:
                 differences.append(replace(difference, doubt=difference.doubt or "differs", is_allowed=False))
-        return Judged(differences=differences, lengths=(step, step + 1))
+        return differences
+
+    def _unless_overtaken(self, copy: Copy, difference: Difference) -> Difference:
+        """A response may come before the other effects, and a later call for the same thing may then prevent them."""
+        overtaken = {step for earlier in self._standard.follows[: copy.length] for step in earlier}
+        if not overtaken or difference.cls == "phantom":
+            return difference
+        is_of_earlier = difference.cls == "lost" and overtaken.issuperset(difference.steps)
+        is_of_earlier &= difference.output not in self._standard.reads
+        return in_doubt(difference, "overtaken") if is_of_earlier or self._promises.may_compensate else difference
+
+    def _after_retries(self, copy: Copy, effects: Sequence[Effect], found: Sequence[Difference]) -> list[Difference]:
+        """A retry is acknowledged only if it gets the usual body. One that is refused must find the work done."""
+        usual = {(effect.output, effect.key): effect for effect in self._standard.beginnings[copy.length]}
+        differences = list(found)
+        for response in (effect for effect in effects if REPEATED in effect.cells):
+            wanted = usual.get((response.output, response.key), response)
+            fields = differing_fields(wanted, response) - {STATUS, REPEATED}
+            if fields:
+                differences = [in_doubt(difference, "differs") for difference in differences]
+            is_new = any(response.cells.get(name) == UNSTORED_ID for name in fields & self._stored_ids(wanted))
+            if is_new and not self._promises.waives(response.output) and not found:
+                differences.append(_open(wanted, "differs", response))
+        last = copy.length - 1
+        added, _ = self._signs(last, effects)
+        if copy.ending and _REJECTED <= copy.status < _FAILED and added and set(added).isdisjoint(effects):
+            differences.append(_open(added[0], "retry-refused"))
+        return differences
+
+    def _stored_ids(self, response: Effect) -> set[str]:
+        return {path for output, path in self._standard.stored_ids if output == response.output}
+
+    def _of_unseen_steps(self, copy: Copy) -> Iterator[Difference]:
+        """Yield a step that may have been forgotten or repeated, where no compared effect would show that."""
+        standard = self._standard
+        failed = standard.follows[copy.length - 1] if copy.ending else ()
+        askable = {effect[:2] for effect in standard.beginnings[0]}
+        for step in range(copy.length) if copy.retried else failed:
+            responses = [effect for effect in standard.added_by(step) if effect.output in standard.responses]
+            added, removed = self._signs(step, standard.beginnings[-1])
+            by_its_id = [
+                found for found in added if found.output in standard.reads and found.key and found[:2] not in askable
+            ]
+            is_refused = copy.ending == "rejected" and copy.status > 0  # as a 404 for what it has acknowledged
+            is_forgettable = step in failed and (is_refused or not (added or removed or standard.shares_rows))
+            is_repeatable = copy.retried and added and added == by_its_id and not standard.shares_rows
+            if responses and (is_forgettable or is_repeatable):
+                yield _open(responses[0], "unanswered")
+                return
 
     def _of_torn(
         self, step: int, begun: set[str], with_last: Sequence[Difference], without_last: Sequence[Difference]
@@ -105,3 +173,7 @@ class CallJudge:
 
 def _as_phantom(difference: Difference, step: int) -> Difference:
     return replace(difference, cls="phantom", happened="", steps=(step,), doubt="", is_allowed=False)
+
+
+def _open(expected: Effect, doubt: Doubt, *found: Effect) -> Difference:
+    return Difference(output=expected.output, cls="lost", missing=(expected,), extra=found, doubt=doubt)

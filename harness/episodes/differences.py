@@ -54,6 +54,8 @@ Doubt = Literal[
     "question",
     "unread",
     "unanswered",
+    "overtaken",
+    "retry-refused",
 ]
 Happened = Literal["", "dropped", "repeated"]
 _Sums = dict[tuple[str, str], Decimal]

@@ -14,6 +14,7 @@ from typing import NamedTuple
 SHARED = -1  # in place of the episode of an effect that belongs to none, or to several
 LINKS = ""  # in place of the output of an effect that says in which fields one generated id occurs
 GENERATED_ID = "<id>"
+UNSTORED_ID = "<id that is stored nowhere>"
 TIME = "<time>"
 SAMPLE = "sample"  # the key of a response, and two of its other fields
 STATUS = "status"

@@ -4,7 +4,8 @@
 "orders.status" = ["CANCELLED"]
 """
 
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
 
 from onceproof.harness.episodes.differences import Difference
@@ -21,6 +22,16 @@ def is_allowed(differences: Iterable[Difference], promises: Promises) -> bool:
         for name, text in _new_values(difference)
         for pattern in promises.endings.get(name, ())
     )
+
+
+def not_excused(differences: Iterable[Difference], promises: Promises) -> Iterator[Difference]:
+    """Yield what even an allowed ending does not explain: duplicates, also of what only that ending writes."""
+    for difference in differences:
+        twice = tuple(effect for effect, count in Counter(difference.extra).items() if count > 1)
+        if not difference.doubt:
+            yield difference
+        elif twice and promises.guarantee(difference.output) != "at-least-once":
+            yield Difference(output=difference.output, cls="duplicate", extra=twice, doubt="differs")
 
 
 def _new_values(difference: Difference) -> Iterable[tuple[str, str]]:

@@ -10,7 +10,7 @@ tables/control/                   the same of the control run, if one was needed
 import json
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from itertools import zip_longest
 from pathlib import Path
@@ -62,13 +62,13 @@ def write(folder: Path, summary: Summary, copies: Iterable[Copy], effects: Effec
     tables.write_rows(_rows(effects), EPISODE_EFFECTS, folder / EFFECTS_FILE)
 
 
-def write_outputs(folder: Path, outputs: Iterable[Written]) -> None:
+def write_outputs(folder: Path, outputs: Iterable[Written], redact: Callable[[str], str]) -> None:
     """Add a file for each output, which has the name of its view in a query."""
     (folder / OUTPUTS).mkdir()
     for output in outputs:
         view = re.sub(r"[^A-Za-z0-9]", "_", output.name).lstrip("_")[:200]
         with (folder / OUTPUTS / f"{view}.jsonl").open("a") as file:
-            file.writelines(f"{json_text(item)}\n" for item in output.items)
+            file.writelines(f"{redact(json_text(item))}\n" for item in output.items)
 
 
 def numbered_rows(effects: Sequence[Effect], unordered: Iterable[str]) -> Iterator[dict[str, Any]]:

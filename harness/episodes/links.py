@@ -43,6 +43,31 @@ def follow_ids(items: Items, common: Collection[Column]) -> None:
         waiting = [item for item in waiting if not item.episodes]
 
 
+def generated_ids(items: Items) -> set[str]:
+    """Return all generated ids."""
+    return {generated for of_output in items.values() for item in of_output for _, generated in item.ids}
+
+
+def orphans(items: Items, earlier: Collection[str], common: Collection[Column]) -> dict[int, int]:
+    """Group the items of no episode by the new ids that they share. Return the group of each, by its `id()`."""
+    parents: dict[str, str] = {}
+
+    def root(generated: str) -> str:
+        while parents.setdefault(generated, generated) != generated:
+            generated = parents[generated]
+        return generated
+
+    first_ids = {}
+    for name, of_output in items.items():
+        for item in (item for item in of_output if not item.episodes):
+            new = [generated for path, generated in item.ids if generated not in earlier and (name, path) not in common]
+            for generated in new:
+                parents[root(generated)] = root(new[0])
+                first_ids[id(item)] = new[0]
+    numbers: dict[str, int] = {}
+    return {key: numbers.setdefault(root(generated), len(numbers)) for key, generated in first_ids.items()}
+
+
 def of_items(items: Items, common: Collection[Column], tables: Collection[str]) -> Iterator[tuple[int, Effect]]:
     """Yield each link with its episode. An id that is only ever in one column of a table needs none."""
     places = defaultdict[tuple[int, str], set[Column]](set)

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
-from onceproof.harness.episodes import endings, shared
+from onceproof.harness.episodes import endings, orphans, shared
 from onceproof.harness.episodes.calls import CallJudge, Judged
 from onceproof.harness.episodes.copies import STANDARD, Copy, first_of_load
 from onceproof.harness.episodes.differences import Difference, Doubt, in_doubt
@@ -69,6 +69,7 @@ def of_run(
     If `suspects` is given, all other episodes are known to equal the standard. The `unprocessed` episodes have a step
     that the program has not committed, or that it may never have got.
     """
+    effects = orphans.adopted(standard, copies, effects)
     judge = CallJudge(standard, promises, effects.tables)
     damages: list[Damage] = []
     lengths = Counter[tuple[int, ...]]()
@@ -79,7 +80,8 @@ def of_run(
             judged = judge.of_copy(copy, effects.of_episodes.get(copy.episode, ()))
         is_excused = copy.episode not in unprocessed and endings.is_allowed(judged.differences, promises)
         other_endings += is_excused
-        damages += [(copy, found) for found in judged.differences if not (is_excused and found.doubt)]
+        left = endings.not_excused(judged.differences, promises) if is_excused else judged.differences
+        damages += [(copy, difference) for difference in left]
         if copy.episode >= first_of_load(standard.steps):
             lengths[judged.lengths] += 1
     damages = list(_with_doubts(standard, promises, copies, effects, damages, unprocessed))
@@ -89,8 +91,10 @@ def of_run(
     totals = shared.differences(
         standard, promises, effects, episodes=whole, cut_short=cut_short, odd_records=odd_records
     )
-    if standard.is_late or other_endings:  # nothing says where the totals began, or how far they should have moved
+    if standard.is_late or (other_endings and promises.has_invariants):  # nothing says where the totals should be
         totals = []
+    elif other_endings:
+        totals = [replace(total, doubt="ends-otherwise", is_allowed=False) for total in totals]
     totals = [replace(total, doubt="unread") if total.output in effects.unread else total for total in totals]
     if doubt := _doubt_of_totals(copies, damages, unprocessed):
         totals = [replace(difference, doubt=difference.doubt or doubt) for difference in totals]

@@ -16,7 +16,8 @@ class Promises:
 
     `hides_work` is whether the program may hold inputs where no run can look: in files, in another service, or behind
     a position that it does not commit. It `may_compensate` if one of its programs reads an output.
-    `endings` has the values of fields that mark the other endings which the user allows.
+    `endings` has the values of fields that mark the other endings which the user allows, and `has_invariants` is
+    whether queries check those.
     """
 
     default: Guarantee = "exactly-once"
@@ -28,6 +29,7 @@ class Promises:
     independent: bool = False
     hides_work: bool = False
     may_compensate: bool = False
+    has_invariants: bool = False
     endings: Mapping[str, Collection[str]] = field(default_factory=dict)
 
     def guarantee(self, output: str) -> Guarantee:
@@ -60,4 +62,5 @@ def of_scenario(scenario: Scenario) -> Promises:
         hides_work="none" in positions or bool(app.compose) or app.names("{state}") or app.names("{s3_bucket}"),
         may_compensate=any(name in scenario.outputs for stage in app.stages.values() for name in stage.reads),
         endings=scenario.episodes.endings,
+        has_invariants=bool(scenario.episodes.invariants),
     )

@@ -19,7 +19,9 @@ from onceproof.harness.episodes import links, numbers
 from onceproof.harness.episodes.cells import Flattener, Item
 from onceproof.harness.episodes.effect import (
     GENERATED_ID,
+    REPEATED,
     SHARED,
+    UNSTORED_ID,
     Effect,
     field_of,
     serialize,
@@ -39,6 +41,7 @@ class Effects:
     """All that a program has written.
 
     `of_episodes` has the records of each key in their order, and `places` the partition and the offset of each.
+    A number below `SHARED` there has an orphan (`orphans`), whose effects are among the shared ones too.
     `highest_ids` has the last number of each numbered column, and `unread` the outputs that could not be read whole.
     """
 
@@ -54,8 +57,7 @@ class EffectReader:
     """Reads the outputs of one run. `before` is what they held before its first input."""
 
     def __init__(self, renaming: Renaming, before: Sequence[Written], promises: Promises, *, began_s: float) -> None:
-        self._renaming = renaming
-        self.steps = renaming.steps
+        self.renaming = renaming
         self.promises = promises
         self._latest = promises.latest
         self._common: set[Column] | None = None
@@ -65,6 +67,8 @@ class EffectReader:
         self._codes: set[Column] = set()
         self._references: set[Column] = set()
         self._origins: dict[Column, Column] = {}
+        self.stored_ids: set[Column] = set()
+        self._earlier_ids: set[str] | None = None  # of a program that answers, once it has a standard
 
     def learn(self, earlier: Sequence[Written], later: Sequence[Written], episodes: int) -> None:
         """Learn which rows are shared and which numbers are ids, from two moments with one episode between them."""
@@ -74,10 +78,20 @@ class EffectReader:
             self._origins = numbers.origins(later, items)
         self._codes = set(_drawn_codes(items))
         self._common = links.common_fields(self._owned(later, episodes))
+        if any(output.answers for output in later):
+            self._learn_ids(later, self._owned(later, episodes))
         owners = {(name, item.key): item.episodes for name, item in self._keyed(later, self._owned(later, episodes))}
         for name, item in self._keyed(earlier, self._owned(earlier, episodes)):
             if not item.episodes or owners.get((name, item.key), item.episodes) != item.episodes:
                 self._shared_keys.add((name, item.key))
+
+    def _learn_ids(self, outputs: Sequence[Written], items: Items) -> None:
+        self._earlier_ids = links.generated_ids(items)
+        responses = [output.name for output in outputs if output.answers == "writes"]
+        known = links.generated_ids({name: items[name] for name in items if name not in responses})
+        self.stored_ids = {
+            (name, path) for name in responses for item in items[name] for path, drawn in item.ids if drawn in known
+        }
 
     def read(self, outputs: Sequence[Written], episodes: int) -> Effects:
         """Return the effects of the episodes whose numbers are below `episodes`."""
@@ -85,30 +99,36 @@ class EffectReader:
         tables = frozenset(output.name for output in outputs if output.is_table)
         unread = frozenset(output.name for output in outputs if output.is_partial)
         effects = Effects(tables=tables, highest_ids=frozenset(numbers.highest_ids(outputs)), unread=unread)
+        # Any response may be missing, so none is a place where an id must be.
+        stored = {output.name: items[output.name] for output in outputs if output.answers != "writes"}
+        _mark_unstored_ids(items, stored)
+        orphans = {} if self._earlier_ids is None else links.orphans(stored, self._earlier_ids, self._common or ())
         for output in outputs:
             key_fields = _key_fields(output)
             for item in items[output.name]:
+                if (orphan := orphans.get(id(item))) is not None:
+                    effect = _effect(output.name, item.cells, key_fields)
+                    effects.of_episodes.setdefault(SHARED - 1 - orphan, []).append(effect)
                 if (episode := item.owner) == SHARED:
                     cells = {path: without_ids(text) for path, text in item.cells.items()}
                     effects.shared[_effect(output.name, cells, key_fields)] += 1
                 else:
                     effects.of_episodes.setdefault(episode, []).append(_effect(output.name, item.cells, key_fields))
                     effects.places.setdefault(episode, []).append(item.place)
-        # Any response may be missing, so none is a place where an id must be.
-        stored = {output.name: items[output.name] for output in outputs if not output.answers}
-        for episode, link in links.of_items(stored, self._common_fields(items), tables):
+        written = {output.name: items[output.name] for output in outputs if not output.answers}
+        for episode, link in links.of_items(written, self._common_fields(items), tables):
             effects.of_episodes[episode].append(link)
         return effects
 
     def _items(self, outputs: Sequence[Written], episodes: int) -> Items:
-        self._masking.tokens = self._renaming.tokens(episodes)
+        self._masking.tokens = self.renaming.tokens(episodes)
         found = {}
         for output in outputs:
             flattener = Flattener(output.name, self._masking, self.promises.waivers)
             items = [flattener.item(content, _key_fields(output)) for content in output.items]
             for item, place in zip(items, output.places, strict=False):
                 item.place = place
-            for item, episode in zip(items, map(self._renaming.episode_of, output.marks), strict=False):
+            for item, episode in zip(items, map(self.renaming.episode_of, output.marks), strict=False):
                 item.episodes = frozenset([episode if 0 <= episode < episodes else SHARED])
             if output.name in self._latest:
                 last = {item.key: item for item in items}
@@ -153,6 +173,15 @@ class EffectReader:
             target = targets.get(field_of(path)) if text.isdecimal() else None
             if target and (target in self._references or (target[0], f"[{text}]") not in self._shared_keys):
                 item.hide_id(path, f"{target} {text}")
+
+
+def _mark_unstored_ids(items: Items, stored: Items) -> None:
+    """Mark each id in the response to a retry that nothing else has, as when a duplicate gets a new one."""
+    repeated = [item for name in items.keys() - stored.keys() for item in items[name] if REPEATED in item.cells]
+    known = links.generated_ids(stored) if repeated else set()
+    for item in repeated:
+        unstored = {path for path, generated in item.ids if generated not in known}
+        item.cells = {path: UNSTORED_ID if path in unstored else text for path, text in item.cells.items()}
 
 
 def _key_fields(output: Written) -> tuple[str, ...]:

@@ -86,6 +86,20 @@ class Renaming:
         episode, rest = divmod(token - self.first_id, self._tokens_per_episode)
         return episode, self._parts[rest // VARIANTS].text
 
+    def follows(self) -> list[list[int]]:
+        """Return, for each call that writes, the earlier ones with which it has a renamed value or a generated id."""
+        writes = {index: step for index, step in enumerate(self.steps) if step.call and not step.call.only_reads}
+        ids = {index: self._ids_of_call(step) for index, step in writes.items()}
+        return [
+            [earlier for earlier in ids if earlier < index and ids[earlier] & ids.get(index, set())]
+            for index in range(len(self.steps))
+        ]
+
+    def _ids_of_call(self, step: Step) -> set[object]:
+        assert step.call is not None
+        answers = ((step.source, position) for position in (step.call.position, *step.call.refers_to))
+        return {*answers, *(value for _, value in self._renamed_in(step))}
+
     def renames_in(self, step: Step, *parts: str) -> bool:
         """Return whether anything is renamed in these parts of a step, such as its `path`."""
         return any(path.partition(".")[0] in parts for path, _ in self._renamed_in(step))

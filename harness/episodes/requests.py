@@ -15,6 +15,7 @@ from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 from onceproof.harness.codecs.encoders import json_text
 from onceproof.harness.episodes.fields import Call, Step
 from onceproof.harness.episodes.renaming import Renaming
+from onceproof.harness.model.stores.databases import variables_in
 
 REFERENCE = re.compile(r"\{\{(?P<request>[1-9][0-9]{0,2})\.(?P<path>body(?:\.[^.{}]+)*|headers\.[^{}]+)\}\}")
 READING_METHODS = ("GET", "HEAD")
@@ -22,6 +23,7 @@ _PLACEHOLDER = re.compile(rf"{REFERENCE.pattern}|\{{env:\w+\}}")
 _VERSION = re.compile(r"v[0-9.]+(?:(?:alpha|beta)[0-9]*)?")
 _ID_SEGMENT = re.compile(rf"(?!{_VERSION.pattern}$).*[0-9@].*")
 _NOT_FIELDS = ("accept", "accept-language", "content-type", "user-agent")
+_SECRET_MIN = 4  # a shorter text occurs by chance
 _FORM = "application/x-www-form-urlencoded"
 
 
@@ -54,6 +56,14 @@ def is_form(request: Request) -> bool:
     return isinstance(request.body, str) and request.headers.get("content-type", "").startswith(_FORM)
 
 
+def secrets(steps: Sequence[Step]) -> list[str]:
+    """Return the secrets that some steps send, the longest first. A program may keep a token without its `Bearer`."""
+    samples = (step.call.sample for step in steps if step.call and isinstance(step.call.sample, Request))
+    values = variables_in(*(f"{request} {request.headers}" for request in samples))
+    words = {word for value in values for word in (value, value.rpartition(" ")[2], unquote(value))}
+    return sorted((word for word in words if len(word) >= _SECRET_MIN), key=len, reverse=True)
+
+
 def name_of_read(step: Step, renaming: Renaming | None) -> tuple[str, bool]:
     """Return the name of a read as an output, and whether it asks the same in each copy.
 
@@ -61,7 +71,9 @@ def name_of_read(step: Step, renaming: Renaming | None) -> tuple[str, bool]:
     """
     assert step.call is not None
     sample: Request = step.call.sample
-    is_renamed = renaming.renames_in(step, "path", "query") if renaming else ":id" in step.call.name or "?" in sample.path
+    is_renamed = (
+        renaming.renames_in(step, "path", "query") if renaming else ":id" in step.call.name or "?" in sample.path
+    )
     if is_renamed or REFERENCE.search(sample.path):
         return step.call.name if ":id" in step.call.name else f"{step.call.name}?:id", False
     return f"{sample.method} {sample.path.partition('?')[0]}", True
@@ -88,6 +100,7 @@ def _as_step(source: str, request: Request, position: int) -> Step:
         name=f"{request.method} {general}",
         only_reads=request.method in READING_METHODS,
         sample=request,
+        refers_to=frozenset(int(found["request"]) for found in REFERENCE.finditer(f"{request} {request.headers}")),
     )
     return Step(source=source, record=_with_templates(record), call=call)
 

@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from http import HTTPStatus
 
 from onceproof.harness.episodes.copies import EMPTY, STANDARD
 from onceproof.harness.episodes.effect import LINKS, Effect, field_of
@@ -24,7 +25,8 @@ class Standard:
     If it has calls, an episode may end at any of them, so `shared_between` has the shared effects after each step but
     the last. `statuses` has the status of the response to each step, or 0, and `reading_steps` are those that only
     read. `responses` are the outputs with the responses to writes, and `reads` those with the responses to reads.
-    `emptied` are the tables whose rows the program has deleted again.
+    `emptied` are the tables whose rows the program has deleted again. `follows` has, for each call that writes, the
+    earlier ones with which it has an id in common. `stored_ids` are the fields of responses whose ids are kept.
     """
 
     beginnings: list[list[Effect]]
@@ -40,6 +42,8 @@ class Standard:
     responses: list[str] = field(default_factory=list)
     reads: list[str] = field(default_factory=list)
     emptied: list[str] = field(default_factory=list)
+    follows: list[list[int]] = field(default_factory=list)
+    stored_ids: list[tuple[str, str]] = field(default_factory=list)
 
     @property
     def steps(self) -> int:
@@ -55,6 +59,11 @@ class Standard:
     def allows_short_episodes(self) -> bool:
         """Whether it is known what an episode that ends early must leave."""
         return not (self.shares_rows or self.depends_on_batches)
+
+    @property
+    def failed_reads(self) -> list[int]:
+        """The reads that show nothing, since they get an error even without faults."""
+        return [step for step in self.reading_steps if self.statuses[step] >= HTTPStatus.BAD_REQUEST]
 
     @cached_property
     def known(self) -> frozenset[Effect]:
@@ -125,8 +134,10 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
         depends_on_batches=not all(map(reader.promises.waives, unequal)),
         shared_between=[list(shared.items()) for shared in between],
         statuses=list(moments.statuses),
-        reading_steps=[index for index, step in enumerate(reader.steps) if step.call and step.call.only_reads],
+        reading_steps=[index for index, step in enumerate(reader.renaming.steps) if step.call and step.call.only_reads],
         responses=[output.name for output in moments.whole if output.answers == "writes"],
         reads=reads,
         emptied=[output.name for output in moments.whole if output.has_had_rows and not output.items],
+        follows=reader.renaming.follows(),
+        stored_ids=sorted(reader.stored_ids),
     )

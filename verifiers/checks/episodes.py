@@ -49,8 +49,18 @@ _OF_DOUBTS: Mapping[Doubt, Reason] = {
     "unanswered": Reason(
         kind="indeterminate",
         code="unanswered-requests",
-        says="some requests got no answer, and only this total would show whether they took effect; give each sample "
-        "an id that the program stores",
+        says="some requests failed or were sent again, and no effect of their own shows what has become of them; use "
+        "samples with ids that the program stores, or add a GET that shows its state",
+    ),
+    "overtaken": Reason(
+        kind="indeterminate",
+        code="steps-without-order",
+        says="a later request for the same id may have come before the program had finished the earlier one",
+    ),
+    "retry-refused": Reason(
+        kind="indeterminate",
+        code="retry-refused",
+        says="the request has had no effect, and yet its retry was rejected, as if its idempotency key were used up",
     ),
     "differs": Reason(
         kind="indeterminate",
@@ -216,10 +226,17 @@ def _limits(tables: Tables, run: StoredEpisodes) -> Iterator[Limit]:
             yield Limit(kind="waiver", says=f"the order of the records of {name} is not compared")
         if output.guarantee not in (None, "exactly-once"):
             yield Limit(kind="waiver", says=f"{name} is written {output.guarantee}")
+    follows = run.standard.follows
+    if count := sum(copy.ending == "unknown" and bool(follows[copy.length - 1]) for copy in run.copies):
+        says = (
+            f"{counted(count, 'request has|requests have')} failed after an earlier one for the same id; if that is "
+            "because the program has forgotten the earlier one, only a GET among the samples would show it"
+        )
+        yield Limit(kind="blind-spot", says=says)
     if count := run.outcome.other_endings:
         says = (
             f"{counted(count, 'episode has|episodes have')} an ending of [episodes.endings], so only their duplicates "
-            "and the invariants are checked, and no shared total is"
+            "and the invariants are checked; invariants also take the place of the totals that episodes share"
         )
         yield Limit(kind="waiver", says=says)
     for name, count in sorted(run.outcome.allowed.items()):

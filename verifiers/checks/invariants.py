@@ -18,7 +18,7 @@ from pyspark.errors import PySparkException
 from onceproof.harness.base.errors import in_a_line
 from onceproof.harness.episodes import evidence, words
 from onceproof.harness.record.events import Stalled, WorkloadFailed
-from onceproof.verifiers.evidence import sql_guard
+from onceproof.verifiers.evidence import episodes, sql_guard
 from onceproof.verifiers.evidence.check import Check, Finding, Judged, Need, Reason, Tables, rows
 from onceproof.verifiers.evidence.episode_findings import nowhere
 
@@ -28,6 +28,8 @@ CLAIM = "the invariants of the description hold when the application is at rest"
 def _judge(tables: Tables) -> Judged:
     invariants = tables.plan.scenario.episodes.invariants
     is_at_rest = not (tables.events.first(Stalled) or tables.events.first(WorkloadFailed))
+    run = episodes.of_run(tables)
+    is_at_rest &= not any(found.output in run.standard.emptied for found in run.outcome.differences)  # an outbox
     findings = []
     reasons = []
     with _views(tables):

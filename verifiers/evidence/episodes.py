@@ -62,10 +62,10 @@ class StoredEpisodes:
 
     @cached_property
     def suspects(self) -> frozenset[int]:
-        """The episodes whose effects are not exactly those of the standard, or whose last call was not acknowledged."""
+        """The episodes whose effects are not exactly those of the standard, or that had a call fail or come again."""
         if not self.standard.statuses:  # speed
             return self._unequal()
-        unacknowledged = self._copies.where("ending != ''").select("episode")
+        unacknowledged = self._copies.where("ending != '' OR retried").select("episode")
         return self._unequal().union(row["episode"] for row in each_row(unacknowledged))
 
     def _unequal(self) -> frozenset[int]:

@@ -19,6 +19,7 @@ Disturbance = Literal["", "hang-up", "repeat"]
 AT_ONCE_MAX = 16
 _UNREACHED_S = 120.0  # a restart may take so long
 _RETRIES_S = 20.0
+_CONFLICTS_MAX = 4
 _PAUSE_MIN_S = 0.1
 _PAUSE_MAX_S = 5.0
 _HANG_UPS = 10  # the moments at which a caller hangs up, between its request and the usual time of the response
@@ -122,10 +123,11 @@ class Caller:
             may_still_run |= reply.may_still_run
             if reply.outcome == "answered":
                 return Result(reply=reply, ending="", is_retried=True, is_last=may_still_run)
-            if reply.outcome == "rejected":
+            # A conflict may only say that the first attempt is still running.
+            if reply.outcome == "rejected" and (nth > _CONFLICTS_MAX or not may_still_run):
                 break
             time.sleep(pause_s)
-        return Result(reply=first, ending="unknown", is_retried=True)
+        return Result(reply=reply if reply.outcome == "rejected" else first, ending="unknown", is_retried=True)
 
     def _repeat(self, call: Any, turn: int, usual: int | None) -> Result:
         """Make a call at two instances at once, or again when it has been answered."""
@@ -135,7 +137,7 @@ class Caller:
         else:
             replies = [self.reach(call, turn), self.reach(call, turn + 1)]
         found = Result(reply=replies[0], ending="unknown", is_retried=True)
-        if answered := next((reply for reply in replies if not _ending(reply, usual)), None):
+        if answered := next((reply for reply in reversed(replies) if not _ending(reply, usual)), None):
             return replace(found, reply=answered, ending="", is_last=any(reply.may_still_run for reply in replies))
         return found
 

@@ -28,6 +28,7 @@ from onceproof.workloads.episodes.caller import Reply
 
 TIMEOUT_S = 10.0
 _CONNECT_S = 2.0
+_CHUNK_BYTES = 65_536
 _BODY_BYTES_MAX = 50_000_000
 _IN_A_URL = "%/?&=@:,;+*!$'()[]"
 
@@ -60,6 +61,7 @@ class HttpCallee:
 
     def _exchange(self, connection: http.client.HTTPConnection, request: Request, hang_up_s: float | None) -> Reply:
         connection.sock.settimeout(self._timeout_s)
+        deadline = time.monotonic() + self._timeout_s
         try:
             connection.request(request.method, _target(request), _body(request), _headers(request))
             if hang_up_s is not None:
@@ -67,9 +69,9 @@ class HttpCallee:
                 connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 return Reply(outcome="unknown", says="the caller has hung up", may_still_run=True)
             response = connection.getresponse()
-            return _reply(response, response.read(_BODY_BYTES_MAX))
+            return _reply(response, _read_body(response, deadline))
         except TimeoutError:
-            return Reply(outcome="unknown", says=f"no response within {self._timeout_s:g} s", may_still_run=True)
+            return Reply(outcome="unknown", says=f"no whole response within {self._timeout_s:g} s", may_still_run=True)
         except (OSError, http.client.HTTPException):
             return Reply(outcome="unknown", says="the connection broke before the response")
         except ValueError:  # a response has put a line break into a header; the message would quote it
@@ -103,10 +105,20 @@ def _with_secrets(content: Any) -> Any:
     return address(content) if isinstance(content, str) else content
 
 
+def _read_body(response: http.client.HTTPResponse, deadline: float) -> bytes:
+    """Raise TimeoutError for a body that goes on and on, as a stream of events does."""
+    data = bytearray()
+    while chunk := response.read1(_CHUNK_BYTES):
+        data += chunk
+        if time.monotonic() > deadline or len(data) > _BODY_BYTES_MAX:
+            raise TimeoutError
+    if response.length:
+        raise http.client.IncompleteRead(bytes(data))
+    return bytes(data)
+
+
 def _reply(response: http.client.HTTPResponse, data: bytes) -> Reply:
     status = response.status
-    if response.length and len(data) < _BODY_BYTES_MAX:
-        raise http.client.IncompleteRead(data)
     text = data.decode(errors="replace")
     document = nested_json(text)
     headers = {name.lower(): value for name, value in response.getheaders()}

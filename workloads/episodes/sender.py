@@ -68,8 +68,8 @@ class Sender:
     """`committed` returns the first offset that the program has not processed, or None if it never tells.
 
     `finished` gets each episode whose last step is sent. `called` has the inputs whose steps are calls, and `responses`
-    those to the samples, if these are sent as they are. `statuses` has the last status of each step, and `failures` says why the
-    first episodes have ended early.
+    those to the samples, if these are sent as they are. `statuses` has the last status of each step, and `failures`
+    says why the first episodes have ended early.
     """
 
     def __init__(

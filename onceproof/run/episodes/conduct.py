@@ -13,11 +13,12 @@ from typing import Any
 
 from onceproof.harness.base.deadlines import coded, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
+from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.base.text import counted
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.instances import Instances
 from onceproof.harness.context.settled import lags
-from onceproof.harness.episodes import copies, evidence, outcome, promises, standard, words
+from onceproof.harness.episodes import copies, evidence, outcome, promises, requests, standard, words
 from onceproof.harness.episodes.copies import STANDARD, Copy
 from onceproof.harness.episodes.fields import repeats_a_key
 from onceproof.harness.episodes.outcome import Outcome
@@ -136,7 +137,7 @@ class EpisodeConduct:
                     last = found
                     changed_at = time.monotonic()
             assert last is not None
-            if self._promises.may_compensate and last.differences and self.is_behind():
+            if self._promises.may_compensate and (last.differences or last.other_endings) and self.is_behind():
                 changed_at = time.monotonic()
             quiet_s = time.monotonic() - changed_at
             differences = counted(len(last.differences), "difference")
@@ -169,7 +170,8 @@ class EpisodeConduct:
         )
         evidence.write(self._folder / evidence.OF_RUN, summary, sent, effects)
         if self._context.plan.scenario.episodes.invariants:
-            evidence.write_outputs(self._folder / evidence.OF_RUN, look)
+            redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
+            evidence.write_outputs(self._folder / evidence.OF_RUN, look, redaction.text)
         self.needs_control = self._outcome(sent, effects).needs_control and not self._promises.independent
 
     @property
@@ -186,9 +188,9 @@ class EpisodeConduct:
         return self._context.plan.scenario.episodes.settle_s + (0 if is_tracked or is_answered else UNTRACKED_S)
 
     def _patience_s(self, found: Outcome) -> float:
-        if all(difference.doubt == "question" for difference in found.differences):
+        if not found.other_endings and all(difference.doubt == "question" for difference in found.differences):
             return self._quiet_s
-        if found.may_change:
+        if found.may_change or found.other_endings:  # nothing says when another ending is complete
             least_s = _KEPT_S
         else:
             is_surplus = all(difference.went_too_far for difference in found.shared)

@@ -52,9 +52,9 @@ def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
         if step in standard.reading_steps:
             added = [effect for effect in (later - earlier).elements() if effect.output in standard.reads]
         is_nothing = all(effect.output in standard.responses for effect in (*added, *removed))
-        caused.append(
-            Caused(added=added, removed=removed, is_nothing=is_nothing and step not in standard.reading_steps)
-        )
+        if step in standard.reading_steps:
+            is_nothing = step in standard.failed_reads
+        caused.append(Caused(added=added, removed=removed, is_nothing=is_nothing))
     return caused
 
 

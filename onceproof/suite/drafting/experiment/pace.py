@@ -29,4 +29,4 @@ def records_per_s(small: Work, large: Work) -> int:
 
 def calls_per_s(most: int, load: Work) -> int:
     """Return the rate for a load of calls. A run sends fewer while the program answers slowly."""
-    return max(1, min(most, _CALLS_PER_S_MAX, round(load.inputs / load.sending_s / 2)))
+    return max(1, min(most, _CALLS_PER_S_MAX, round(load.inputs / load.sending_s)))
