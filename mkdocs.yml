@@ -70,6 +70,7 @@ nav:
   - onceproof: index.md
   - Tutorials:
       - Does my application hold?: tutorials/application.md
+      - Does my API lose events?: tutorials/outbox.md
       - Does my state stay right?: tutorials/state.md
       - Did my pipeline lose anything?: tutorials/pipeline.md
       - Does this Kafka release hold?: tutorials/release.md
@@ -119,6 +120,7 @@ nav:
       - Inputs: reference/inputs.md
       - Outputs: reference/outputs.md
       - Episodes: reference/episodes.md
+      - Requests: reference/requests.md
       - Models: reference/models.md
       - Stores: reference/stores.md
       - Formats: reference/formats.md

@@ -40,6 +40,7 @@ _DELAYS = "hunt:random_transactions_are_valid_under_harmless_delays_on_each_path
 WHEEL = "wheel:"
 OTHER_FAULTS = {
     "deploy": "deployed:a_deploy_that_keeps_its_group",
+    "disturb-requests": "requests:a_mistake_is_found_and_its_fix_passes[idempotency-key]",
     "fail-dependency": "dependencies:a_mark_before_its_effect",
     **dict.fromkeys(
         ("resend-events", "rewind-group", "slow-handler"),

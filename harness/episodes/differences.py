@@ -113,7 +113,7 @@ class EpisodeJudge:
         self._tables = tables
         self._expected = [grouped((effect.output, effect) for effect in effects) for effects in standard.beginnings]
         self._known_states = {self._state(effect) for effect in standard.known if effect.output in tables}
-        self._known_without_amounts = {effect.without_amounts() for effect in standard.known}
+        self._known_without_amounts = {effect.without_amounts() for effect in standard.known if effect.output}
         self._judged = lru_cache(maxsize=5_000)(self._judge)  # speed: many episodes are damaged alike
 
     def differences(self, length: int, effects: Sequence[Effect]) -> Sequence[Difference]:

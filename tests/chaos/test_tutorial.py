@@ -28,6 +28,13 @@ def test_the_guide_to_state(tmp_path, chaos_clusters):
     reader.follow(*tutorial.steps("state"))
 
 
+def test_the_guide_to_an_outbox(tmp_path, chaos_clusters):
+    chaos_clusters.close()
+    shutil.copytree(tutorial.DOCS.parent / "applications" / "shop", tmp_path / "applications" / "shop")
+    reader = tutorial.Reader(tmp_path)
+    reader.follow(*tutorial.steps("outbox"))
+
+
 def test_the_guide_to_reconcile(tmp_path, chaos_clusters):
     chaos_clusters.close()
     shutil.copytree(tutorial.DOCS / "examples", tmp_path / "docs" / "examples")

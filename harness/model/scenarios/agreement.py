@@ -259,6 +259,12 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
             )
     places = Counter((each.kind, each.url, each.location) for each in pipeline.endpoints.values())
     groups = Counter((part.service_name, "", each.group) for part in pipeline.parts for each in part.stages)
+    read = [pipeline.location(name) for name in pipeline.input_topics]
+    if looped := [sink for sink in pipeline.sinks if sink.traits.log and sink.location in read]:
+        return (
+            f"outputs.{looped[0].name}: {looped[0].location} is an input too, so onceproof could not tell its own "
+            "records apart; allowed: a loop that begins with a request, or with a topic that no program writes"
+        )
     for what, counted in (("topic, table or file", places), ("group", groups)):
         if twice := [place[-1] for place, count in counted.items() if count > 1]:
             return f"app: {twice[0]} is named twice; allowed: a {what} of its own for each"
