@@ -262,8 +262,8 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
     read = [pipeline.location(name) for name in pipeline.input_topics]
     if looped := [sink for sink in pipeline.sinks if sink.traits.log and sink.location in read]:
         return (
-            f"outputs.{looped[0].name}: {looped[0].location} is an input too, so onceproof could not tell its own "
-            "records apart; allowed: a loop that begins with a request, or with a topic that no program writes"
+            f"app: {looped[0].location} is named twice, as an input and as an output; allowed: a topic of its own for "
+            "each, so a loop must begin with a request or with a topic that no program writes"
         )
     for what, counted in (("topic, table or file", places), ("group", groups)):
         if twice := [place[-1] for place, count in counted.items() if count > 1]:
