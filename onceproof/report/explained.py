@@ -21,7 +21,7 @@ class Anomaly:
 
 ANOMALIES: Mapping[str, Anomaly] = {
     "lost": Anomaly(
-        right="Each acknowledged input below the committed offset has its output.",
+        right="Each input that was committed or answered with success has its output.",
         resembles="the class input-lost, where the input itself is gone, and reset-skip, where it was deleted "
         "before it was read",
         try_next="Follow the input: compare the transaction that committed an offset past it with the transactions "
