@@ -56,7 +56,7 @@ MISTAKES = {
     "compensates-twice": (
         ["--sample=saga.http", *_SAGA],
         "kill-worker:payments",
-        ("wrong-aggregate", None),
+        ("wrong-aggregate", "program-not-idempotent"),
         ("refund-always", "refund-once"),
     ),
 }

@@ -110,6 +110,8 @@ class _Teller:
             if self._tables.pipeline.source_at(index)[0].traits.called:
                 differing = {other.output for other in others}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
+            if program := episode_calls.first_program(self._tables.pipeline, self._differences[copy.episode]):
+                sample["program"] = program
             retried = " A request was sent again." if copy.retried else ""
             sent = f"Its {counted(copy.length, 'step|steps was|were')} sent {self._how(copy, index)}.{retried}"
             sample["episode"] = {
