@@ -15,6 +15,7 @@ from onceproof.verifiers.causes import attribution, catalogue
 from tests.chaos.deployed import OF_THE_WHOLE_RUN
 from tests.chaos.mistakes import MISTAKES, check, named
 from tests.unit.mistaken_runs import ARCHIVE, with_causes
+from tests.unit.test_requests import CAUSES as CAUSES_OF_REQUESTS
 
 # A cause that can be true of a mistake's run too, but says less.
 VAGUER = {"state-left-behind": "state-lost", "transaction-spans-revocation": "offsets-of-some-partitions"}
@@ -55,7 +56,9 @@ def test_no_other_cause_fits_when_the_right_one_is_left_out(runs, mistake, monke
 def test_every_cause_has_an_application_advice_and_a_row_in_the_reference():
     # The two files test_dependencies.py have these.
     of_dependencies = {"not-idempotent", "server-not-durable", "skipped-after-dependency-failure"}
-    assert {each.name for each in catalogue.MISTAKES} == set(MISTAKES) | of_dependencies
+    # Only tests/chaos/test_requests.py has the last one.
+    of_requests = {name for name, *_ in CAUSES_OF_REQUESTS} | {"program-not-idempotent"}
+    assert {each.name for each in catalogue.MISTAKES} == set(MISTAKES) | of_dependencies | of_requests
     assert all(each.about and each.advice and each.explains for each in catalogue.MISTAKES)
     page = reference.pages()["causes.md"]
     assert set(re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE)) == set(catalogue.ADVICE) > set(MISTAKES)

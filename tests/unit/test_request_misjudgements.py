@@ -1,0 +1,356 @@
+"""Ordinary APIs that once got a wrong verdict. Where that was a false alarm, a broken twin must still be found."""
+
+import json
+import socket
+import threading
+import time
+from contextlib import suppress
+from dataclasses import asdict
+from uuid import uuid4
+
+import pytest
+
+from onceproof.harness.episodes.requests import Request
+from onceproof.suite.drafting.experiment.conduct import Load
+from onceproof.workloads.episodes import sender
+from onceproof.workloads.episodes.http_callee import HttpCallee
+from tests.simulated_api import Api, Crash
+
+ORDERS = "CREATE TABLE orders (id text PRIMARY KEY, cents int, status text);"
+STOCK = "CREATE TABLE stock (sku text PRIMARY KEY, units int); INSERT INTO stock VALUES ('book', 9000);"
+ORDER = 'POST /orders\n\n{"id": "A-1001", "cents": 150}\n'
+PAYMENT = 'POST /payments\nIdempotency-Key: abc\n\n{"who": "u-1", "cents": 5}\n'
+MAY_BE_CANCELLED = '[episodes.endings]\n"orders.status" = ["CANCELLED"]'
+
+
+@pytest.fixture(autouse=True)
+def _no_pauses(monkeypatch):
+    monkeypatch.setitem(sender.Sender.advance.__kwdefaults__, "pause_s", 0)
+
+
+def drafted(tmp_path, handle, *requests, schema=ORDERS, **keys):
+    api = Api(tmp_path, schema, handle, **keys)
+    api.draft("\n###\n".join(requests))
+    assert not api.questions
+    return api
+
+
+def add_to_description(api, table):
+    with (api.folder / "chaos" / "app.toml").open("a") as description:
+        description.write(f"\n{table}\n")
+
+
+def insert(world, order, status="PAID"):
+    world.sql("INSERT OR REPLACE INTO orders VALUES (?, ?, ?)", order["id"], order["cents"], status)
+
+
+def id_in_path(request):
+    return request.path.split("/")[2]
+
+
+def test_a_404_for_an_acknowledged_cart_is_left_open(tmp_path):
+    def handle(world, request):
+        if request.path == "/carts":
+            world.memory[request.body["id"]] = request.body
+            world.produce("opened", request.body["id"], request.body)
+            return 201, None
+        if world.is_hit("restart"):
+            world.memory.clear()
+        cart = world.memory.get(id_in_path(request))
+        if cart is None:
+            return 404, None
+        insert(world, cart)
+        return 200, None
+
+    api = drafted(tmp_path, handle, ORDER.replace("/orders", "/carts"), "POST /carts/A-1001/checkout\n")
+    assert api.findings("restart") == {("api POST /carts", "unanswered")}
+
+
+def test_a_retry_that_gets_an_id_which_no_row_has_is_left_open(tmp_path):
+    def handle(world, request):
+        payment = str(uuid4())
+        key = request.headers["idempotency-key"]
+        world.sql("INSERT OR IGNORE INTO payments VALUES (?, ?, ?)", payment, key, request.body["cents"])
+        world.commit()
+        world.crash_at("after")
+        return 201, {"id": payment}
+
+    schema = "CREATE TABLE payments (id text PRIMARY KEY, ref text UNIQUE, cents int)"
+    api = drafted(tmp_path, handle, PAYMENT, schema=schema, idempotent=True)
+    assert api.findings("after") == {("api POST /payments", "differs")}
+
+
+def test_an_error_inside_the_200_of_a_retry_is_no_loss_but_a_false_success_is(tmp_path):
+    def handle(world, request):
+        order = request.body["id"]
+        success = {"data": {"id": order}}
+        if order in world.memory:
+            return 200, world.memory.pop(order)
+        if world.is_hit("admits-failure"):
+            world.memory[order] = {"errors": [{"message": "database unavailable"}]}
+            raise Crash
+        if world.is_hit("claims-success"):
+            world.memory[order] = success
+            raise Crash
+        insert(world, request.body)
+        return 200, success
+
+    api = drafted(tmp_path, handle, ORDER, idempotent=True)
+    assert api.findings("admits-failure") == {("orders", "differs")}
+    assert api.findings("claims-success") == {("orders", "lost")}
+
+
+def test_a_retry_that_is_refused_although_nothing_was_paid_is_left_open(tmp_path):
+    def handle(world, request):
+        key = request.headers["idempotency-key"]
+        if key in world.memory:
+            return 409, {"error": "already processed"}
+        world.memory[key] = True
+        world.crash_at("gap")
+        insert(world, {"id": key, "cents": request.body["cents"]})
+        return 201, None
+
+    api = drafted(tmp_path, handle, PAYMENT, idempotent=True)
+    assert api.findings("gap") == {("orders", "retry-refused")}
+
+
+def test_a_retry_that_may_have_paid_again_where_no_read_leads_is_left_open(tmp_path):
+    def handle(world, request):
+        if request.method == "GET":
+            known = world.memory.get(id_in_path(request))
+            return (200, known) if known else (404, None)
+        payment = str(uuid4())
+        world.memory[payment] = request.body
+        world.crash_at("after")
+        return 201, {"id": payment}
+
+    read = "GET /payments/{{paid.response.body.id}}\n"
+    api = drafted(tmp_path, handle, f"# @name paid\n{PAYMENT}", read, idempotent=True)
+    assert api.findings("after") == {("api POST /payments", "unanswered")}
+
+
+def test_a_second_record_with_a_new_id_does_not_pass_for_an_allowed_repeat(tmp_path):
+    def handle(world, request):
+        payment = str(uuid4())
+        world.produce("paid", request.body["who"], {"payment_id": payment, **request.body})
+        return 202, {"payment_id": payment}
+
+    api = drafted(tmp_path, handle, PAYMENT, idempotent=True)
+    assert api.findings("repeat") == {("paid", "differs")}
+
+
+def test_a_repeated_thin_event_is_no_effect_of_the_next_request(tmp_path):
+    def handle(world, request):
+        order = request.body["id"]
+        if request.method == "PUT" and world.is_hit("relay-resends"):
+            world.produce("changed", order, {"order": order})
+            raise Crash
+        insert(world, request.body)
+        world.commit()
+        if request.method == "PUT":
+            world.crash_at("gap")
+        world.produce("changed", order, {"order": order})
+        return 200, None
+
+    api = drafted(tmp_path, handle, ORDER, 'PUT /orders/A-1001\n\n{"id": "A-1001", "cents": 275}\n')
+    assert api.verdict("relay-resends") == "valid"
+    assert api.findings("gap") == {("changed", "lost")}
+
+
+def test_effects_whose_id_only_the_lost_response_had_belong_to_its_request(tmp_path):
+    def handle(world, request):
+        order = world.sql("INSERT INTO orders VALUES (NULL, ?)", request.body["quantity"]).lastrowid
+        world.commit()
+        world.crash_at("gap")
+        world.produce("placed", str(order), {"order_id": order})
+        world.crash_at("after")
+        return 201, {"id": order}
+
+    schema = "CREATE TABLE orders (id integer PRIMARY KEY, quantity int)"
+    api = drafted(tmp_path, handle, 'POST /orders\n\n{"quantity": 2}\n', schema=schema)
+    assert api.verdict("after") == "valid"
+    assert api.findings("gap") == {("placed", "lost")}
+
+
+def test_the_stock_follows_unanswered_orders_whose_ids_the_server_makes(tmp_path):
+    def handle(world, request):
+        quantity = request.body["quantity"]
+        if not world.sql("UPDATE stock SET units = units - ? WHERE sku = ?", quantity, request.body["sku"]).rowcount:
+            return 404, None
+        if world.is_hit("stock-alone"):
+            world.commit()
+            raise Crash
+        order = str(uuid4())
+        world.sql("INSERT INTO orders VALUES (?, ?)", order, quantity)
+        world.crash_at("before")
+        world.commit()
+        world.produce("placed", order, {"order_id": order})
+        return 201, {"id": order}
+
+    schema = f"{STOCK} CREATE TABLE orders (id text PRIMARY KEY, quantity int)"
+    api = drafted(tmp_path, handle, 'POST /orders\n\n{"sku": "book", "quantity": 2}\n', schema=schema)
+    assert api.verdict("before") == "valid"
+    assert api.verdict("hang-up") == "valid"
+    assert api.findings("stock-alone") == {("stock", "wrong-aggregate")}
+
+
+def test_a_declined_order_that_is_recorded_as_such_is_no_phantom(tmp_path):
+    def handle(world, request):
+        if world.is_hit("declined"):
+            insert(world, request.body, "DECLINED")
+            return 402, None
+        insert(world, request.body)
+        world.produce("paid", request.body["id"], request.body)
+        return (402 if world.is_hit("declined-but-paid") else 201), None
+
+    api = drafted(tmp_path, handle, ORDER)
+    assert api.findings("declined") == {("orders", "ends-otherwise")}
+    assert api.findings("declined-but-paid") == {("orders", "phantom"), ("paid", "phantom")}
+
+
+def test_a_rejection_that_leaves_what_a_rejected_sample_leaves_is_left_open(tmp_path):
+    def handle(world, request):
+        world.sql("INSERT INTO attempts VALUES (?)", request.body["id"])
+        if world.is_hit("locked"):
+            return 409, None
+        if request.body["cents"] > 1000:
+            return 422, None
+        insert(world, request.body)
+        return (409 if world.is_hit("conflict-after") else 201), None
+
+    too_dear = 'POST /orders\n\n{"id": "A-1002", "cents": 5000}\n'
+    api = drafted(tmp_path, handle, too_dear, ORDER, schema=f"{ORDERS} CREATE TABLE attempts (ref text)")
+    assert api.findings("locked") == {("attempts", "differs")}
+    assert api.findings("conflict-after") == {("orders", "phantom"), ("attempts", "phantom")}
+
+
+def test_a_customer_that_is_saved_before_its_order_needs_a_waiver(tmp_path):
+    def handle(world, request):
+        world.sql("INSERT OR IGNORE INTO customers VALUES (?)", request.body["who"])
+        world.commit()
+        world.crash_at("between")
+        insert(world, request.body)
+        world.commit()
+        world.crash_at("gap")
+        world.produce("placed", request.body["id"], request.body)
+        return 201, None
+
+    order = 'POST /orders\n\n{"id": "A-1001", "who": "u-77", "cents": 150}\n'
+    api = drafted(tmp_path, handle, order, schema=f"{ORDERS} CREATE TABLE customers (id text PRIMARY KEY)")
+    assert api.verdict("between") == "invalid"
+    add_to_description(api, '[effects.waive]\n"customers" = "A get-or-create commits by itself."')
+    assert api.verdict("between") == "valid"
+    assert api.findings("gap") == {("placed", "lost")}
+
+
+def test_an_allowed_ending_does_not_excuse_a_second_refund(tmp_path):
+    def handle(world, request):
+        refunds = 2 if world.is_hit("refunds-twice") else 1 if world.is_hit("refunds-once") else 0
+        insert(world, request.body, "CANCELLED" if refunds else "DONE")
+        for kind in ["CHARGE"] + ["REFUND"] * refunds:
+            world.sql("INSERT INTO ledger VALUES (NULL, ?, ?, ?)", request.body["id"], kind, request.body["cents"])
+        return 202, None
+
+    schema = f"{ORDERS} CREATE TABLE ledger (id integer PRIMARY KEY, ref text, kind text, cents int)"
+    api = drafted(tmp_path, handle, ORDER, schema=schema)
+    add_to_description(api, MAY_BE_CANCELLED)
+    assert api.verdict("refunds-once") == "valid"
+    assert api.findings("refunds-twice") == {("ledger", "differs")}
+
+
+def test_one_allowed_ending_does_not_hide_a_wrong_total(tmp_path):
+    def handle(world, request):
+        if world.trouble == "kill" and not world.memory:
+            world.memory["has cancelled"] = True
+            insert(world, request.body, "CANCELLED")
+            return 202, None
+        insert(world, request.body, "DONE")
+        world.sql("UPDATE stock SET units = units - ?", 2 if world.is_hit("kill") else 1)
+        return 202, None
+
+    api = drafted(tmp_path, handle, ORDER, schema=ORDERS + STOCK)
+    add_to_description(api, MAY_BE_CANCELLED)
+    assert api.findings("kill") == {("stock", "ends-otherwise")}
+
+
+def test_a_cancellation_may_overtake_a_consumer_but_not_lose_its_own_event(tmp_path):
+    def consume(world):
+        for order in world.memory.pop("queue", []):
+            if world.sql("UPDATE orders SET status = 'CONFIRMED' WHERE id = ? AND status = 'PENDING'", order).rowcount:
+                world.produce("events", order, {"id": order, "type": "confirmed"})
+
+    def handle(world, request):
+        if request.path == "/orders":
+            order = request.body["id"]
+            insert(world, request.body, "PENDING")
+            world.produce("events", order, {"id": order, "type": "created"})
+            world.memory.setdefault("queue", []).append(order)
+        else:
+            order = id_in_path(request)
+            world.sql("UPDATE orders SET status = 'CANCELLED' WHERE id = ?", order)
+            if not world.is_hit("forgets"):
+                world.produce("events", order, {"id": order, "type": "cancelled"})
+        if world.trouble != "consumer-down":
+            consume(world)
+        return 202, None
+
+    api = drafted(tmp_path, handle, ORDER, "POST /orders/A-1001/cancel\n")
+    assert api.findings("consumer-down") == {("events", "overtaken")}
+    assert api.findings("forgets") == {("events", "lost")}
+
+
+def test_a_read_that_is_always_refused_leaves_a_question(tmp_path):
+    def handle(world, request):
+        if request.method == "GET":
+            return 401, None
+        world.produce("placed", request.body["id"], request.body)
+        return 201, None
+
+    api = Api(tmp_path, ORDERS, handle)
+    api.draft(f"{ORDER}\n###\nGET /orders/A-1001\n")
+    assert list(api.questions) == ["without-effect"]
+    assert api.verdict() == "unknown"
+
+
+def test_a_secret_that_the_program_passes_on_is_neither_in_the_draft_nor_in_the_standard(tmp_path, monkeypatch):
+    def handle(world, request):
+        caller = request.headers["authorization"]
+        world.sql("INSERT INTO orders VALUES (?, ?)", request.body["id"], caller.removeprefix("Bearer "))
+        world.produce("placed", request.body["id"], {"id": request.body["id"], "caller": caller})
+        return 201, {"message": f"accepted for {caller}"}
+
+    def judge_and_keep(load, promised):
+        standard, outcome = judge(load, promised)
+        standards.append(json.dumps(asdict(standard)))
+        return standard, outcome
+
+    monkeypatch.setattr("os.environ", {})
+    order = ORDER.replace("/orders\n", "/orders\nAuthorization: Bearer s3cr3t-t0ken\n")
+    api = drafted(tmp_path, handle, order, schema="CREATE TABLE orders (id text PRIMARY KEY, client text)")
+    standards = []
+    judge = Load.judge
+    monkeypatch.setattr(Load, "judge", judge_and_keep)
+    assert api.verdict() == "valid"
+    assert "accepted for" in standards[0]
+    files = [path.read_text() for path in (tmp_path / "chaos").rglob("*.*")]
+    assert not [text for text in (*files, *standards, json.dumps(api.said)) if "s3cr3t" in text]
+
+
+def test_a_response_that_goes_on_and_on_is_given_up_at_the_time_out(tmp_path):
+    def stream_events(listener):
+        connection, _ = listener.accept()
+        with connection, suppress(OSError):
+            connection.recv(10_000)
+            connection.sendall(b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n")
+            for _ in range(500):  # ten seconds, after which a caller that still reads would have its answer
+                connection.sendall(b": ping\n\n")
+                time.sleep(0.02)
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        address = f"127.0.0.1:{listener.getsockname()[1]}"
+        (tmp_path / "web-addresses.json").write_text(json.dumps({"api": {"0": address}}))
+        server = threading.Thread(target=stream_events, args=[listener], daemon=True)
+        server.start()
+        reply = HttpCallee("api", tmp_path, timeout_s=0.3).attempt(Request(method="GET", path="/events", headers={}), 0)
+        server.join()
+    assert (reply.outcome, reply.says) == ("unknown", "no whole response within 0.3 s")
