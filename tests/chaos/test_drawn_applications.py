@@ -9,7 +9,10 @@ so its log shows what it really dropped or repeated, also after SIGKILL. No righ
 and none that did damage `valid`. At most one in ten may be `unknown`, and eight in ten of the wrong ones must get a
 true cause (`CAUSES` in tests/drawn/drawing.py) and no false one.
 
-Twenty also run from samples alone, with drawn names, as tests/drawn/from_samples.py describes.
+Twenty also run from samples alone, with drawn names, as tests/drawn/from_samples.py describes. So do twenty
+services that take HTTP requests (`-k apis`; tests/drawn/apis), whose outcomes are in runs/apis-7.
+
+With ONCEPROOF_DRAWN_BUSY=2, two processes keep the cores busy during each test.
 """
 
 import os
@@ -18,6 +21,15 @@ import pytest
 
 from onceproof.suite.execution.sharing import default_jobs
 from tests.drawn import from_samples, running
+from tests.drawn.apis.owner import ApiOwner
+from tests.drawn.busy import busy_cores
+from tests.drawn.owner import Owner
+
+
+@pytest.fixture(autouse=True)
+def busy():
+    with busy_cores():
+        yield
 
 
 @pytest.fixture
@@ -40,6 +52,17 @@ def run(request, chaos_clusters, say):
     return run
 
 
+@pytest.fixture
+def run_from_samples(request, chaos_clusters, say):
+    def run_from_samples(owners, name):
+        seed = int(os.environ.get("ONCEPROOF_DRAWN_SEED", "0"))
+        numbers = running.numbers_in(os.environ.get("ONCEPROOF_DRAWN", "0:20"))
+        folder = request.config.rootpath / request.config.option.chaos_runs / f"{name}-{seed}"
+        return from_samples.run(seed, numbers, clusters=chaos_clusters, folder=folder, say=say, owners=owners)
+
+    return run_from_samples
+
+
 @pytest.mark.long
 @pytest.mark.timeout(7_200)
 def test_no_right_application_is_invalid_and_none_that_did_damage_is_valid(run):
@@ -51,11 +74,14 @@ def test_no_right_application_is_invalid_and_none_that_did_damage_is_valid(run):
 
 @pytest.mark.long
 @pytest.mark.timeout(7_200)
-def test_from_samples_alone_none_gets_a_false_verdict_and_few_need_a_query(request, chaos_clusters, say):
-    seed = int(os.environ.get("ONCEPROOF_DRAWN_SEED", "0"))
-    numbers = running.numbers_in(os.environ.get("ONCEPROOF_DRAWN", "0:20"))
-    folder = request.config.rootpath / request.config.option.chaos_runs / f"sampled-{seed}"
-    assert from_samples.run(seed, numbers, clusters=chaos_clusters, folder=folder, say=say) == []
+def test_from_samples_alone_none_gets_a_false_verdict_and_few_need_a_query(run_from_samples):
+    assert run_from_samples(Owner, "sampled") == []
+
+
+@pytest.mark.long
+@pytest.mark.timeout(14_400)
+def test_apis_that_are_drafted_from_requests_get_no_false_verdict(run_from_samples):
+    assert run_from_samples(ApiOwner, "apis") == []
 
 
 @pytest.mark.long

@@ -1,8 +1,9 @@
-"""Run drawn applications from samples alone: `python -m tests.drawn.from_samples SEED NUMBERS FOLDER`.
+"""Run drawn applications from samples alone: `python -m tests.drawn.from_samples SEED NUMBERS FOLDER [--apis]`.
 
 `init` drafts each description, with the answers of `owner.py`. The draft gets the drawn fault and a shorter load, and
 no other change. An application *needs a query* if a question stays open, and is then not run. None may get a false
 verdict, and at most four of each twenty may need a query. `unknown` is no false verdict, but may not be the rule.
+With `--apis` they are the services of `apis/`, whose samples are HTTP requests.
 
 Each outcome is added to FOLDER/outcomes.txt as soon as it is known. The command uses and leaves a kept cluster.
 """
@@ -26,14 +27,14 @@ from onceproof.run.spark_turn import outlive_call
 from onceproof.suite.drafting import draft
 from onceproof.suite.drafting.questions import Answers
 from onceproof.suite.execution.runner import Runner
-from tests.drawn.descriptions import fault_of
+from tests.drawn.apis.owner import ApiOwner
+from tests.drawn.busy import busy_cores
 from tests.drawn.outcomes import Outcome, name_of
 from tests.drawn.owner import Owner
 from tests.drawn.running import numbers_in, tell_and_append
 
 NEEDS_QUERY = "needs a query"
 _QUERIES_IN_TWENTY_MAX = 4
-_SHORT_LOAD = {"records": 150, "records_per_s": 100}  # it goes on until shortly after the fault
 _ANSWER_WORDS = {True: "yes", False: "no", None: "unanswered"}
 
 
@@ -66,10 +67,7 @@ def _init(owner, clusters, folder):
 
 def _with_fault(text, owner, name):
     tables = tomllib.loads(text)
-    fault = fault_of(owner.drawn)
-    if fault["name"] == "fail-output":  # the first output may be the table of offsets
-        fault["output"] = owner.names.target
-    changes = {"name": name, "faults": [fault], "workload": tables["workload"] | _SHORT_LOAD}
+    changes = {"name": name, "faults": [owner.fault], "workload": tables["workload"] | owner.short_load}
     return scenarios.parse(tables | changes, where=name)
 
 
@@ -84,7 +82,7 @@ def _attempt(owner, seed, number, clusters, folder):
         scenario = _with_fault(drafted.text, owner, name_of(seed, number))
         runner.check({scenario.name: scenario})
         finished = runner.run(scenario, seed + number)
-    outcome = Outcome.of(finished.run.folder, finished.results, time.monotonic() - began, owner.drawn)
+    outcome = Outcome.of(finished.run.folder, finished.results, time.monotonic() - began, owner)
     return Attempt(outcome.results.verdict, f"{outcome} | {of_init}", outcome.failure)
 
 
@@ -99,14 +97,14 @@ def lacks_of(attempts):
     return lacks
 
 
-def run(seed, numbers, *, clusters, folder, say):
+def run(seed, numbers, *, clusters, folder, say, owners=Owner):
     """Return what the outcomes lack. An application that is refused does not stop the others."""
     folder = folder.resolve()
     folder.mkdir(parents=True, exist_ok=True)
     outlive_call()
     attempts = {}
     for number in numbers:
-        owner = Owner.of(seed, number)
+        owner = owners.of(seed, number)
         own_folder = Path(tempfile.mkdtemp(prefix=f"{seed}-{number}-", dir=folder))
         try:
             attempts[number] = _attempt(owner, seed, number, clusters, own_folder)
@@ -126,10 +124,13 @@ def main():
     parser.add_argument("seed", type=int)
     parser.add_argument("numbers", type=numbers_in, help="as 0:20 or 3,17")
     parser.add_argument("folder", type=Path)
+    parser.add_argument("--apis", action="store_true", help="draw services that take HTTP requests")
     options = parser.parse_args()
+    owners = ApiOwner if options.apis else Owner
     say = partial(print, flush=True)
-    with closing(Clusters(keep=True, say=say)) as clusters:
-        return bool(run(options.seed, options.numbers, clusters=clusters, folder=options.folder, say=say))
+    with closing(Clusters(keep=True, say=say)) as clusters, busy_cores():
+        lacks = run(options.seed, options.numbers, clusters=clusters, folder=options.folder, say=say, owners=owners)
+    return bool(lacks)
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ from pathlib import Path
 from onceproof.harness.record import history_file
 from onceproof.harness.record.events import Stalled
 from onceproof.harness.record.results import Results
+from tests.drawn.apis.drawing import DrawnApi
 from tests.drawn.drawing import Drawn, draw
 from tests.drawn.truth import Truth, entries_in, truth_of
 
@@ -17,7 +18,7 @@ def name_of(seed, number):
 @dataclass(frozen=True, kw_only=True)
 class Outcome:
     number: int
-    drawn: Drawn
+    drawn: Drawn | DrawnApi
     truth: Truth | None
     results: Results
     hung: bool
@@ -25,13 +26,14 @@ class Outcome:
     folder: Path
 
     @classmethod
-    def of(cls, folder, results, seconds, drawn=None):
+    def of(cls, folder, results, seconds, owner=None):
+        """Without an `owner`, it is the application that the run's name stands for."""
         seed, number = map(int, results.name.split("-")[1:])
-        drawn = drawn or draw(seed, number)
+        drawn = owner.drawn if owner else draw(seed, number)
         return cls(
             number=number,
             drawn=drawn,
-            truth=truth_of(drawn, entries_in(folder)),
+            truth=owner.read_truth(folder) if owner else truth_of(drawn, entries_in(folder)),
             results=results,
             hung=history_file.read(folder / "history.jsonl").first(Stalled) is not None,
             seconds=seconds,

@@ -7,17 +7,21 @@ from dataclasses import dataclass
 
 from onceproof.suite.drafting import samples as sample_files
 from onceproof.suite.drafting.start import Start
-from tests.drawn.descriptions import ROOT, arguments_of, keeps_files
+from tests.drawn.descriptions import ROOT, arguments_of, fault_of, keeps_files
 from tests.drawn.drawing import Drawn, draw
 from tests.drawn.names import Names, draw_names, renamed
 from tests.drawn.samples import draw_samples, meant_to_cause_nothing
 from tests.drawn.shapes import Input
+from tests.drawn.truth import entries_in, truth_of
 
 _SINKS = ("topic", "postgresql")  # `init` refuses the placeholder of a Delta table
-# The program works in a folder of its own, or `init` would take any change in the checkout for its state.
-_LAUNCHER = f"""import sys
+
+
+def launcher_of(module):
+    """The program works in a folder of its own, or `init` would take any change in the checkout for its state."""
+    return f"""import sys
 sys.path.insert(0, {str(ROOT)!r})
-from tests.drawn.program import main
+from {module} import main
 main(*sys.argv[1:])
 """
 
@@ -48,7 +52,7 @@ class Owner:
     def install(self, folder):
         """Put the program into a new folder, and return how it is started."""
         folder.mkdir()
-        (folder / "app.py").write_text(_LAUNCHER)
+        (folder / "app.py").write_text(launcher_of("tests.drawn.program"))
         is_promised = self.drawn.sink != "topic"  # `init` asks only about the guarantee of a topic
         return Start(
             command=(sys.executable, "app.py", *arguments_of(self.drawn)),
@@ -87,3 +91,18 @@ class Owner:
         if output == self.names.target and self.drawn.shape in ("window", "outer-join"):
             return None  # it depends on the times of other episodes, and must be compared all the same
         return False
+
+    @property
+    def short_load(self):
+        """It goes on until shortly after the fault."""
+        return {"records": 150, "records_per_s": 100}
+
+    @property
+    def fault(self):
+        fault = fault_of(self.drawn)
+        if fault["name"] == "fail-output":  # the first output may be the table of offsets
+            fault["output"] = self.names.target
+        return fault
+
+    def read_truth(self, folder):
+        return truth_of(self.drawn, entries_in(folder))

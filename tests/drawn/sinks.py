@@ -34,6 +34,25 @@ def partitions_of(client, topic):
     return sorted(partitions)
 
 
+def receipts_in(topic):
+    """Return the receipts of a topic's records, in the order of each partition."""
+    consumer = Consumer(consumer_config() | {"enable.partition.eof": True})
+    partitions = partitions_of(consumer, topic)
+    consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in partitions])
+    found, ended, deadline = [], set(), time.monotonic() + DEADLINE_S
+    while len(ended) < len(partitions):
+        if (record := consumer.poll(max(0, deadline - time.monotonic()))) is None:
+            raise TimeoutError(f"only the partitions {ended} of {topic} were read to their end")
+        if record.error() is None:
+            found.append(dict(record.headers())["receipt"].decode())
+        elif record.error().code() == KafkaError._PARTITION_EOF:
+            ended.add(record.partition())
+        else:
+            raise KafkaException(record.error())
+    consumer.close()
+    return found
+
+
 def one_for_each_key(rows, columns, writes):
     """Return the values that a table gets, and the keys that it loses."""
     if writes == "append":
@@ -91,21 +110,7 @@ class Topic:
             raise OSError(next(filter(None, errors)))
 
     def receipts(self):
-        consumer = Consumer(consumer_config() | {"enable.partition.eof": True})
-        partitions = partitions_of(consumer, self._topic)
-        consumer.assign([TopicPartition(self._topic, partition, OFFSET_BEGINNING) for partition in partitions])
-        found, ended, deadline = [], set(), time.monotonic() + DEADLINE_S
-        while len(ended) < len(partitions):
-            if (record := consumer.poll(max(0, deadline - time.monotonic()))) is None:
-                raise TimeoutError(f"only the partitions {ended} of {self._topic} were read to their end")
-            if record.error() is None:
-                found.append(dict(record.headers())["receipt"].decode())
-            elif record.error().code() == KafkaError._PARTITION_EOF:
-                ended.add(record.partition())
-            else:
-                raise KafkaException(record.error())
-        consumer.close()
-        return found
+        return receipts_in(self._topic)
 
 
 class PostgreSQL:

@@ -29,9 +29,9 @@ class Truth:
         return ", ".join(counts + ["all overwritten"] * self.overwritten) or "no damage"
 
 
-def entries_in(folder):
+def entries_in(folder, pattern="worker-0*.log"):
     """Return what the processes of a run have logged, in order. A last line that a kill has cut announced nothing."""
-    logs = sorted((folder / "processes").glob("worker-0*.log"), key=lambda each: (len(each.name), each.name))
+    logs = sorted((folder / "processes").glob(pattern), key=lambda each: (len(each.name), each.name))
     lines = (line for each in logs for line in each.read_text(errors="replace").split("\n")[:-1])
     return [json.JSONDecoder().raw_decode(line, len(MARK))[0] for line in lines if line.startswith(MARK)]
 
