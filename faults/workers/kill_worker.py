@@ -35,6 +35,7 @@ If no such moment comes, the instance is killed anyway, and a verdict that is no
 import signal
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Annotated, Any, ClassVar
 
 from onceproof.faults._cases import at, for_services, plan
@@ -100,10 +101,11 @@ class KillWorker:
             keys = {"target": "worker-0", "when": at(phase), "lasts_s": 2}
             yield from for_services(plan(f"kill-worker@{phase}", 100, keys, quick=quick), observed)
         keys = {"target": "worker-0", "at_s": 5, "lasts_s": 2}
+        timed = plan("kill-worker", 101, keys, quick=quick)
         # One kill repeats one record, and the programs of a saga do other things for other records.
-        is_system = observed.pipeline.expectation.episodes and observed.pipeline.has_loops_or_chains
-        timed = plan("kill-worker", 101, {**keys, "times": _KILLS} if is_system else keys, quick=quick)
-        yield from for_services(timed, observed, lambda part: not part.claim.transactional)
+        in_saga = [stage.name for stage in observed.pipeline.stages if stage.reads and stage.writes]
+        for case in for_services(timed, observed, lambda part: not part.claim.transactional):
+            yield replace(case, faults=[case.faults[0] | {"times": _KILLS}]) if case.subject in in_saga else case
         if observed.pipeline.expectation.episodes:
             # The aimed kill comes after a flush, and so never takes what a program has only buffered.
             unaimed = plan("kill-worker@any-time", 231, {**keys, "after_s": _UNAIMED_S}, quick=quick)

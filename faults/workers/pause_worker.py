@@ -73,8 +73,10 @@ class PauseWorker:
 
     def hold(self, context: FaultContext, fault: PlannedFault[PauseWorkerSpec], _undo: Undo) -> None:
         """Keep it paused. Raises DeadlineError when no other instance takes over in time."""
-        if fault.spec.past_session and context.workers.session_timeout_s:
-            worker = int(fault.spec.target.removeprefix("worker-"))
+        worker = int(fault.spec.target.removeprefix("worker-"))
+        tracker = context.workers.tracker
+        is_member = tracker is None or bool(tracker.members.get(worker))  # the session may be that of another stage
+        if fault.spec.past_session and context.workers.session_timeout_s and is_member:
             await_takeover(context, worker, deadline_s=_TAKEOVER_DEADLINE_S, skip_session=fault.spec.skip_session)
         context.aborted.wait(fault.spec.lasts_s)
 

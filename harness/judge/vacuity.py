@@ -118,7 +118,7 @@ def not_shown(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> l
     if not any(at > healed.at for at in commits) and not _halted(plan, events) and not is_blocked:
         problems.append("no transaction was committed after it was healed")
     problems += _not_running(planned, events)
-    if plan.scenario.app is not None and not planned.traits.before_load:
+    if plan.scenario.app is not None and not planned.traits.before_load and not _is_bystander(planned, plan, events):
         problems += _idle(planned, injected.at, events)
     problems += _too_few_open(planned, plan.scenario.expect.open_transactions_at_fault, events)
     return [f"fault {planned.id}: {says}" for says in problems]
@@ -144,6 +144,17 @@ def _not_running(planned: PlannedFault[FaultSpec], events: Events) -> list[str]:
     if isinstance(max(last, key=lambda each: each.at, default=None), Exited):
         return [f"{worker} was not running when it was injected"]
     return []
+
+
+def _is_bystander(planned: PlannedFault[FaultSpec], plan: Plan, events: Events) -> bool:
+    """Return whether the fault hit a program of a system that reads and writes nothing, and so never commits."""
+    app = plan.scenario.app
+    worker = _worker_hit(planned, events)
+    if app is None or not app.stages or not worker or events.first(Outcome, source=worker):
+        return False
+    number = app.schedule[int(worker.removeprefix("worker-")) % len(app.schedule)]
+    stage = list(app.stages.values())[number]
+    return any(load.samples for load in plan.scenario.loads.values()) and not (stage.reads or stage.writes)
 
 
 def _idle(planned: PlannedFault[FaultSpec], injected: float, events: Events) -> list[str]:

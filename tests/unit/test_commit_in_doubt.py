@@ -60,3 +60,18 @@ def test_a_write_to_a_partition_is_refused_too(start):
     assert not write(dependencies, [INSERT])
     assert fault.reached()
     fault.end()
+
+
+def test_a_hold_does_not_wait_for_a_transaction_that_it_holds_at_another_table(start):
+    dependencies = start("postgresql")
+    dependencies.execute("db", "CREATE TABLE entries (id int); CREATE TABLE marks (id int)")
+    url = server.jdbc_url(dependencies.reader("db"))
+    first = disturbances.of_table(url, "entries", "held", "fault")
+    with ThreadPoolExecutor(1) as thread:
+        answered = thread.submit(write, dependencies, ["BEGIN", "INSERT INTO marks VALUES (1)", INSERT, "COMMIT"])
+        until("the write", first.reached, deadline_s=20)
+        second = disturbances.of_table(url, "marks", "held", "fault")
+        assert second.reached()
+        second.end()
+        first.end()
+    assert answered.result()

@@ -93,11 +93,21 @@ def _sqlite_refuses(url: str, table: str) -> Callable[[], None]:
 
 
 def _held(url: str, table: str) -> Disturbance:
-    """The server would carry out a statement that waits although its client has died, so such sessions are ended."""
+    """The server would carry out a statement that waits although its client has died, so such sessions are ended.
+
+    A transaction that is held at another table may have written to this one, which then cannot get a trigger.
+    """
     first = secrets.randbits(30)
     every, gate = first + 1, "PERFORM pg_advisory_lock_shared({0}); PERFORM pg_advisory_unlock_shared({0});"
     body = f"IF nextval('onceproof_{first}') = 1 THEN {gate.format(first)} END IF; {gate.format(every)}"
-    cursor, release = _triggered(url, first, body, _before_writes(url, first, table))
+    triggers = _before_writes(url, first, table)
+    try:
+        cursor, release = _triggered(url, first, body, triggers, lock_s=_TIDY_S)
+    except HarnessError:
+        with transaction(url) as observer:
+            if observer.execute(f"SELECT 1 {_WAITING} IS NOT NULL").fetchone():
+                return Disturbance(end=lambda: None, reached=lambda: True)
+        cursor, release = _triggered(url, first, body, triggers)
     waiting, ends = f"{_WAITING} IN ({first}, {every})", ExitStack()
     ends.callback(release)
 
@@ -162,7 +172,9 @@ def in_doubt(proxies: Proxies, links: Sequence[str], url: str, name: str) -> Dis
     return Disturbance(reached=reached, end=release)
 
 
-def _triggered(url: str, key: int, body: str, triggers: Sequence[str]) -> tuple[Any, Callable[[], None]]:
+def _triggered(
+    url: str, key: int, body: str, triggers: Sequence[str], lock_s: int = _LOCK_S
+) -> tuple[Any, Callable[[], None]]:
     """Take the advisory lock `key`, and make triggers with a sequence of their name. Return as `_session` does."""
     name = f"onceproof_{key}"
     ours = "SECURITY DEFINER SET search_path FROM CURRENT"  # the application may have another role and schema
@@ -172,7 +184,7 @@ def _triggered(url: str, key: int, body: str, triggers: Sequence[str]) -> tuple[
     cursor, commit = _session(url, _within(_LOCK_S), f"SELECT pg_advisory_xact_lock({key})")
     try:
         attached = (f"{trigger} EXECUTE FUNCTION {name}()" for trigger in triggers)
-        _execute(url, _within(_LOCK_S), f"CREATE SEQUENCE {name}", function, *attached)
+        _execute(url, _within(lock_s), f"CREATE SEQUENCE {name}", function, *attached)
     except HarnessError:
         commit()
         raise
