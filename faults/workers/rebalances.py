@@ -61,8 +61,9 @@ class Rebalances:
     def inject(self, context: FaultContext, fault: PlannedFault[RebalancesSpec]) -> Undo:
         """Let the workers leave, one every `every_s`; returns after the last one."""
         spec, work = fault.spec, context.plan.scenario.workload
+        readers = [worker for worker in range(work.workers) if context.names.pipeline.stage_of(worker).reads]
         for turn in range(max(_LEAVES_MIN, int(spec.lasts_s / spec.every_s))):
-            worker = turn % work.workers
+            worker = readers[turn % len(readers)] if readers else turn % work.workers
             if context.plan.scenario.app is not None:
                 _await_successor(context, worker)
                 _await_assigned(context, worker)
