@@ -6,12 +6,13 @@ import socket
 import subprocess
 import sys
 import time
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from unittest.mock import patch
 
 import pytest
 
+from onceproof.harness.base import listening
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.context import web_addresses
 from onceproof.harness.context.web_addresses import WebAddresses
@@ -22,7 +23,9 @@ from onceproof.harness.episodes.renaming import Renaming
 from onceproof.harness.episodes.requests import MissingReference, Request
 from onceproof.harness.model.scenarios import scenario
 from onceproof.harness.record.results import Finding
-from onceproof.suite.drafting import draft
+from onceproof.suite.drafting import built_in_database, draft
+from onceproof.suite.drafting.offers import Offers
+from onceproof.suite.drafting.start import Start
 from onceproof.verifiers.causes import attribution
 from onceproof.verifiers.evidence.episode_calls import first_program
 from onceproof.workloads.episodes.http_callee import HttpCallee
@@ -359,3 +362,18 @@ def test_a_cause_is_named_only_if_every_request_of_the_finding_fits(tmp_path, ca
 def test_a_request_is_not_blamed_for_what_a_consumer_may_have_lost(tmp_path, caplog, change):
     assert causes_of(tmp_path, "lost", change, reads=("input",)) == []
     assert not caplog.text
+
+
+def test_a_program_without_the_driver_is_started_again_without_the_offered_database():
+    start = Start(command=("java", "-jar", "shop.jar"))
+    built_in_database.check_driver(start, "java.lang.ClassNotFoundException: com.example.Driver")
+    with pytest.raises(built_in_database.NeedsDatabase) as raised:
+        built_in_database.check_driver(start, "Caused by: java.lang.ClassNotFoundException: org.postgresql.Driver")
+    with closing(Offers(replace(raised.value.start, port=free_port()), lambda *_: "")) as offers:
+        assert "SPRING_KAFKA_BOOTSTRAP_SERVERS" in offers.env
+        assert "SPRING_DATASOURCE_URL" not in offers.env
+
+
+def free_port():
+    with ExitStack() as held:
+        return listening.reserve_port(held)

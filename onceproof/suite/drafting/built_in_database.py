@@ -16,6 +16,9 @@ _NAME = "postgres"
 _PROVIDED = DependencySpec(address="postgresql://localhost:5432", provided=True)
 _TRIED = ("127.0.0.1:5432", "[::1]:5432")
 _LOCAL_URL = re.compile(r"postgres(?:ql)?://(?:[^@/\s]+@)?(?:localhost|127\.0\.0\.1)(?::\d+)?(?:/[\w-]*)?(?![\w.:])")
+_NO_DRIVER = re.compile(
+    r"(?:ClassNotFoundException|load driver class):? org\.postgresql\.Driver|claims to not accept jdbcUrl"
+)
 _LOGINS_MAX = 9  # a program may make up a new database at each start
 
 
@@ -61,6 +64,13 @@ def check(start: Start, tried: Iterable[str], logs: Path) -> None:
             dependencies[name] = _with_login(spec, login)
             says = f"it logs in to {name} as {login} (user/database), which onceproof now creates"
             raise NeedsDatabase(says, replace(start, dependencies=tuple(dependencies.items())))
+
+
+def check_driver(start: Start, printed: str) -> None:
+    """Raise NeedsDatabase if the offered PostgreSQL has replaced an embedded database, such as H2."""
+    if start.has_driver and _NO_DRIVER.search(printed):
+        says = "it has no driver for the PostgreSQL that onceproof offers, and keeps its own database"
+        raise NeedsDatabase(says, replace(start, has_driver=False))
 
 
 def _new_login(spec: DependencySpec, log: Path) -> str:

@@ -169,7 +169,7 @@ def _offers(start: Start) -> list[tuple[Server, Mapping[str, str]]]:
     offers = []
     addressed = set(start.env)
     # An offer would hide the address of a database that the user has declared.
-    usual = [offer for offer in _OFFERS if offer[0] != "database" or not start.databases]
+    usual = [offer for offer in _OFFERS if offer[0] != "database" or (start.has_driver and not start.databases)]
     for server, family in (*_offers_for_shell(start), *usual):
         env = family if server == "database" else {name: family[name] for name in family if name not in addressed}
         addresses = {name for name, value in env.items() if _server_of(value)}

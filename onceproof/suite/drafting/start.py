@@ -52,6 +52,7 @@ class Start:
     `preloaded` are the topics that its `setup` fills, and `unwatched` the services of its project that are no
     dependencies. `can_redirect` is whether this machine can lead its connections and its own ports elsewhere.
     Several programs are `stages`, of which only the command and the variables count. It then has no command itself.
+    Unless it `has_driver` for PostgreSQL, none is offered to it.
     """
 
     command: tuple[str, ...] = ()
@@ -72,6 +73,7 @@ class Start:
     unwatched: tuple[str, ...] = ()
     idempotent: bool = False
     can_redirect: bool = False
+    has_driver: bool = True
     stages: tuple[tuple[str, "Start"], ...] = ()
 
     @property

@@ -98,6 +98,7 @@ def _explained(trial: "_Trial", log: Path) -> Iterator[None]:
         trial.check_servers()
         if not trial.has_started:  # a service around it has failed, whose last words the error has
             raise BadInput(str(error)) from None
+        built_in_database.check_driver(trial.start, trial.log.read_text(errors="replace"))
         log.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(trial.log, log)
         hint = trial.absent_server() or http_apis.hint(trial.start, trial.called)
