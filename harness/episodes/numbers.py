@@ -1,5 +1,6 @@
 """Find the fields that hold a number which the program has drawn, although no foreign key says so."""
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 
@@ -8,6 +9,7 @@ from onceproof.harness.episodes.effect import SHARED, field_of
 from onceproof.harness.episodes.links import Column, Items
 from onceproof.harness.record.written import Written
 
+_PLURALS = ("", "e", "y", "s", "es", "ies")
 _UNMISTAKABLE = 100_000  # a run moves each sequence to a range of its own above this
 
 
@@ -56,10 +58,11 @@ def origins(outputs: Sequence[Written], items: Items) -> dict[Column, Column]:
     of_responses = [column for column in sorted(pairs) if column[0] in responses and _is_new(column, pairs[column])]
     found: dict[Column, Column] = {}
     for column, values in texts.items():
-        is_clear = min(map(int, values)) > _UNMISTAKABLE or _is_named_id(column)
+        is_clear = min(map(int, values)) > _UNMISTAKABLE or _is_named_id(column) or column[0] in responses
         if len(values) < 2 or not is_clear or column in of_tables:
             continue
         if tables := _having(values, of_tables, texts):
+            tables = [ids for ids in tables if len(tables) == 1 or _names(column, ids)]
             found |= {column: tables[0]} if len(tables) == 1 else {}
         elif first := _having(values, of_responses, texts):
             found[column] = first[0]
@@ -79,6 +82,14 @@ def _numbers(items: Items) -> dict[Column, set[tuple[int, str]]]:
 
 def _having(values: set[str], columns: Collection[Column], texts: dict[Column, set[str]]) -> list[Column]:
     return [column for column in columns if values <= texts[column]]
+
+
+def _names(column: Column, ids: Column) -> bool:
+    """Return whether a field is named after the key of a table, as `order_id` is after `orders.id`."""
+    name = column[1].rpartition(".")[2].lower()
+    noun = re.sub(r"[ey]?_?id$", "", name)
+    table = re.split(r"[./]", ids[0])[-1].lower()
+    return bool(noun) and column[0] != ids[0] and (name == ids[1].lower() or table.removeprefix(noun) in _PLURALS)
 
 
 def _is_named_id(column: Column) -> bool:

@@ -6,6 +6,7 @@ import pytest
 
 from onceproof.harness.base.errors import WorkloadError
 from onceproof.workloads.episodes import sender
+from onceproof.workloads.request_files import reader
 from tests.simulated_api import Api
 
 SCHEMA = """
@@ -207,3 +208,28 @@ def test_secrets_are_sent_but_not_stored(tmp_path, monkeypatch):
     stored = [path.read_text() for path in (tmp_path / "chaos").rglob("*.*")] + [json.dumps(api.said)]
     assert not [text for text in stored if "s3cr3t" in text or "issued-for-you" in text]
     assert api.verdict() == "valid"
+
+
+def test_a_small_id_is_told_from_equal_ones_of_other_tables_by_the_name_of_its_field(tmp_path):
+    def handle(world, request):
+        cart = world.sql("INSERT INTO carts VALUES (NULL, ?, 0)", request.body["who"]).lastrowid
+        world.sql("INSERT INTO payments VALUES (NULL, ?, 5)", request.body["who"])
+        world.commit()
+        world.crash_at("gap")
+        world.produce("opened", None, {"cart_id": cart})
+        return 201, None
+
+    api = drafted(tmp_path, handle, 'POST /carts\n\n{"who": "u-1"}\n')
+    assert api.findings("gap") == {("opened", "lost")}
+
+
+def test_a_recorded_number_of_any_name_is_bound_to_the_path_of_its_resource(tmp_path):
+    lines = [
+        {"method": "POST", "path": "/carts", "body": {"who": "u-1"}, "response": {"position": 1}},
+        {"method": "POST", "path": "/carts/1/pay"},
+        {"method": "GET", "path": "/carts/1"},
+        {"method": "GET", "path": "/shops/1"},
+    ]
+    (tmp_path / "session.jsonl").write_text("".join(f"{json.dumps(line)}\n" for line in lines))
+    paths = [request.path for request in reader.read(tmp_path / "session.jsonl").requests]
+    assert paths[1:] == ["/carts/{{1.body.position}}/pay", "/carts/{{1.body.position}}", "/shops/1"]

@@ -5,7 +5,8 @@
 
 A distinctive value, such as a UUID, is bound wherever it is used, unless a request had it before any response did.
 A short one may be equal by chance, so it is bound only from an id to a path segment or an id. It is told from equal
-ones by its noun: order 1 is not customer 1.
+ones by its noun: order 1 is not customer 1. If `POST /orders` is answered with a number of any name, and no request has
+used that number as an order's id, `/orders/NUMBER` is bound to it too.
 """
 
 import re
@@ -55,6 +56,7 @@ class _Origins:
         self._distinctive: dict[str, str] = {}
         self._ids_by_noun: dict[tuple[str, str], str] = {}
         self._latest_ids: dict[str, str] = {}
+        self._unnamed_ids: dict[tuple[str, str], str] = {}
         self._locations: dict[str, str] = {}
         self._cookies: dict[str, str] = {}
 
@@ -82,6 +84,8 @@ class _Origins:
                 owners = [owner for owner in names[:-1] if owner not in _ENVELOPES]
                 owner = _noun(owners[-1]) if owners else resource
                 self._learn_id(owner if name == "body" else _noun(name) or owner, text, origin)
+            elif text.isdigit() and request.method == "POST" and len(names) == 2 and REFERENCE.fullmatch(origin):
+                self._unnamed_ids.setdefault((resource, text), origin)
         if location := response.headers.get("location"):
             self._learn_location(number, location)
         if etag := response.headers.get("etag"):
@@ -132,7 +136,13 @@ class _Origins:
         segments = route.split("/")
         bound = segments[:1]
         for before, segment in pairwise(segments):
-            bound.append(self._origin(unquote(segment), _noun(before)) or segment)
+            is_own = (_noun(before), segment) in self._sent_ids
+            unnamed = None if is_own else self._unnamed_ids.get((_noun(before), segment))
+            origin = self._origin(unquote(segment), _noun(before))
+            if unnamed and not origin:
+                self._ids_by_noun[_noun(before), segment] = unnamed
+                self._sent_ids.discard((_noun(before), segment))
+            bound.append(origin or unnamed or segment)
         bound_query = urls.rewrite_parameters(query, partial(self._bind_parameter, resource))
         bound_path = "/".join(bound) + question_mark + bound_query
         self._sent.add(path)
