@@ -12,7 +12,8 @@ import java.security.Security;
 
 /**
  * Passes TCP connections on to Unix sockets, which are the only way out of the network of a Compose project's run.
- * Each argument is HOST:PORT=PATH, or PATH=HOST:PORT for a way in. It prints "ready" when it listens at all of them.
+ * Each argument is HOST:PORT=PATH, PATH=HOST:PORT for a way in, or PATH=door for a {@link Door}. It prints "ready" when
+ * it listens at all of them.
  */
 public final class Relay {
     public static void main(String[] routes) throws IOException {
@@ -41,7 +42,7 @@ public final class Relay {
         try {
             while (true) {
                 SocketChannel client = server.accept();
-                new Thread(() -> pass(client, target)).start();
+                new Thread(target.equals("door") ? () -> Door.admit(client) : () -> pass(client, target)).start();
             }
         } catch (IOException error) {
             error.printStackTrace();
@@ -59,14 +60,18 @@ public final class Relay {
         }
     }
 
-    private static void copy(SocketChannel source, SocketChannel target) {
+    static void drain(SocketChannel source, SocketChannel target) throws IOException {
         ByteBuffer buffer = ByteBuffer.allocate(1 << 16);
-        try {
-            while (source.read(buffer.clear()) >= 0) {
-                for (buffer.flip(); buffer.hasRemaining(); ) {
-                    target.write(buffer);
-                }
+        while (source.read(buffer.clear()) >= 0) {
+            for (buffer.flip(); buffer.hasRemaining(); ) {
+                target.write(buffer);
             }
+        }
+    }
+
+    static void copy(SocketChannel source, SocketChannel target) {
+        try {
+            drain(source, target);
         } catch (IOException closed) {
             // The other side learns of it below.
         }

@@ -36,6 +36,7 @@ from onceproof.harness.context.dependencies.of_run import Endpoint
 from onceproof.harness.context.dependencies.running import Dependencies
 from onceproof.harness.context.fixed_port import FixedPort, is_calling
 from onceproof.harness.context.incarnations import Incarnations
+from onceproof.harness.context.instance_ports import InstancePorts
 from onceproof.harness.context.journal import TopicNames
 from onceproof.harness.context.logged_errors import last_error
 from onceproof.harness.context.processes import Processes, Programs
@@ -117,12 +118,13 @@ class Instances(WorkerSet):
         self._broker_session_s = 0.0
         self._history.listen(self._on_fault)
         self._history.listen(self._on_answers)
-        self.web = WebAddresses(folder.resolve() / "state", self.process_group)
         self.stopped = False  # for good
         self._port: FixedPort | None = None
         self.stores: Mapping[str, Opened] = {}  # the run opens them
         self.servers = StoreServers()  # and gives its own
         self.project = project_services.of(plan, cluster, names.prefix, self.failures.check)  # the run starts it
+        ports = InstancePorts(self._spawned, lambda worker: self.incarnations.process(worker).pid, self.project)
+        self.web = WebAddresses(folder.resolve() / "state", ports.process, ports.listeners)
         self.on_prepared: Callable[[], None] = lambda: None
         self.unknown_servers: set[str] = set()  # those that an instance has tried
         self.offered: Sequence[str] = ()  # further addresses that lead to the run's servers

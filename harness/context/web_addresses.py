@@ -3,7 +3,7 @@
     state/web-addresses.json     {"api": {"0": "127.0.0.1:8080", "1": "127.0.0.1:41873"}}
 
 An address is listed only while a process of that instance listens there, so another server on the described port never
-gets a request.
+gets a request. The address of a Compose service is behind a door (`doors`).
 """
 
 import json
@@ -30,6 +30,11 @@ def read(state: Path) -> Addresses:
     return {}
 
 
+def reachable_host(bound: str) -> str:
+    """Return the host at which a listener is reached that is bound to an IP address."""
+    return "127.0.0.1" if bound in _OF_ALL_INTERFACES else bound
+
+
 def listeners(pid: int) -> dict[int, str]:
     """Return the address of each port on which a process or one of its descendants listens; none if it has ended."""
     found = {}
@@ -39,15 +44,23 @@ def listeners(pid: int) -> dict[int, str]:
             with suppress(psutil.Error):
                 for socket in process.net_connections("tcp"):
                     if socket.status == psutil.CONN_LISTEN and socket.laddr:
-                        host = "127.0.0.1" if socket.laddr.ip in _OF_ALL_INTERFACES else socket.laddr.ip
-                        found[socket.laddr.port] = listening.joined(host, socket.laddr.port)
+                        found[socket.laddr.port] = listening.joined(reachable_host(socket.laddr.ip), socket.laddr.port)
     return found
 
 
 class WebAddresses:
-    """`process` returns the id of the first process of an instance, or 0 while there is none."""
+    """`process` returns the id of a process that ends with an instance, or 0 while there is none.
 
-    def __init__(self, state: Path, process: Callable[[int], int]) -> None:
+    `find` returns the `listeners` of an instance, given its number and that id.
+    """
+
+    def __init__(
+        self,
+        state: Path,
+        process: Callable[[int], int],
+        find: Callable[[int, int], Mapping[int, str]] = lambda _, pid: listeners(pid),
+    ) -> None:
+        self._find = find
         self._state = state
         self._process = process
         self._wanted: dict[tuple[str, int], int] = {}
@@ -71,7 +84,7 @@ class WebAddresses:
         """Return the addresses at which an instance listens, by the ports that it asked for."""
         asked_for = {port: asked for (own, asked), port in self._moved.items() if own == worker}
         pid = self._process(worker)
-        return {asked_for.get(port, port): address for port, address in listeners(pid).items()} if pid else {}
+        return {asked_for.get(port, port): address for port, address in self._find(worker, pid).items()} if pid else {}
 
     def remaining(self) -> str:
         """Return which instance does not listen on its port yet; empty if all do."""

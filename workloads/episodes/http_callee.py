@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, Literal
 from urllib.parse import quote
 
-from onceproof.harness.base import listening
+from onceproof.harness.base import doors
 from onceproof.harness.codecs.encoders import json_text
 from onceproof.harness.context import web_addresses
 from onceproof.harness.episodes import requests
@@ -51,9 +51,9 @@ class HttpCallee:
         instances = sorted(web_addresses.read(self._state).get(self._source, {}).items())
         for nth in range(len(instances)):
             worker, place = instances[(turn + nth) % len(instances)]
-            with closing(http.client.HTTPConnection(*listening.split(place), timeout=_CONNECT_S)) as connection:
+            with closing(http.client.HTTPConnection(*doors.host_and_port(place))) as connection:
                 try:
-                    connection.connect()
+                    connection.sock = doors.connect(place, _CONNECT_S)
                 except OSError:
                     continue
                 return replace(self._exchange(connection, call, hang_up_s), worker=int(worker))

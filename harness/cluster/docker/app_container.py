@@ -7,6 +7,7 @@ the labels of its cluster, so that `onceproof clean` removes it when nobody else
 import signal
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, BinaryIO
 
@@ -59,6 +60,19 @@ def remove_all(run: str) -> None:
     """Remove the containers of a run in any state."""
     for each in engine().containers.list(all=True, filters={"label": f"{RUN_LABEL}={run}"}):
         remove_container(each)
+
+
+def first_process(name: str) -> int:
+    """Return the id of a container's first process; 0 if it has ended, or this process cannot see it.
+
+    The engine may number processes in another namespace, so only the process's cgroup shows that the id is right.
+    """
+    with suppress(docker.errors.DockerException, OSError):
+        container = engine().containers.get(name)
+        pid = int(container.attrs["State"]["Pid"])
+        if container.id in Path(f"/proc/{pid}/cgroup").read_text():
+            return pid
+    return 0
 
 
 def send(name: str, number: signal.Signals) -> None:

@@ -106,9 +106,10 @@ class Dependencies:
 
     def spread_sequences(self, taken: int) -> None:
         """Move the sequences of the servers that the run has started, as `database_scan.spread_sequences` does."""
+        is_project = bool(self._scenario.app and self._scenario.app.compose)
         for name in self._scenario.readable_dependencies:
             spread = getattr(self.kind(name), "spread_sequences", None)
-            if spread and self._scenario.dependencies[name].is_started:
+            if spread and (is_project or self._scenario.dependencies[name].is_started):
                 taken = _with_name(f"dependencies.{name}", partial(spread, self.reader(name), taken))
 
     def count_requests(self) -> None:

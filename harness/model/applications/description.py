@@ -160,8 +160,6 @@ class Description:
             serving = [stage for stage, spec in self.app.stages.items() if name in spec.reads]
             if self.app.stages and len(serving) != 1:
                 yield f"app.stages: {len(serving)} stages read {name}; allowed for requests: exactly one"
-            elif self.app.of_stage(next(iter(serving), "")).in_container:
-                yield f"inputs.{name}.http: cannot be combined with image or compose; allowed: a command"
 
     def _of_outputs(self) -> Iterator[str]:
         if not self.compared:

@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from onceproof.harness.base.errors import BadInput
@@ -293,6 +293,8 @@ def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:
             f"workload.workers: {work.workers}; allowed with app.port in a container: 1; for more instances, pass "
             "{bootstrap} to the program instead"
         )
+    if shared := next(_shared_ports(app, pipeline, work.workers), ""):
+        return shared
     if pipeline.traced or pipeline.expectation.aggregate:
         return f"workload.name: {work.name}; allowed with [app]: a workload without totals and without a second service"
     if work.name and not (pipeline.wiring.assignment == "group" and pipeline.claim.transactional):
@@ -348,6 +350,21 @@ def wrong_fault(scenario: _Scenario, spec: FaultSpec) -> str:
         if problem := _wrong_phase(pipeline.of_worker(when.worker), spec):
             return problem
     return targets.wrong(spec, scenario.workload, pipeline) or _past_the_links(scenario.app, spec, pipeline)
+
+
+def _shared_ports(app: AppSpec, pipeline: Pipeline, workers: int) -> Iterator[str]:
+    """Yield why containers with the network of this machine would ask for the same port for their requests."""
+    taken: set[int] = set()
+    for stage in map(pipeline.stage_of, range(workers)):
+        if app.compose or not app.of_stage(stage.name).image:
+            continue
+        ports = {pipeline.endpoints[name].params["port"]: name for name in stage.serves}
+        for port in ports.keys() & taken:
+            yield (
+                f"inputs.{ports[port]}.http: several containers of `image` would listen on this machine's port {port}; "
+                "allowed: one instance for each port, or a Compose service, whose instances have their own ports"
+            )
+        taken.update(ports)
 
 
 def _past_the_links(app: AppSpec | None, spec: FaultSpec, pipeline: Pipeline) -> str:

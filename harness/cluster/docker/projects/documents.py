@@ -5,7 +5,8 @@ of a relay of its own, which outlives its restarts:
 
     instance ─▶ kafka:9092, postgres:5432, 127.0.0.1:PORT ─▶ relay ─▶ Unix socket ─▶ supervisor ─▶ its lane
 
-So the addresses that the brokers advertise are right in there too, and no port of this machine is taken.
+So the addresses that the brokers advertise are right in there too, and no port of this machine is taken. HTTP requests
+come the other way, through the relay's door.
 """
 
 import zlib

@@ -19,7 +19,7 @@ _built: set[str] = set()
 
 def relay() -> Path:
     """Return the jar of compose/relay. Raises HarnessError when it does not compile."""
-    return jars.compiled("relay", [paths.compose_dir() / "relay" / "Relay.java"], [])
+    return jars.compiled("relay", sorted((paths.compose_dir() / "relay").glob("*.java")), [])
 
 
 def of(project: Project) -> Mapping[str, str]:

@@ -12,7 +12,7 @@ from typing import Any
 import docker
 from docker.utils import version_gte
 
-from onceproof.harness.base import files, host, paths, work
+from onceproof.harness.base import doors, files, host, listening, paths, work
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import DeadlineError, HarnessError, WorkloadError
 from onceproof.harness.base.forwarding import Forwarder
@@ -29,6 +29,8 @@ from onceproof.harness.model.applications.compose.roles import POSTGRESQL_PORT, 
 DEADLINE_S = 300
 _OF_THE_RUN = re.compile(r"127\.0\.0\.1:\d+")
 _KAFKA_ADDRESS, _DATABASE_ADDRESS = "127.0.0.92", "127.0.0.54"  # in the namespace of an instance
+_DNS_ADDRESS = "127.0.0.11"  # of Docker, in each namespace
+_DOOR = "door"
 _REGISTRY = "onceproof-registry"
 _PROJECT_LABEL = "io.onceproof.project"
 _LOG_LINES_MAX = 100_000
@@ -48,6 +50,7 @@ class RunningProject:
         self._name = f"{cluster}-{secrets.token_hex(3)}"
         self._redaction = Redaction(secrets=project.secrets)
         self._sockets: dict[int, dict[str, str]] = {}  # of each worker: a path, and where it leads
+        self._of_relay: dict[int, set[tuple[str, int]]] = {}  # of each worker: where its relay listens
         self.killed: list[str] = []  # the services whose next exit a fault has caused
         self._ways_in = count()
         self._ending, self.started = ExitStack(), False
@@ -208,7 +211,20 @@ class RunningProject:
         self._sockets[worker] = {str(path): target for target, path in sockets.items()}
         routes = {address: sockets[target] for address, target in targets.items()}
         relay = self._documents.relay(_relay(worker), images.relay(), folder, routes)
+        relay["command"].append(f"/sockets/{_DOOR}=door")
+        self._of_relay[worker] = set(map(listening.split, routes))
         return relay | self._documents.namespace(worker, hosts, alone=workers == 1)
+
+    def door(self, worker: int) -> Path:
+        """Return the door to the network namespace of an instance."""
+        return self._folder / str(worker) / _DOOR
+
+    def listeners(self, worker: int) -> list[tuple[str, int]]:
+        """Return the IP address and the port at which an instance listens behind its door; none if that is shut."""
+        with suppress(OSError):
+            found = doors.listeners(self.door(worker))
+            return [place for place in found if place not in self._of_relay[worker] and place[0] != _DNS_ADDRESS]
+        return []
 
     def instance(self, worker: int, incarnation: int, **overrides: Any) -> dict[str, Any]:
         """Return what a supervisor needs to start an instance. `overrides` are as in `Documents.of_instance`."""
