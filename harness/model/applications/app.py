@@ -35,7 +35,7 @@ from onceproof.harness.base import encodings, files
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.model.applications import progress, templates
 from onceproof.harness.model.applications.compose import project as projects
-from onceproof.harness.model.applications.compose.spec import ComposeSpec
+from onceproof.harness.model.applications.compose.spec import ComposeSpec, Service
 from onceproof.harness.model.applications.endpoints import Name
 from onceproof.harness.model.pipelines.pipeline import Guarantee, Pipeline
 from onceproof.harness.model.spec import AS_TEXT, Extended, Strict
@@ -201,6 +201,7 @@ class StageSpec(Extended):
       their order.
     - `command`: as in `[app]`.
     - `image`: as in `[app]`.
+    - `service`: the service of `[app.compose]` that this stage runs (default: the `service` of that table).
     - `env`: environment variables, in addition to those of `[app]`.
     - `ready`: as in `[app]`.
     - `group`: the consumer group of this stage. By default, each stage gets its own generated group.
@@ -217,6 +218,7 @@ class StageSpec(Extended):
     instances: Annotated[int, Field(ge=1, le=_WORKERS_MAX)] = 1
     command: Command = ()
     image: Image | None = None
+    service: Service | None = None
     env: Environment = Field(default={})
     ready: Annotated[str, Field(max_length=400)] = ""
     group: Id = ""
@@ -226,7 +228,7 @@ class StageSpec(Extended):
     transactional: bool | None = None
     position: Position | None = None
     next: NextSpec | None = None
-    _later_keys = ("writes", "group_config", "guarantee", "transactional", "position", "next")
+    _later_keys = ("writes", "group_config", "guarantee", "transactional", "position", "next", "service")
 
 
 def _over(tables: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
@@ -385,6 +387,8 @@ class AppSpec(Extended):
                 "iceberg_catalog: allowed only with s3.endpoint, which names the S3 server that holds the catalog's "
                 "tables"
             )
+        if problem := next(self._unfit_services(), ""):
+            raise ValueError(problem)
         for name in self.stages:
             try:
                 self.of_stage(name)
@@ -414,9 +418,23 @@ class AppSpec(Extended):
                 raise ValueError(problem)
         return self
 
+    def _unfit_services(self) -> Iterator[str]:
+        if self.compose and not (self.stages or self.compose.service):
+            yield "compose.service: missing; allowed: the service under test, or `service` in each [app.stages.NAME]"
+        taken = set()
+        for name, stage in self.stages.items():
+            if self.compose is None:
+                yield from [f"stages.{name}.service: allowed only with [app.compose]"] if stage.service else []
+                continue
+            service = stage.service or self.compose.service
+            if service is None:
+                yield f"stages.{name}.service: missing; allowed: a service of the Compose project"
+            if service in taken:
+                yield f"stages.{name}.service: another stage runs {service}; allowed: a service for each stage"
+            taken.add(service)
+
     def _not_with_compose(self) -> str:
         refused = {
-            "stages: cannot be combined with compose; allowed: one service under test": self.stages,
             "python: cannot be combined with compose; allowed: the packages in the image": self.python,
             "port: cannot be combined with compose; allowed: the address of the project's Kafka service": self.port,
             "schema_registry: cannot be combined with compose, whose containers cannot reach other hosts; allowed: "
@@ -440,7 +458,10 @@ class AppSpec(Extended):
     @property
     def project(self) -> projects.Project | None:
         """Its Compose project, if it is one. Raises BadInput when that cannot be read, or is refused."""
-        return projects.of(self.compose, self.place) if self.compose else None
+        if self.compose is None:
+            return None
+        services = tuple((name, stage.service) for name, stage in self.stages.items())
+        return projects.of(self.compose, self.place, services)
 
     def misplaced(self, text: str) -> str:
         """Return which placeholder of a text this application cannot have, and why; empty if there is none.
@@ -467,7 +488,9 @@ class AppSpec(Extended):
         """Return the application as one of its stages runs it; for an empty name, as it is."""
         if not name:
             return self
-        own = self.stages[name].model_dump(exclude={"reads", "writes", "instances"})
+        own = self.stages[name].model_dump(exclude={"reads", "writes", "instances", "service"})
+        if self.compose and (service := self.stages[name].service):
+            own["compose"] = self.compose.model_dump() | {"service": service}
         return AppSpec.model_validate(_over(self.model_dump(), own) | {"stages": {}})
 
     @property

@@ -374,8 +374,8 @@ def _past_the_links(app: AppSpec | None, spec: FaultSpec, pipeline: Pipeline) ->
     key = getattr(spec, "cuts_database", lambda _: "")(pipeline)
     if key and (project := app.project) and project.go_between:
         says = (
-            f"{project.tested} reaches the database through {project.go_between}, and no fault can cut that service's "
-            "connections"
+            f"{' or '.join(project.tested)} reaches the database through {project.go_between}, and no fault can cut "
+            "that service's connections"
         )
         return f"{key}: {says}; allowed if it connects to the database itself"
     return ""

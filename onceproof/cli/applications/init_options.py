@@ -1,18 +1,16 @@
 """The options with which `onceproof init` drafts the description of your own program, and what they give."""
 
 import argparse
-import os
 import re
 import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
-from onceproof.cli.applications import dependency_options, init_environment, sample_options, setup_options
+from onceproof.cli.applications import compose_options, dependency_options, init_environment, sample_options, setup_options
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:
-    from onceproof.harness.model.applications.compose.spec import ComposeSpec
     from onceproof.suite.drafting.samples import Samples
     from onceproof.suite.drafting.start import Start
 
@@ -93,21 +91,7 @@ def add(init: argparse.ArgumentParser) -> None:
         type=_port,
         help="the port on localhost at which your program expects a broker (default: 9092 and other usual ports)",
     )
-    add_one(
-        "--compose",
-        action="append",
-        type=Path,
-        metavar="FILE",
-        help="the Compose file that starts your program, instead of a command; may be repeated",
-    )
-    add_one("--service", metavar="NAME", help="the service to test")
-    add_one(
-        "--beside",
-        action="append",
-        metavar="NAME",
-        help="a Compose service to start beside the tested one; then only the named services and their dependencies "
-        "start; may be repeated",
-    )
+    compose_options.add(init)
     dependency_options.add(init)
     setup_options.add(init)
     sample_options.add(init)
@@ -143,6 +127,8 @@ def start(options: argparse.Namespace) -> "Start":
     guarantees = dict(options.guarantee)
     of_all = guarantees.pop("", None)
     dependencies, apis = dependency_options.servers(options)
+    stages = _stages(options)
+    compose, services = compose_options.project(options)
     return Start(
         command=tuple(command),
         env=env,
@@ -153,14 +139,14 @@ def start(options: argparse.Namespace) -> "Start":
         waivers=tuple(options.waive),
         port=options.port,
         instances=options.instances,
-        compose=_compose(options),
+        compose=compose,
         connections=getattr(options, "connections", None) or "declared",
         dependencies=tuple(dependencies.items()),
         apis=tuple(apis),
         setup=setup_options.steps(options),
         preloaded=tuple(text.partition("=")[0] for text in setup_options.records(options)),
         idempotent=getattr(options, "idempotent", False),
-        stages=_stages(options),
+        stages=stages or services,
     )
 
 
@@ -185,31 +171,6 @@ def _stages(options: argparse.Namespace) -> "tuple[tuple[str, Start], ...]":
     if given and len(stages) not in _STAGES:
         raise BadInput(f"--stage: given {len(stages)} times; allowed: two to four, or a single command after --")
     return tuple(stages.items())
-
-
-def _compose(options: argparse.Namespace) -> "ComposeSpec | None":
-    from onceproof.harness.model.applications.compose import file, project
-    from onceproof.harness.model.applications.compose.spec import ComposeSpec
-
-    if not options.compose:
-        if options.service or options.beside:
-            raise BadInput(f"--{'service' if options.service else 'beside'}: allowed only with --compose FILE")
-        return None
-    if options.program or options.port:
-        raise BadInput(
-            "--compose: cannot be combined with a command or --port; allowed: the command and the port that the "
-            "Compose service has, so set them in the Compose file"
-        )
-    override = file.unread_override(options.compose) if len(options.compose) == 1 else None
-    files = [*options.compose, override] if override else options.compose  # as `docker compose up` reads them
-    services = list(file.read(files).get("services", {}))
-    for option, name in (("service", options.service), *(("beside", each) for each in options.beside or ())):
-        if name not in services:
-            raise BadInput(f"--{option}: {name or 'missing':.100}; allowed: {', '.join(services)}")
-    relative = tuple(map(os.path.relpath, files))
-    spec = ComposeSpec(file=relative, service=options.service, services=options.beside)
-    project.of(spec, Path.cwd())
-    return spec
 
 
 def samples(options: argparse.Namespace, scratch: Path) -> "list[Samples]":

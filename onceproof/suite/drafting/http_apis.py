@@ -11,7 +11,7 @@ from typing import Any
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.context.dependencies import addresses
 from onceproof.harness.model.applications import templates
-from onceproof.harness.model.applications.compose import file
+from onceproof.suite.drafting import compose_services
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.applications.services import ServiceSpec
 from onceproof.suite.drafting.kafka_settings import HOST, words_of
@@ -30,34 +30,36 @@ _IDEMPOTENCY_KEY = re.compile("idempoten|dedup|request-id")
 def with_endpoints(start: Start) -> Start:
     """Return a start whose URLs lead to the run. Raises BadInput for responses of an API that it does not have."""
     apis = {api.name: api for api in start.apis}
-    for setting, value, origin in list(_urls(start)) if start.connections == "declared" else ():
+    for stage, setting, value, origin in list(_urls(start)) if start.connections == "declared" else ():
         name = next((api.name for api in apis.values() if api.origin == origin), "") or _new_name(setting, apis)
         apis[name] = replace(apis.get(name, Api(name=name)), origin=origin)
         new = f"{{service:{name}}}{_TOKEN_IN_PATH.sub('/token', value.removeprefix(origin))}"
-        start = (
-            replace(start, env={**start.env, setting: new}) if start.compose else start.with_value(setting, value, new)
-        )
+        start = start.with_value(setting, value, new)
+        if stage is not None:
+            start = compose_services.with_variable(start, stage, setting, new)
     known = [name for name, api in apis.items() if api.is_placed]
     for name in apis.keys() - known:
         raise BadInput(f"--responses {name}: no such API; allowed: {', '.join(known) or 'one that --dependency names'}")
     return replace(start, apis=tuple(apis.values()))
 
 
-def _urls(start: Start) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, the value and the origin of each setting that is the URL of a server that nobody has declared."""
-    settings = list(start.settings())
+def _urls(start: Start) -> Iterator[tuple[str | None, str, str, str]]:
+    """Yield the name, the value and the origin of each setting that is the URL of a server that nobody has declared.
+
+    Before them comes the stage, if the setting is in a Compose file.
+    """
+    settings: list[tuple[str | None, str, str]] = [(None, name, value) for name, value in start.settings()]
     own_hosts: set[str] = set()
     if project := start.project:
-        of_file = file.environment(project.services[project.tested])
-        settings += [(name, templates.escaped(value, ())) for name, value in of_file.items() if name not in start.env]
+        settings += compose_services.variables(start, project)
         own_hosts = {"localhost", "127.0.0.1", *project.registry.hosts, *project.kafka.hosts}
         own_hosts.update(*project.hosts.values())
-    for name, value in settings:
+    for stage, name, value in settings:
         found = _ORIGIN.match(value)
         if not found or found["host"] in own_hosts or _NOT_CALLED.search(words_of(name)):
             continue
         if not any(start.declares(*server) for server in addresses.found_in([found[0]])):
-            yield name, value, found[0]
+            yield stage, name, value, found[0]
 
 
 def _new_name(setting: str, apis: Mapping[str, Api]) -> str:

@@ -2,6 +2,7 @@
 
 from collections.abc import Collection
 
+from onceproof.suite.drafting import compose_services
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.programs import Program
 from onceproof.suite.drafting.secret_settings import without_secrets
@@ -24,19 +25,24 @@ def describe(seen: Observation, tables: Tables, instances: int) -> None:
             start, exported = without_secrets(starts[program.name])
             if exported:
                 table.note(f"Secrets are not written here. Before a run, export {', '.join(exported)}.")
-            table.set("command", list(start.command))
+            if start.service:
+                table.set("service", start.service)
+            else:
+                table.set("command", list(start.command))
             for name, value in start.env.items():
                 tables.of(*table.path, "env").set(name, value)
         if instances > 1:
             table.set("instances", instances, "write 1 if two must never run at once")
         _describe_reading(table, program, topics)
-        own = {*program.traffic.written, *program.tables}
+        migrated = compose_services.tables_of_own_servers(seen, program.name)
+        own = {*program.traffic.written, *program.tables, *migrated}
         listed = [
             name
             for name in written
             if name in own and (name in seen.in_dependencies or name in tables.below("outputs"))
         ]
-        table.set("writes", listed, "the topics that it wrote, and the tables that it made when it started")
+        which = "of the servers that only its service names" if migrated else "that it made when it started"
+        table.set("writes", listed, f"the topics that it wrote, and the tables {which}")
 
 
 def _describe_reading(table: Table, program: Program, topics: Collection[str]) -> None:

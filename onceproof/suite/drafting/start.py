@@ -51,7 +51,8 @@ class Start:
     `is_promised` is whether the user has named the `guarantee`, and `guarantees` has those of single outputs.
     `preloaded` are the topics that its `setup` fills, and `unwatched` the services of its project that are no
     dependencies. `can_redirect` is whether this machine can lead its connections and its own ports elsewhere.
-    Several programs are `stages`, of which only the command and the variables count. It then has no command itself.
+    Several programs are `stages`, of which only the command, the variables and the `service` of `compose` count. It
+    then has no command itself.
     Unless it `has_driver` for PostgreSQL, none is offered to it.
     """
 
@@ -75,6 +76,7 @@ class Start:
     can_redirect: bool = False
     has_driver: bool = True
     stages: tuple[tuple[str, "Start"], ...] = ()
+    service: str | None = None
 
     @property
     def is_process(self) -> bool:
@@ -120,7 +122,8 @@ class Start:
     @property
     def project(self) -> projects.Project | None:
         """Its Compose project, if it is a service of one."""
-        return projects.of(self.compose, self.folder.absolute()) if self.compose else None
+        services = tuple((name, stage.service) for name, stage in self.stages)
+        return projects.of(self.compose, self.folder.absolute(), services) if self.compose else None
 
     @property
     def texts(self) -> list[str]:
@@ -161,7 +164,8 @@ class Start:
     def changed(self, change: Callable[[str], str]) -> "Start":
         """Return it with a function applied to each of its texts."""
         env = {name: change(each) for name, each in self.env.items()}
-        return replace(self, command=tuple(map(change, self.command)), env=env)
+        stages = tuple((name, stage.changed(change)) for name, stage in self.stages)
+        return replace(self, command=tuple(map(change, self.command)), env=env, stages=stages)
 
 
 def with_placeholders(given: Start) -> Start:
@@ -191,7 +195,7 @@ def _of_stages_with_placeholders(given: Start) -> Start:
     for name, stage in given.stages:
         whole = with_placeholders(replace(given, command=stage.command, env={**given.env, **stage.env}, stages=()))
         env = {variable: value for variable, value in whole.env.items() if common.env.get(variable) != value}
-        stages.append((name, Start(command=whole.command, env=env)))
+        stages.append((name, replace(stage, command=whole.command, env=env)))
         common = replace(common, port=common.port or whole.port)
     return replace(common, stages=tuple(stages))
 

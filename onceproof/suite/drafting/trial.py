@@ -40,7 +40,7 @@ from onceproof.run import ready, setup
 from onceproof.run.episodes import outputs
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
-from onceproof.suite.drafting import built_in_database, feeding, http_apis, programs
+from onceproof.suite.drafting import built_in_database, compose_services, feeding, http_apis, programs
 from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
@@ -131,6 +131,7 @@ def _provisional(start: Start, offered: Mapping[str, str]) -> Scenario:
     if start.stages:
         app["stages"] = {
             name: {"command": list(stage.command), "env": dict(stage.env), "reads": [] if nth else ["input"]}
+            | {"service": stage.service}
             for nth, (name, stage) in enumerate(start.stages)
         }
     work = {"workers": len(start.stages) or 1, "partitions": 1, "observer": False}
@@ -282,7 +283,7 @@ class _Trial:
     def _start_programs(self, samples: Sequence[Samples]) -> None:
         """Start one after the other, so that it shows which one makes a table."""
         is_alone = len(self._programs) == 1
-        tables: set[str] = set()
+        tables = set() if is_alone else self._tables()
         for worker, program in enumerate(self._programs):
             self._latest = worker
             self._instances.incarnations.start_workers(worker)
@@ -294,14 +295,18 @@ class _Trial:
                 self._wait(f"{program.name or 'the program'} to be ready", readiness.remaining, _START_S)
             if not is_alone:
                 self._say(f"{program.name} is ready")
-                program.tables = {output.name for output in self._new_program(()).look() if output.is_table} - tables
+                program.tables = self._tables() - tables
                 tables |= program.tables
+
+    def _tables(self) -> set[str]:
+        return {output.name for output in self._new_program(()).look() if output.is_table}
 
     def _find_ports(self, inputs: Mapping[str, Samples]) -> None:
         web = self._instances.web
         for name in (name for name, given in inputs.items() if given.requests):
             ports = [web.ports(worker) for worker in range(len(self._programs))]
-            worker, self._ports[name] = programs.find_port(inputs[name], self._programs, ports)
+            published = compose_services.published_port(self._start, inputs[name], ports)
+            worker, self._ports[name] = published or programs.find_port(inputs[name], self._programs, ports)
             self._programs[worker].serves.append(name)
             web.watch(name, self._ports[name], [worker])
             self._say(f"{self._programs[worker].name or 'it'} takes requests on the port {self._ports[name]}")

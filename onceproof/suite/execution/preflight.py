@@ -308,7 +308,8 @@ def _program(scenario: Scenario) -> str:
     needs_service = scenario.workload.database == databases.POSTGRESQL and not scenario.app.names_database
     if needs_service and (project := scenario.app.project) and project.database() is None:
         allowed = ", ".join(project.others) or "a project with PostgreSQL"
-        return f"app.compose.database: missing, and no service has an image of PostgreSQL; allowed: {allowed}"
+        why = "several services are tested" if len(project.tested) > 1 else "no service has an image of PostgreSQL"
+        return f"app.compose.database: missing, and {why}; allowed: {allowed}"
     if not any(each.in_container for each in scenario.app.programs):  # else its build may make an image
         scenario.app.prepare()
     if scenario.app.port:

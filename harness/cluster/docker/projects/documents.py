@@ -34,6 +34,7 @@ class Documents:
     `database`      the service that is a node of the cluster, and `database_container` the name that this needs
     `user`          the user of the `onceproof` command, as a container has it
     `quick_checks`  whether the engine knows a health check's `start_interval`
+    `schedule`      the number of each worker's service in `project.tested`; it repeats for further workers
     """
 
     project: Project
@@ -44,19 +45,24 @@ class Documents:
     database: str = ""
     database_container: str = ""
     quick_checks: bool = False
+    schedule: Sequence[int] = (0,)
+
+    def service_of(self, worker: int) -> str:
+        """Return the service of which a worker is an instance."""
+        return self.project.tested[self.schedule[worker % len(self.schedule)]]
 
     def container(self, service: str) -> str:
         """Return the name of a service's container."""
         return self.database_container if service == self.database else f"{self.name}-{service}"
 
     def of_others(self) -> dict[str, Any]:
-        """Return the file of the services that start beside the one under test."""
+        """Return the file of the services that start beside those under test."""
         services = {}
         for name, given in self.project.others.items():
             node = topology.DATABASE if name == self.database else SERVICE_NODE + name
             service = {**given, **self._own(name, self.images[name], node)}
             service["networks"] = {"default": {"aliases": list(self.project.hosts[name])}}
-            service["depends_on"] = {key: each for key, each in given["depends_on"].items() if key != self._tested}
+            service["depends_on"] = self.project.awaited_by(name)
             if name == self.database:
                 service["restart"] = "no"  # an exit that no fault has caused must be seen
             if self.quick_checks and "healthcheck" in given:
@@ -79,13 +85,14 @@ class Documents:
 
     def namespace(self, worker: int, hosts: Mapping[str, str], *, alone: bool) -> dict[str, Any]:
         """Return the keys with which a relay stands for an instance in the network. `hosts` has names and addresses."""
-        given = self.project.services[self._tested]
-        hostname = given.get("hostname", self._tested)
+        tested = self.service_of(worker)
+        given = self.project.services[tested]
+        hostname = given.get("hostname", tested)
         aliases = [entry for entry in given.get("extra_hosts", ()) if entry.partition(":")[0] not in hosts]
         return {
             "hostname": hostname if alone else f"{hostname:.60}-{worker}",
             "extra_hosts": [f"{name}:{address}" for name, address in hosts.items()] + aliases,
-            "networks": {"default": {"aliases": list(self.project.hosts[self._tested])}},
+            "networks": {"default": {"aliases": list(self.project.hosts[tested])}},
             "sysctls": {key: each for key, each in given.get("sysctls", {}).items() if key.startswith("net.")},
         }
 
@@ -107,10 +114,10 @@ class Documents:
         wiped: bool,
     ) -> dict[str, Any]:
         """Return the file of one start of an instance, as the service `name`. The arguments override the project's."""
-        given = self.project.services[self._tested]
+        given = self.project.services[self.service_of(worker)]
         of_relay = ("hostname", "domainname", "extra_hosts", "depends_on", "restart")
         service = {key: each for key, each in given.items() if key not in of_relay}
-        service |= self._own(name, image or self.images[self._tested], "")
+        service |= self._own(name, image or self.images[self.service_of(worker)], "")
         service |= {
             "network_mode": f"container:{self.container(relay)}",
             "sysctls": {key: each for key, each in given.get("sysctls", {}).items() if not key.startswith("net.")},
@@ -127,15 +134,15 @@ class Documents:
             service["user"] = self.user  # who has to read and remove what it writes there
         return self._document({name: service})
 
-    @property
-    def _tested(self) -> str:
-        return self.project.tested
+    def _beside(self, worker: int) -> list[Mapping[str, Any]]:
+        """Return all services but that of a worker."""
+        return [service for name, service in self.project.services.items() if name != self.service_of(worker)]
 
     def _of_instance(self, mount: Mount, instance: str, worker: int, *, wiped: bool) -> Mount:
         """Give each instance its own copy of a file or folder that no other service has."""
         if COPY not in mount:
             return self._of_worker(mount, worker, wiped=wiped)
-        shared = [other.get(COPY) for service in self.project.others.values() for other in service["volumes"]]
+        shared = [other.get(COPY) for service in self._beside(worker) for other in service["volumes"]]
         if mount[COPY] in shared:
             return mount
         owner = instance if wiped else f"worker-{worker}"
@@ -145,7 +152,7 @@ class Documents:
 
     def _of_worker(self, mount: Mapping[str, Any], worker: int, *, wiped: bool) -> Mapping[str, Any]:
         """Give each instance a volume of its own in the place of one that no other service has."""
-        if mount["type"] != "volume" or mount.get("source", "") in ("", *_volumes(self.project.others.values())):
+        if mount["type"] != "volume" or mount.get("source", "") in ("", *_volumes(self._beside(worker))):
             return mount
         own = {key: each for key, each in mount.items() if key != "source"}
         return own if wiped else own | {"source": f"{mount['source']}-of-worker-{worker}"}

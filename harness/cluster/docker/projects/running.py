@@ -42,9 +42,11 @@ class RunningProject:
     """The copy of `project` for the run with the prefix `run`, on the cluster with the name `cluster`.
 
     `database` becomes that cluster's PostgreSQL. Each method that waits calls `abort`, whose exception ends the wait.
+    `schedule` is as in `Documents`.
     """
 
-    def __init__(self, project: Project, *, cluster: str, run: str, database: Database | None, abort: Abort) -> None:
+    def __init__(self, project: Project, *, cluster: str, run: str, database: Database | None, abort: Abort, schedule: Sequence[int] = (0,)) -> None:
+        self._schedule = schedule
         self.project, self.database = project, database
         self._cluster, self._run, self._abort = cluster, run, abort
         self._name = f"{cluster}-{secrets.token_hex(3)}"
@@ -77,6 +79,7 @@ class RunningProject:
             database=self.database.service if self.database else "",
             database_container=f"{self._cluster}-{topology.DATABASE}-1",
             quick_checks=version_gte(engine().api.api_version, "1.44"),
+            schedule=self._schedule,
         )
 
     @cached_property
@@ -84,7 +87,7 @@ class RunningProject:
         return Copies(self._folder, self._abort)
 
     def start(self) -> None:
-        """Start the other services, and wait for what the service under test depends on.
+        """Start the other services, and wait for what those under test depend on.
 
         Raises WorkloadError, with the end of its log, when one fails or is not ready in time.
         """
@@ -99,7 +102,10 @@ class RunningProject:
         if self.database:
             apps = engine().networks.get(f"{self._cluster}_apps")  # as in compose/cluster.yaml
             apps.connect(self.container(self.database.service), aliases=[topology.DATABASE])
-        awaited = self.project.services[self.project.tested]["depends_on"]
+        for tested in self.project.tested:
+            self._await_dependencies(self.project.awaited_by(tested))
+
+    def _await_dependencies(self, awaited: Mapping[str, Mapping[str, Any]]) -> None:
         required = [name for name, dependency in awaited.items() if dependency.get("required", True)]
         self.wait("the services on which it depends", lambda: "; ".join(self._unmet(awaited)), required)
 
@@ -116,7 +122,7 @@ class RunningProject:
         try:
             until_none(what, remaining, deadline_s=deadline_s, every_s=0.1, abort=abort)
         except DeadlineError as error:
-            raise WorkloadError(f"{self.project.tested} cannot start: {error}") from None
+            raise WorkloadError(f"{', '.join(self.project.tested)} cannot start: {error}") from None
 
     def _unmet(self, dependencies: Mapping[str, Mapping[str, Any]]) -> Iterable[str]:
         for name, dependency in dependencies.items():
@@ -213,7 +219,8 @@ class RunningProject:
         relay = self._documents.relay(_relay(worker), images.relay(), folder, routes)
         relay["command"].append(f"/sockets/{_DOOR}=door")
         self._of_relay[worker] = set(map(listening.split, routes))
-        return relay | self._documents.namespace(worker, hosts, alone=workers == 1)
+        services = list(map(self._documents.service_of, range(workers)))
+        return relay | self._documents.namespace(worker, hosts, alone=services.count(services[worker]) == 1)
 
     def door(self, worker: int) -> Path:
         """Return the door to the network namespace of an instance."""

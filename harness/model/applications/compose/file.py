@@ -29,10 +29,10 @@ _OVERRIDE_NAMES = (
 )
 
 
-def read(files: Sequence[Path], tested: str = "") -> dict[str, Any]:
+def read(files: Sequence[Path], tested: Collection[str] = ()) -> dict[str, Any]:
     """Return the project of these files. Raises BadInput with Compose's words, and Unavailable without Compose.
 
-    An error in a service with a profile counts only if the service `tested`, or every service, has a profile.
+    An error in a service with a profile counts only if one of the services `tested`, or every service, has a profile.
     """
     for path in files:
         if not path.is_file():
@@ -47,7 +47,7 @@ def read(files: Sequence[Path], tested: str = "") -> dict[str, Any]:
     return _project(files, tested, overlay=json.dumps({_VARIABLES: references}))
 
 
-def _project(files: Sequence[Path], tested: str, overlay: str = "") -> dict[str, Any]:
+def _project(files: Sequence[Path], tested: Collection[str], overlay: str = "") -> dict[str, Any]:
     options = [word for path in files for word in ("--file", str(path))]
     if overlay:
         options += ["--file", "-"]
@@ -57,7 +57,7 @@ def _project(files: Sequence[Path], tested: str, overlay: str = "") -> dict[str,
         raise
     except BadInput:  # a service of a profile that nobody uses may lack its `env_file`
         project = _config(options, overlay)
-        if not project.get("services") or (tested and tested not in project["services"]):
+        if not project.get("services") or set(tested) - project["services"].keys():
             raise
         return project
 
@@ -186,6 +186,11 @@ def names(service: Service, hosts: Sequence[str]) -> bool:
     by_itself = (each for name, each in environment(service).items() if re.search("HOST|SERVER|ADDR", name.upper()))
     in_urls = (host for text in texts(service) for host in re.findall(r"://(?:[^/@\s]*@)?([\w.-]+)", text))
     return any(ports_named(service, hosts)) or not {*by_itself, *in_urls}.isdisjoint(hosts)
+
+
+def is_named_by(users: Collection[str], name: str, services: Mapping[str, Service]) -> bool:
+    """Return whether one of the services `users` is told a host of the service `name`."""
+    return any(names(services[user], host_names(name, services)) for user in users)
 
 
 def variable(project: Mapping[str, Any], name: str) -> str:

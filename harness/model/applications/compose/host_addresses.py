@@ -51,13 +51,19 @@ def machine_names(service: Service) -> list[str]:
     return [name for name, address in addresses.items() if address in GATEWAYS]
 
 
-def redirect(services: Mapping[str, Service], brokers: Collection[str]) -> dict[str, Service]:
-    """Return the services with direct addresses in their variables and commands. Brokers keep what they advertise."""
+def published_ports(services: Mapping[str, Service]) -> Published:
+    """Return where the ports of the machine lead with plain Compose."""
     published: dict[str, tuple[str, str]] = {}
     for name in sorted(services, key=lambda name: bool(services[name].get("profiles"))):
         for port in services[name].get("ports", ()):
             if "published" in port:
                 published.setdefault(str(port["published"]), (name, str(port["target"])))
+    return published
+
+
+def redirect(services: Mapping[str, Service], brokers: Collection[str]) -> dict[str, Service]:
+    """Return the services with direct addresses in their variables and commands. Brokers keep what they advertise."""
+    published = published_ports(services)
     return {
         name: service if name in brokers else _redirect_service(service, published)
         for name, service in services.items()

@@ -40,7 +40,7 @@ class Copy(TypedDict):
     hidden: list[str]  # the paths in `source` that other mounts cover
 
 
-def with_copies(services: Mapping[str, Service], tested: str) -> tuple[dict[str, Service], list[str]]:
+def with_copies(services: Mapping[str, Service], tested: Sequence[str]) -> tuple[dict[str, Service], list[str]]:
     """Return confined services whose writable bind mounts are copies, and notes for the user."""
     uses_by_source = grouped(
         (mount["source"], (service, mount))
@@ -64,7 +64,7 @@ def with_copies(services: Mapping[str, Service], tested: str) -> tuple[dict[str,
         name: {**service, "volumes": [_private_mount(service, mount, copies) for mount in service["volumes"]]}
         for name, service in services.items()
     }
-    return changed, [*notes, *_notes(tested, changed[tested])]
+    return changed, [*notes, *(note for name in tested for note in _notes(name, changed[name]))]
 
 
 def walk(folder: Path, hidden: Collection[str]) -> Iterator[Path]:

@@ -22,6 +22,7 @@ from onceproof.harness.model.applications.compose.file import Service
 from onceproof.harness.model.applications.compose.roles import Database, Replaced
 from onceproof.harness.model.applications.compose.spec import KEY, ComposeSpec
 
+Stages = tuple[tuple[str, str | None], ...]  # the name of each stage, and its key `service`
 _MOUNTED = ("secrets", "configs")
 _VARIABLE_PREFIX = "ONCEPROOF_VALUE_"  # so that no variable of the user's changes what Compose or Docker does
 
@@ -30,8 +31,8 @@ _VARIABLE_PREFIX = "ONCEPROOF_VALUE_"  # so that no variable of the user's chang
 class Project:
     """A project as a run starts it. Its tables are those of Compose, in which each `$` is doubled.
 
-    `tested`             the name of the service under test
-    `services`           that service and the others that start, confined
+    `tested`             the names of the services under test, in the order of their stages
+    `services`           those and the others that start, confined
     `hosts`              the host names of each of them
     `mounted`            the top-level tables `secrets` and `configs`, as far as they use them
     `left_out`           the remaining services, each with the reason
@@ -39,10 +40,11 @@ class Project:
     `postgresql`         the services that may be the run's database; more than one if it is not clear which
     `builds`             the services whose images are built, in the order of their builds
     `variables`          the values of the variables that `mounted` names
+    `published`          the service and its own port behind each port that plain Compose would publish
     `notes`              where the run differs from plain Compose, in lines for the user
     """
 
-    tested: str
+    tested: tuple[str, ...]
     services: Mapping[str, Service] = field(repr=False)
     hosts: Mapping[str, Sequence[str]]
     mounted: Mapping[str, Mapping[str, Any]] = field(repr=False)
@@ -54,12 +56,13 @@ class Project:
     secrets: tuple[str, ...] = field(repr=False)
     builds: Mapping[str, Service] = field(default_factory=dict, repr=False)
     variables: Mapping[str, str] = field(default_factory=dict, repr=False)
+    published: host_addresses.Published = field(default_factory=dict)
     notes: tuple[str, ...] = ()
 
     @property
     def others(self) -> dict[str, Service]:
-        """The services that start beside the one under test."""
-        return {name: each for name, each in self.services.items() if name != self.tested}
+        """The services that start beside those under test."""
+        return {name: each for name, each in self.services.items() if name not in self.tested}
 
     @property
     def summary(self) -> list[str]:
@@ -70,15 +73,24 @@ class Project:
 
     @property
     def has_registry(self) -> bool:
-        """Whether the service under test may expect a Schema Registry."""
+        """Whether a service under test may expect a Schema Registry."""
         return bool(self.registry.hosts or self.built_in_registry)
 
     @property
     def go_between(self) -> str:
-        """The service, such as a pool of connections, through which the one under test uses PostgreSQL; or nothing."""
-        tested, hosts = self.services[self.tested], [host for each in self.postgresql for host in each.hosts]
-        clients = (name for name, each in self.others.items() if file.names(each, hosts))
-        return "" if file.names(tested, hosts) else next((e for e in clients if file.names(tested, self.hosts[e])), "")
+        """The service, such as a pool of connections, through which one under test uses PostgreSQL; or nothing."""
+        hosts = [host for database in self.postgresql for host in database.hosts]
+        clients = [name for name, service in self.others.items() if file.names(service, hosts)]
+        indirect = [self.services[name] for name in self.tested if not file.names(self.services[name], hosts)]
+        return next((name for name in clients if any(file.names(user, self.hosts[name]) for user in indirect)), "")
+
+    def ports_named(self, hosts: Sequence[str]) -> set[int]:
+        """Return the ports of these hosts that the services under test are told."""
+        return {port for name in self.tested for port in file.ports_named(self.services[name], hosts)}
+
+    def awaited_by(self, name: str) -> dict[str, Any]:
+        """Return the `depends_on` of a service without those under test, which the run starts and kills by itself."""
+        return {key: wanted for key, wanted in self.services[name]["depends_on"].items() if key not in self.tested}
 
     def service_at(self, host: str) -> str:
         """Return the other service that has a host name. Raises BadInput if there is none."""
@@ -93,7 +105,7 @@ class Project:
             allowed = ", ".join(it.service for it in self.postgresql)
             raise BadInput(f"{KEY}.database: missing, and the project has several databases; allowed: {allowed}")
         for found in self.postgresql:
-            if ports := set(file.ports_named(self.services[self.tested], found.hosts)) - {roles.POSTGRESQL_PORT}:
+            if ports := self.ports_named(found.hosts) - {roles.POSTGRESQL_PORT}:
                 says = f"port {min(ports)}; allowed for the run's database: {roles.POSTGRESQL_PORT}"
                 raise BadInput(f"{KEY}: services.{found.service}: {says}")
             return found
@@ -101,39 +113,40 @@ class Project:
 
 
 @cache
-def of(table: ComposeSpec, folder: Path) -> Project:
+def of(table: ComposeSpec, folder: Path, stages: Stages = ()) -> Project:
     """Return the project of a table whose files are relative to `folder`. Each process of onceproof reads it once.
 
     Raises BadInput when it cannot be read or is refused, and Unavailable without Compose.
     """
     files = [folder / name for name in table.file]
     try:
-        read = file.read(files, table.service)
+        read = file.read(files, _tested(table, stages).values())
     except BadInput as error:
         raise type(error)(f"{KEY}.file: {error}") from None
-    project = planned(table, read)
+    project = planned(table, read, stages)
     if override := file.unread_override(files):
         note = f"{override.name}: not read, although `docker compose up` reads it; to use it, add it to {KEY}.file"
         return replace(project, notes=(*project.notes, note))
     return project
 
 
-def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
+def planned(table: ComposeSpec, read: Mapping[str, Any], stages: Stages = ()) -> Project:
     """Return the project of what `file.read` has returned. Raises BadInput when it is refused."""
     services: Mapping[str, Service] = read.get("services", {})
-    _check_names(table, services)
-    others = [name for name in services if name != table.service]
-    brokers = list(table.kafka) or roles.brokers(services, table.service)
+    _check_names(table, stages, services)
+    names = tuple(_tested(table, stages).values())
+    others = [name for name in services if name not in names]
+    brokers = list(table.kafka) or roles.brokers(services, names)
     if not brokers:
         allowed = ", ".join(others) or "a project with a Kafka service"
         raise BadInput(f"{KEY}.kafka: missing, and no service has a broker's image or settings; allowed: {allowed}")
     services = host_addresses.redirect(services, brokers)
-    tested = services[table.service]
+    tested = [services[name] for name in names]
     registries = [name for name in others if name not in brokers and roles.is_registry(services[name], services)]
     kafka, built_in_registry = roles.kafka(brokers, services, tested)
     left_out = dict.fromkeys(brokers, "replaced by the run's cluster")
     left_out |= dict.fromkeys(registries, "replaced by the run's Schema Registry")
-    left_out = selection.left_out(table, services, left_out, kafka)
+    left_out = selection.left_out(table, names, services, left_out, kafka)
     started = [name for name in services if name not in left_out]
     try:
         confined = {name: _confined(name, services, started) for name in started}
@@ -145,30 +158,42 @@ def planned(table: ComposeSpec, read: Mapping[str, Any]) -> Project:
     except BadInput as error:
         raise BadInput(f"{KEY}: {error}") from None
     told = [[file.environment(part), file.command(part), part.get("build", {}).get("args")] for part in used]
-    private, notes = mounts.with_copies(confined, table.service)
-    notes += selection.notes(table.service, started, services, brokers)
-    notes += host_addresses.notes(table.service, tested, kafka.hosts, kafka.ports)
+    private, notes = mounts.with_copies(confined, names)
+    notes += selection.notes(names, started, services, brokers)
+    for name in names:
+        notes += host_addresses.notes(name, services[name], kafka.hosts, kafka.ports)
+    databases = _postgresql(table, names, services, started)
     return Project(
-        tested=table.service,
+        tested=names,
         services=private,
         hosts={name: file.host_names(name, services) for name in started},
         mounted=mounted,
         builds=recipes,
+        published=host_addresses.published_ports(services),
         notes=tuple(notes),
         variables=_variables(read, mounted),
         left_out=left_out,
         kafka=kafka,
         registry=roles.registry(registries, services, tested),
         built_in_registry=built_in_registry,
-        postgresql=tuple(roles.database(name, read, tested) for name in _postgresql(table, services, started)),
+        postgresql=tuple(roles.database(name, read, tested) for name in databases),
         secrets=(*secrets_in(told), *filter(None, (file.secret(read, name) for name in mounted["secrets"]))),
     )
 
 
-def _check_names(table: ComposeSpec, services: Collection[str]) -> None:
-    if table.service not in services:
-        raise BadInput(f"{KEY}.service: {table.service}; allowed: {', '.join(services) or 'a project with services'}")
-    others = [name for name in services if name != table.service]
+def _tested(table: ComposeSpec, stages: Stages) -> dict[str, str]:
+    """Return the services under test, by the keys that name them."""
+    of_table = (f"{KEY}.service", table.service or "")
+    named = [(f"app.stages.{stage}.service", service) if service else of_table for stage, service in stages]
+    return dict(named or [of_table])
+
+
+def _check_names(table: ComposeSpec, stages: Stages, services: Collection[str]) -> None:
+    tested = _tested(table, stages)
+    for key, name in tested.items():
+        if name not in services:
+            raise BadInput(f"{key}: {name}; allowed: {', '.join(services) or 'a project with services'}")
+    others = [name for name in services if name not in tested.values()]
     named = {"kafka": table.kafka, "services": table.services or (), "database": filter(None, [table.database])}
     for key, names in named.items():
         if unknown := next((name for name in names if name not in others), ""):
@@ -225,12 +250,17 @@ def _variables(read: Mapping[str, Any], mounted: Mapping[str, Mapping[str, Any]]
     return {name: file.variable(read, name.removeprefix(_VARIABLE_PREFIX)) for name in names}
 
 
-def _postgresql(table: ComposeSpec, services: Mapping[str, Service], started: Sequence[str]) -> list[str]:
+def _postgresql(
+    table: ComposeSpec, names: Sequence[str], services: Mapping[str, Service], started: Sequence[str]
+) -> list[str]:
+    """In a system, none is the run's database unless the table says so, since each stage may have its own."""
     if table.database:
         return [table.database]
-    tested = services[table.service]
-    candidates = [name for name in started if name != table.service and roles.is_postgresql(name, services)]
+    if len(names) > 1:
+        return []
+    tested = services[names[0]]
+    candidates = [name for name in started if name not in names and roles.is_postgresql(name, services)]
     addressed = [name for name in candidates if file.names(tested, file.host_names(name, services))]
-    for preferred in (addressed, tested.get("depends_on", ()), file.with_dependencies({table.service}, services)):
+    for preferred in (addressed, tested.get("depends_on", ()), file.with_dependencies(set(names), services)):
         candidates = [name for name in candidates if name in preferred] or candidates
     return candidates

@@ -7,7 +7,7 @@ PostgreSQL  may be the run's database
 """
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import quote, unquote
@@ -69,20 +69,20 @@ class Database:
         return f"jdbc:postgresql://127.0.0.1:{port}/{quote(self.name, safe='')}?{query}"
 
 
-def brokers(services: Mapping[str, Service], tested: str) -> list[str]:
+def brokers(services: Mapping[str, Service], tested: Collection[str]) -> list[str]:
     """Return the nodes of Kafka or Redpanda."""
     certain = []
     possible = []
     jobs = file.jobs(services)
     for name, service in services.items():
-        if name == tested or name in jobs:
+        if name in tested or name in jobs:
             continue
         command = " ".join(file.command(service))
         has_image = _BROKER_IMAGE.search(file.image_name(service))
         if _has_broker_settings(name, services, tested) or (has_image and _SERVER.search(command)):
             certain.append(name)
         elif has_image and not _SCRIPT.search(command):
-            is_addressed = service.get("ports") or file.names(services[tested], file.host_names(name, services))
+            is_addressed = service.get("ports") or file.is_named_by(tested, name, services)
             if is_addressed or not command:
                 certain.append(name)
             else:
@@ -90,8 +90,9 @@ def brokers(services: Mapping[str, Service], tested: str) -> list[str]:
     return certain or possible
 
 
-def _has_broker_settings(name: str, services: Mapping[str, Service], tested: str) -> bool:
-    own = _own_environment(services[name], services).items() - file.environment(services[tested]).items()
+def _has_broker_settings(name: str, services: Mapping[str, Service], tested: Collection[str]) -> bool:
+    of_tested = {variable for user in tested for variable in file.environment(services[user]).items()}
+    own = _own_environment(services[name], services).items() - of_tested
     if any(_BROKER_SETTING.fullmatch(key) for key, _ in own):
         return True
     settings = [value for key, value in file.environment(services[name]).items() if _BROKER_SETTING.fullmatch(key)]
@@ -165,10 +166,13 @@ def is_data_folder(service: Service, target: str) -> bool:
     )
 
 
-def kafka(brokers: Sequence[str], services: Mapping[str, Service], tested: Service) -> tuple[Replaced, tuple[int, ...]]:
+def kafka(
+    brokers: Sequence[str], services: Mapping[str, Service], tested: Sequence[Service]
+) -> tuple[Replaced, tuple[int, ...]]:
     """Return where the brokers listen, and the ports of a Schema Registry that they have built in, as Redpanda has."""
     hosts = [host for name in brokers for host in file.host_names(name, services)]
-    machine = host_addresses.machine_names(tested)  # its other ports are not Kafka's
+    # The other ports of the machine are not Kafka's.
+    machine = {name for user in tested for name in host_addresses.machine_names(user)}
     ports, of_registry = [KAFKA_PORT], list[int]()
     for service in (services[name] for name in brokers):
         command, variables = " ".join(file.command(service)), file.environment(service)
@@ -176,13 +180,14 @@ def kafka(brokers: Sequence[str], services: Mapping[str, Service], tested: Servi
         for host, port in _LISTENER.findall(",".join((*settings, *_option(command, "(?:advertise-)?kafka-addr")))):
             hosts += [] if _NO_NAMES.fullmatch(host) else [host]
             ports.append(int(port))
-        if set(hosts) & set(machine):
+        if set(hosts) & machine:
             published = [str(port.get("published")) for port in service.get("ports", ()) if port["target"] in ports]
             ports += map(int, filter(str.isdecimal, published))
         if file.image_name(service).endswith("redpanda"):
             given = _LISTENER.findall(",".join(_option(command, "schema-registry-addr")))
             of_registry += [int(port) for _, port in given] or [REGISTRY_PORT]
-    ports += file.ports_named(tested, [host for host in hosts if host not in machine])
+    for user in tested:
+        ports += file.ports_named(user, [host for host in hosts if host not in machine])
     own = sorted(port for port in set(ports) - set(of_registry) if 0 < port < 1 << 16)
     return Replaced(hosts=tuple(dict.fromkeys(hosts)), ports=tuple(own)), tuple(sorted(set(of_registry)))
 
@@ -193,16 +198,17 @@ def _option(command: str, name: str) -> list[str]:
     return [each if "://" in each else f"://{each}" for each in given]
 
 
-def registry(registries: Sequence[str], services: Mapping[str, Service], tested: Service) -> Replaced:
+def registry(registries: Sequence[str], services: Mapping[str, Service], tested: Sequence[Service]) -> Replaced:
     """Return where the Schema Registries listen."""
     hosts = [host for name in registries for host in file.host_names(name, services)]
     listeners = ",".join(file.environment(services[name]).get("SCHEMA_REGISTRY_LISTENERS", "") for name in registries)
-    ports = {REGISTRY_PORT, *(int(port) for _, port in _LISTENER.findall(listeners)), *file.ports_named(tested, hosts)}
+    named = (port for user in tested for port in file.ports_named(user, hosts))
+    ports = {REGISTRY_PORT, *(int(port) for _, port in _LISTENER.findall(listeners)), *named}
     return Replaced(hosts=tuple(dict.fromkeys(hosts)), ports=tuple(sorted(ports)) if hosts else ())
 
 
-def database(name: str, project: Mapping[str, Any], tested: Service) -> Database:
-    """Return the account that the usual images make, and the database in a URL of the service under test."""
+def database(name: str, project: Mapping[str, Any], tested: Sequence[Service]) -> Database:
+    """Return the account that the usual images make, and the database in a URL of a service under test."""
     service, hosts = project["services"][name], file.host_names(name, project["services"])
     variables = file.environment(service)
     mounted = {each.get("target", each["source"]).rpartition("/")[2]: each for each in service.get("secrets", ())}
@@ -215,7 +221,7 @@ def database(name: str, project: Mapping[str, Any], tested: Service) -> Database
 
     user = setting("POSTGRES_USER", "POSTGRESQL_USERNAME", "POSTGRESQL_USER") or "postgres"
     url = _postgresql_url(hosts)
-    used = next(filter(None, map(url.search, file.texts(tested))), None)
+    used = next(filter(None, (url.search(text) for user in tested for text in file.texts(user))), None)
     schema = re.search(r"[?&](?:currentSchema|search_path|schema)=(\w+)", used[2]) if used else None
     return Database(
         service=name,

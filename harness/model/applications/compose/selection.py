@@ -14,10 +14,14 @@ from onceproof.harness.model.applications.compose.spec import KEY, ComposeSpec
 
 
 def left_out(
-    table: ComposeSpec, services: Mapping[str, Service], replaced: Mapping[str, str], kafka: Replaced
+    table: ComposeSpec,
+    tested: Collection[str],
+    services: Mapping[str, Service],
+    replaced: Mapping[str, str],
+    kafka: Replaced,
 ) -> dict[str, str]:
     """Return the services that do not start, each with the reason. Raises BadInput if a replaced one is listed."""
-    wanted = {table.service, *(table.services or ()), *filter(None, [table.database])}
+    wanted = {*tested, *(table.services or ()), *filter(None, [table.database])}
     if both := sorted(wanted & replaced.keys()):
         raise BadInput(
             f"{KEY}.services: {both[0]}: {replaced[both[0]]}, so onceproof does not start this service; allowed: the "
@@ -33,7 +37,7 @@ def left_out(
             reasons[name] = "left out because it has 0 replicas"
 
     remaining = [name for name in services if name not in wanted and name not in reasons]
-    called = {name for name in remaining if file.names(services[table.service], file.host_names(name, services))}
+    called = {name for name in remaining if file.is_named_by(tested, name, services)}
     if table.services is None:
         wanted |= {name for name in called if not services[name].get("profiles")}
     declared = file.with_dependencies(wanted, services, without=replaced)
@@ -56,17 +60,19 @@ def left_out(
             reasons[name] = f"left out by {KEY}.services"
         elif service.get("profiles"):
             reasons[name] = "left out because it belongs to a profile"
-        elif unmet := sorted(file.with_dependencies({name}, services) & {table.service, *reasons}):
+        elif unmet := sorted(file.with_dependencies({name}, services) & {*tested, *reasons}):
             reasons[name] = f"left out because it depends on {unmet[0]}"
     return reasons
 
 
 def notes(
-    tested: str, started: Collection[str], services: Mapping[str, Service], brokers: Collection[str]
+    tested: Collection[str], started: Collection[str], services: Mapping[str, Service], brokers: Collection[str]
 ) -> list[str]:
     """Return a line about the other services that start although they depend on a broker, if there are any."""
-    clients = [name for name in started if name != tested and set(brokers) & set(services[name].get("depends_on", ()))]
-    return [f"{', '.join(clients)}: started without Kafka, which only {tested} can reach"] if clients else []
+    others = (name for name in started if name not in tested)
+    clients = [name for name in others if set(brokers) & set(services[name].get("depends_on", ()))]
+    says = f"started without Kafka, which only {', '.join(tested)} can reach"
+    return [f"{', '.join(clients)}: {says}"] if clients else []
 
 
 def _depends_only_on(service: Service, absent: Collection[str]) -> bool:

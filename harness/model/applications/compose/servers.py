@@ -36,15 +36,15 @@ _DATABASES = {"mysql": ("MARIADB_DATABASE", "MYSQL_DATABASE"), "postgresql": ("P
 
 
 def proposed(project: Project) -> Iterator[tuple[str, list[ServerAddress]]]:
-    """Yield each service that the tested one may use, with its addresses; none if no port is known."""
-    tested = project.services[project.tested]
+    """Yield each service that a tested one may use, with its addresses; none if no port is known."""
+    tested = [project.services[name] for name in project.tested]
     own = {*file.jobs(project.services), *(database.service for database in project.postgresql), project.go_between}
     for name, service in project.others.items():
         scheme = "postgresql" if roles.is_postgresql(name, project.services) else _scheme(service)
-        is_named = name in tested["depends_on"] or file.names(tested, project.hosts[name])
+        is_named = any(name in user["depends_on"] or file.names(user, project.hosts[name]) for user in tested)
         if name in own or not (scheme or is_named or roles.is_store(service)):
             continue
-        ports = sorted(set(file.ports_named(tested, project.hosts[name])))
+        ports = sorted(project.ports_named(project.hosts[name]))
         if not scheme or len(ports) > 1:
             yield name, [ServerAddress(host=name, port=port) for port in ports]
             continue

@@ -1,4 +1,4 @@
-"""The table `[app.compose]` of a scenario: a service of a Compose project is the application."""
+"""The table `[app.compose]` of a scenario: services of a Compose project are the application."""
 
 from typing import Annotated, Any
 
@@ -17,17 +17,18 @@ class ComposeSpec(Strict):
 
     - `file`: the Compose file, relative to `app.folder`. You can give a list of files, in which later files override
       earlier ones.
-    - `service`: the service under test.
+    - `service`: the service under test. To test several as one system, name each in `service` of its own
+      `[app.stages.NAME]` instead.
     - `services`: the other services to start, together with their dependencies. By default, these are the services that
       the tested service needs, and all that use neither Kafka nor the tested service.
     - `kafka`: the services that are replaced by the run's cluster (default: those that have a broker's image or
       settings).
     - `database`: the PostgreSQL service that becomes the run's `{database}` (default: the only one, or the one that the
-      tested service refers to).
+      tested service refers to; none if several services are tested, whose databases are `[dependencies]`).
     """
 
     file: Annotated[tuple[File, ...], Field(strict=False, min_length=1, max_length=20)]
-    service: Service
+    service: Service | None = None
     services: Services | None = None
     kafka: Services = ()
     database: Service | None = None
