@@ -14,7 +14,9 @@ def of(plan: Plan, cluster: Cluster, run: str, abort: Callable[[], None]) -> Run
     if app is None or (project := app.project) is None:
         return None
     database = databases.of_project(plan)
-    return RunningProject(project, cluster=cluster.address.name, run=run, database=database, abort=abort, schedule=app.schedule)
+    return RunningProject(
+        project, cluster=cluster.address.name, run=run, database=database, abort=abort, schedule=app.schedule
+    )
 
 
 def secrets(plan: Plan) -> tuple[str, ...]:

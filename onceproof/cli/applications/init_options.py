@@ -7,7 +7,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from onceproof.cli import values
-from onceproof.cli.applications import compose_options, dependency_options, init_environment, sample_options, setup_options
+from onceproof.cli.applications import (
+    compose_options,
+    dependency_options,
+    init_environment,
+    sample_options,
+    setup_options,
+)
 from onceproof.harness.base.errors import BadInput
 
 if TYPE_CHECKING:

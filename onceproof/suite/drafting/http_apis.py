@@ -10,10 +10,9 @@ from typing import Any
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.context.dependencies import addresses
-from onceproof.harness.model.applications import templates
-from onceproof.suite.drafting import compose_services
 from onceproof.harness.model.applications.effects import is_waived
 from onceproof.harness.model.applications.services import ServiceSpec
+from onceproof.suite.drafting import compose_services
 from onceproof.suite.drafting.kafka_settings import HOST, words_of
 from onceproof.suite.drafting.observation import Calls, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting

@@ -16,6 +16,7 @@ from onceproof.harness.base import doors, files, host, listening, paths, work
 from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import DeadlineError, HarnessError, WorkloadError
 from onceproof.harness.base.forwarding import Forwarder
+from onceproof.harness.base.grouping import grouped
 from onceproof.harness.base.redaction import Redaction
 from onceproof.harness.cluster.docker import app_container, containers
 from onceproof.harness.cluster.docker.containers import engine
@@ -45,7 +46,16 @@ class RunningProject:
     `schedule` is as in `Documents`.
     """
 
-    def __init__(self, project: Project, *, cluster: str, run: str, database: Database | None, abort: Abort, schedule: Sequence[int] = (0,)) -> None:
+    def __init__(
+        self,
+        project: Project,
+        *,
+        cluster: str,
+        run: str,
+        database: Database | None,
+        abort: Abort,
+        schedule: Sequence[int] = (0,),
+    ) -> None:
         self._schedule = schedule
         self.project, self.database = project, database
         self._cluster, self._run, self._abort = cluster, run, abort
@@ -156,8 +166,10 @@ class RunningProject:
         addresses on 127.0.0.1 it must reach. `registry` is the URL of the run's Schema Registry, if there is one.
         `linked` has the host and the port of each dependency, and the port of this machine that leads to it.
         """
+        to_stores = [route for route in linked if self.project.is_store(route[0])]
+        apart = self._relay_apart([route for route in linked if route not in to_stores])
         relays = {
-            _relay(worker): self._of_worker(worker, *lane, registry, len(lanes), linked)
+            _relay(worker): self._of_worker(worker, *lane, registry, len(lanes), to_stores, apart)
             for worker, lane in enumerate(lanes)
         }
         if (
@@ -169,6 +181,30 @@ class RunningProject:
             relays[_REGISTRY] = self._documents.relay(_REGISTRY, images.relay(), folder, routes)
             relays[_REGISTRY]["networks"] = {"default": {"aliases": list(self.project.registry.hosts)}}
         self._start_relays(relays)
+
+    def _relay_apart(self, linked: Routes) -> dict[str, str]:
+        """Start a relay for each of these dependencies, and return its IP address by the host names that it stands for.
+
+        In the namespace of an instance it would take a port, such as 8080, on which the instance may listen itself.
+        """
+        relays = {}
+        names = {}
+        by_service = grouped((self.project.service_at(name), (port, entrance)) for name, port, entrance in linked)
+        for number, (service, ports) in enumerate(by_service.items()):
+            name = f"onceproof-out-{number}"
+            (folder := self._folder / name).mkdir()
+            routes = {f"0.0.0.0:{port}": folder / str(port) for port, _ in ports}
+            for port, entrance in ports:
+                self._ending.callback(Forwarder(folder / str(port), f"127.0.0.1:{entrance}").close)
+            relays[name] = self._documents.relay(name, images.relay(), folder, routes)
+            names |= dict.fromkeys(self.project.hosts[service], name)
+        if relays:
+            self._start_relays(relays)
+        return {alias: self._ip_address(name) for alias, name in names.items()}
+
+    def _ip_address(self, service: str) -> str:
+        [network] = self.container(service).attrs["NetworkSettings"]["Networks"].values()
+        return str(network["IPAddress"])
 
     def socket_to(self, address: str) -> Path:
         """Start a relay into the project's network, and return the Unix socket that leads to a `HOST:PORT` there."""
@@ -197,13 +233,14 @@ class RunningProject:
         registry: str,
         workers: int,
         linked: Routes,
+        apart: Mapping[str, str],
     ) -> dict[str, Any]:
         kafka = self.project.kafka
         targets = {each: each for text in (bootstrap, database, registry, *texts) for each in _OF_THE_RUN.findall(text)}
         targets |= {f"{_KAFKA_ADDRESS}:{port}": bootstrap for port in kafka.ports}
         for address in _OF_THE_RUN.findall(registry):
             targets |= {f"{_KAFKA_ADDRESS}:{port}": address for port in self.project.built_in_registry}
-        hosts = dict.fromkeys(kafka.hosts, _KAFKA_ADDRESS)
+        hosts = {**apart, **dict.fromkeys(kafka.hosts, _KAFKA_ADDRESS)}
         if self.database:
             targets[f"{_DATABASE_ADDRESS}:{POSTGRESQL_PORT}"] = _OF_THE_RUN.findall(database)[0]
             hosts |= dict.fromkeys(self.database.hosts, _DATABASE_ADDRESS)

@@ -99,6 +99,12 @@ class Project:
                 return name
         raise BadInput(f"{host}: no such service starts; allowed: {', '.join(self.others) or 'one of the project'}")
 
+    def is_store(self, host: str) -> bool:
+        """Return whether the other service with a host name is a well-known database, cache or object store."""
+        name = self.service_at(host)
+        is_database = any(database.service == name for database in self.postgresql)
+        return is_database or roles.is_postgresql(name, self.services) or roles.is_store(self.services[name])
+
     def database(self) -> Database | None:
         """Return its PostgreSQL, if it has one. Raises BadInput when it has several, or an unusual port."""
         if len(self.postgresql) > 1:
