@@ -188,7 +188,7 @@ class RunningProject:
         In the namespace of an instance it would take a port, such as 8080, on which the instance may listen itself.
         """
         relays = {}
-        names = {}
+        names: dict[str, str] = {}
         by_service = grouped((self.project.service_at(name), (port, entrance)) for name, port, entrance in linked)
         for number, (service, ports) in enumerate(by_service.items()):
             name = f"onceproof-out-{number}"
