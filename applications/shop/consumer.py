@@ -3,7 +3,7 @@
 import json
 import logging
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import closing
 from typing import Any
 
@@ -16,7 +16,7 @@ Event = dict[str, Any]
 Handler = Callable[[database.Transaction, Event], None]
 
 
-def group_member(group: str, handlers: dict[str, Handler]) -> service.Worker:
+def group_member(group: str, handlers: Mapping[str, Handler]) -> service.Worker:
     """A worker that gives each record to the handler of its topic. A handler may see an event more than once."""
 
     def consume() -> None:

@@ -34,7 +34,7 @@ def add(db: database.Transaction, topic: str, key: str, event: dict[str, Any]) -
 def send_oldest_events() -> None:
     """Send events in the order of their ids, and delete those that the broker confirmed."""
     with database.transaction() as db:
-        lock = db.execute("SELECT pg_try_advisory_xact_lock(%s) AS is_ours", [RELAY_LOCK]).fetchone()
+        [lock] = db.execute("SELECT pg_try_advisory_xact_lock(%s) AS is_ours", [RELAY_LOCK]).fetchall()
         if not lock["is_ours"]:
             return
         rows = db.execute("SELECT * FROM outbox ORDER BY id LIMIT 100").fetchall()

@@ -27,7 +27,7 @@ def pay(db: database.Transaction, request: web.Request) -> web.Json:
     """Store a payment with its event, and return it with its new id."""
     fields = request.fields(account=str, cents=int)
     inserted = db.execute("INSERT INTO payments (account, cents) VALUES (%(account)s, %(cents)s) RETURNING *", fields)
-    payment = inserted.fetchone()
+    [payment] = inserted.fetchall()
     outbox.add(db, "paid", str(payment["id"]), payment)
     return payment
 
@@ -50,7 +50,7 @@ def claim_key_then_pay(request: web.Request) -> web.Response:
         # The fix: this INSERT waits until any other attempt with the same key has committed or rolled back.
         claim = db.execute("INSERT INTO idempotency_keys (key) VALUES (%s) ON CONFLICT DO NOTHING", [key])
         if claim.rowcount == 0:
-            earlier = db.execute("SELECT response FROM idempotency_keys WHERE key = %s", [key]).fetchone()
+            [earlier] = db.execute("SELECT response FROM idempotency_keys WHERE key = %s", [key]).fetchall()
             return 201, earlier["response"]
         payment = pay(db, request)
         db.execute("UPDATE idempotency_keys SET response = %s WHERE key = %s", [Json(payment), key])

@@ -63,7 +63,7 @@ if __name__ == "__main__":
     checks_version = service.choose_variant({"overwrite": False, "check-version": True})
     service.start()
     database.create_tables(TABLES, outbox.TABLE)
-    routes = {
+    routes: web.Routes = {
         "POST /profiles": create_profile,
         "PUT /profiles/{id}": partial(update_profile, checks_version=checks_version),
         "GET /profiles/{id}": get_profile,

@@ -3,7 +3,7 @@
 import json
 import logging
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -40,7 +40,7 @@ class Request:
         return {name: document[name] for name in types}
 
 
-Routes = dict[str, Callable[[Request], Response]]
+Routes = Mapping[str, Callable[[Request], Response]]
 
 
 class Server(ThreadingHTTPServer):
