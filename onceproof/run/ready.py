@@ -12,9 +12,10 @@ from onceproof.harness.base.deadlines import until, until_none
 from onceproof.harness.base.errors import DeadlineError, WorkloadError
 from onceproof.harness.base.listening import refusal
 from onceproof.harness.base.redaction import HIDDEN
+from onceproof.harness.base.text import counted
 from onceproof.harness.cluster import protocols
 from onceproof.harness.cluster.admin_api.admin import Admin, AdminError
-from onceproof.harness.context import aged_topics, groups, project_services
+from onceproof.harness.context import aged_topics, groups, project_services, replication
 from onceproof.harness.context.context import FaultContext
 from onceproof.harness.context.fault import Prepared
 from onceproof.harness.context.fault import fault as fault_named
@@ -236,7 +237,9 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
     if kind == "reading":
         unread = partial(_unread, context, stage)
         _await_application(context, "every partition to be read", unread, context.workers.failures.check_started)
-    for worker in () if kind in ("group", "reading") else context.workers.incarnations.of_stage(stage):
+    if kind == "replication":
+        _await_slots(context, int(what))
+    for worker in context.workers.incarnations.of_stage(stage) if kind in ("log", "tcp") else ():
         if kind == "log":
             awaited, missing = f"to print a line that matches {what!r}", partial(_not_printed, context, worker, what)
         else:
@@ -244,6 +247,16 @@ def _shown_by_group(context: FaultContext, app: AppSpec, stage: Stage) -> bool:
             awaited, missing = f"to accept connections on port {port}", partial(refusal, f"127.0.0.1:{port}")
         _await_application(context, f"worker-{worker} {awaited}", missing, context.workers.failures.check_started)
     return kind == "group"
+
+
+def _await_slots(context: FaultContext, wanted: int) -> None:
+    instances = context.workers
+    assert isinstance(instances, Instances)
+    urls = [instances.processes.database, *instances.dependencies.postgresql_urls()]
+    shortfall = partial(replication.shortfall, urls, wanted)
+    _await_application(
+        context, f"{counted(wanted, 'replication slot')} to be active", shortfall, instances.failures.check
+    )
 
 
 def _unread(context: FaultContext, stage: Stage) -> str:

@@ -335,7 +335,7 @@ def _apps() -> Iterator[tuple[str, str, str]]:
         (
             "ready in another way",
             f'{_APP}\nready = "soon"',
-            "app.ready: 'soon': allowed: group, reading, log: REGEX, tcp: PORT",
+            "app.ready: 'soon': allowed: group, reading, log: REGEX, tcp: PORT, replication: SLOTS",
         ),
         ("ready at no port", f'{_APP}\nready = "tcp: 70000"', "app.ready: 'tcp: 70000': allowed: "),
         ("ready by half an expression", f'{_APP}\nready = "log: ("', "app.ready: 'log: (': not a regular expression: "),

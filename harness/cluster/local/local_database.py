@@ -63,17 +63,16 @@ def lay_out(folder: Path, host: str, port: int, password: str = "", statements: 
     programs, data = prepare(), folder.absolute() / "data"
     shutil.rmtree(folder, ignore_errors=True)
     data.mkdir(mode=0o700, parents=True)
-    as_user, named = list[str | Path](), str(data)
     if not os.geteuid():
         folder.chmod(0o711)
         os.chown(data, _NOBODY, _NOBODY)
-        as_user, named = [*_OPENING, data.parent, *_AS_NOBODY], _OPENED
+    as_user, named = _access(folder)
     options = (f"--username={_SUPERUSER}", "--auth=reject", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync")
     _run([*as_user, programs / "initdb", f"--pgdata={named}", *options])
     (data / "pg_hba.conf").write_text(_ACCESS.format(method="scram-sha-256" if password else "trust"))
     server: list[str | Path] = [*as_user, programs / "postgres"]
-    roles = _ROLES.format(password=password.replace("'", "''")) + "".join(f"{line}\n" for line in statements)
-    _run([*server, "--single", "-D", named, "-c", "exit_on_error=on", "postgres"], roles)
+    roles = _ROLES.format(password=password.replace("'", "''"))
+    execute_as_superuser(folder, "postgres", [roles, *statements])
     settings = {
         "listen_addresses": host,
         "port": port,
@@ -86,6 +85,20 @@ def lay_out(folder: Path, host: str, port: int, password: str = "", statements: 
         "dynamic_shared_memory_type": "mmap",  # a kill leaves nothing in /dev/shm
     }
     return [*server, "-D", named, *(f"--{name}={value}" for name, value in settings.items())]
+
+
+def execute_as_superuser(folder: Path, database: str, statements: Sequence[str]) -> None:
+    """Execute statements, one on a line, in a server that is laid out and does not run. Raises HarnessError."""
+    as_user, named = _access(folder)
+    command = [*as_user, prepare() / "postgres", "--single", "-D", named, "-c", "exit_on_error=on", database]
+    _run(command, "".join(f"{line}\n" for line in statements))
+
+
+def _access(folder: Path) -> tuple[list[str | Path], str]:
+    """Return the words that precede a program of PostgreSQL, and the path by which that finds its data."""
+    if os.geteuid():
+        return [], str(folder.absolute() / "data")
+    return [*_OPENING, folder.absolute(), *_AS_NOBODY], _OPENED
 
 
 def start(daemons: Daemons, folder: Path, host: str, port: int, password: str = "") -> None:

@@ -77,6 +77,23 @@ class Executing(Protocol):
 
 
 @runtime_checkable
+class Replicating(Protocol):
+    """A kind with PostgreSQL's logical replication. A publication is `DATABASE/NAME`."""
+
+    def jdbc_url(self, address: ServerAddress) -> str:
+        """Return the URL by which onceproof reaches a server."""
+        ...
+
+    def publish(self, publications: Sequence[str], folder: Path) -> None:
+        """Create publications of all tables in a server that `provide` has laid out, before it starts."""
+        ...
+
+    def refused_publications(self, log: str) -> list[str]:
+        """Return the publications that a server has refused to create, as its log shows them."""
+        ...
+
+
+@runtime_checkable
 class Providing(Protocol):
     """A kind of which onceproof can start an empty server. A login is `USER/DATABASE`."""
 

@@ -14,7 +14,13 @@ from onceproof.harness.base.errors import DeadlineError, DependencyError, in_a_l
 from onceproof.harness.base.redaction import without_passwords
 from onceproof.harness.context.dependencies import key_families
 from onceproof.harness.context.dependencies.links import Links
-from onceproof.harness.context.dependencies.protocols import Dependency, DependencyKind, Executing, Providing
+from onceproof.harness.context.dependencies.protocols import (
+    Dependency,
+    DependencyKind,
+    Executing,
+    Providing,
+    Replicating,
+)
 from onceproof.harness.context.dependencies.server import Server, UsersServer
 from onceproof.harness.context.failures import Failures
 from onceproof.harness.episodes.fields import Step, list_fields
@@ -82,6 +88,11 @@ class Dependencies:
     def reader(self, name: str) -> ServerAddress:
         """Return where and as whom onceproof reads a declared one, past all faults."""
         return self._of_provided.get(name) or self._login(name)
+
+    def postgresql_urls(self) -> list[str]:
+        """Return the JDBC URL of each declared one that may have replication slots, past all faults."""
+        kinds = {name: self.kind(name) for name in self._scenario.readable_dependencies}
+        return [kind.jdbc_url(self.reader(name)) for name, kind in kinds.items() if isinstance(kind, Replicating)]
 
     def know_samples(self, steps: Iterable[Step]) -> None:
         """Take the samples of the run's episodes, whose values are no part of a table's name."""
@@ -169,6 +180,8 @@ class Dependencies:
             given = server_address.parse(spec.address, expands=True)
             own = replace(given, host="127.0.0.1", port=listening.reserve_port(self._ports))
             command, self._of_provided[name] = kind.provide(own, spec.logins, state)
+            if isinstance(kind, Replicating):
+                kind.publish(spec.publications, state)
             return self._new_server(name=key, address=own.host_and_port, command=command)
         of_shell = {variable: address(f"{{{variable}}}") for variable in spec.variables}
         values = {"state": str(state), **of_shell}

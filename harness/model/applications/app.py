@@ -304,7 +304,8 @@ class AppSpec(Extended):
     - `ready`: how onceproof knows that the application is ready for inputs. With `group`, its group must have assigned
       every partition. With `reading`, it must have fetched from every partition. With `log: REGEX`, each instance must
       print a line that matches. With `tcp: PORT`, each instance must accept connections on 127.0.0.1, at that port plus
-      its own number.
+      its own number. With `replication: SLOTS`, that many logical replication slots must be active, in the run's
+      PostgreSQL and its dependencies together. Debezium's slot is active once its first snapshot is complete.
     - `stop_s`: how many seconds an instance has to end after SIGTERM, before it is killed.
     - `transactional`: whether the application writes its outputs in Kafka transactions. If it does not, its progress is
       read from the offsets that its group commits, and no fault can start at a phase of a transaction. This key applies

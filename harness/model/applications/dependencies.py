@@ -41,6 +41,8 @@ class DependencySpec(Strict):
       user and the database of the URL, and nothing reaches `address` itself. Without this key, a command or a Compose
       project, the server is your own test server, and is never stopped or emptied.
     - `logins`: further users and databases of a provided server, each as `USER/DATABASE`.
+    - `publications`: the publications of all tables that a provided server has from its start, each as
+      `DATABASE/NAME`, such as `shop/dbz_publication`. Only a superuser could create them, and that server has none.
     """
 
     address: Annotated[str, Field(max_length=1_000)]
@@ -49,12 +51,27 @@ class DependencySpec(Strict):
     env: Environment = Field(default={})
     provided: bool = False
     logins: Annotated[tuple[Login, ...], Field(strict=False, max_length=20)] = ()
+    publications: Annotated[tuple[Login, ...], Field(strict=False, max_length=20)] = ()
 
     @field_validator("address")
     @classmethod
     def _is_an_address(cls, address: str) -> str:
         server_address.parse(address)
         return address
+
+    @model_validator(mode="after")
+    def _can_publish(self) -> "DependencySpec":
+        if self.publications and not self.provided:
+            raise ValueError("publications: allowed only with provided = true")
+        own = self.server.database or self.server.user or "postgres"
+        databases = sorted({own, "postgres", *(login.partition("/")[2] for login in self.logins)})
+        for publication in self.publications:
+            found = re.fullmatch(r"(\w[\w-]*)/\w{1,63}", publication, re.ASCII)
+            if not found or found[1] not in databases:
+                raise ValueError(
+                    f"publications: {publication!r}; allowed: DATABASE/NAME, with one of {', '.join(databases)}"
+                )
+        return self
 
     @model_validator(mode="after")
     def _can_be_started(self) -> "DependencySpec":

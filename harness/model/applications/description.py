@@ -284,4 +284,5 @@ class Description:
             yield f"done.by: sentinel; allowed only {says}"
         shows_readiness = any(load.traits.log or load.http for load in self.loads.values())
         if self.app.ready in ("group", "reading") and not shows_readiness:
-            yield f"app.ready: {self.app.ready}; allowed if no input is a topic: log: REGEX, tcp: PORT"
+            allowed = "log: REGEX, tcp: PORT, replication: SLOTS"
+            yield f"app.ready: {self.app.ready}; allowed if no input is a topic: {allowed}"

@@ -1,7 +1,7 @@
 """When the instances of an application may receive inputs, and when they have processed them.
 
     [app]
-    ready = "log: started in"      or "group", "reading", "tcp: 8080"
+    ready = "log: started in"      or "group", "reading", "tcp: 8080", "replication: 1"
 
     [done]
     by = "quiet: 10s"              or "group", "sentinel"
@@ -16,14 +16,15 @@ from pydantic import Field, field_validator
 
 from onceproof.harness.model.spec import Strict
 
-_READY = "group, reading, log: REGEX, tcp: PORT"
+_READY = "group, reading, log: REGEX, tcp: PORT, replication: SLOTS"
 _DONE = "group, sentinel, quiet: SECONDSs, from 1 to 600"
 _QUIET = re.compile(r"quiet: (\d{1,3})s")
 _PORT_MAX = 65_535
+_SLOTS_MAX = 200
 
 
-def ready(text: str) -> tuple[Literal["group", "reading", "log", "tcp"], str]:
-    """Return how an instance shows that it is ready, with the regular expression on its log or its TCP port.
+def ready(text: str) -> tuple[Literal["group", "reading", "log", "tcp", "replication"], str]:
+    """Return how an instance shows that it is ready, with the regular expression, the port or the number of slots.
 
     Raises ValueError for any other text.
     """
@@ -40,6 +41,8 @@ def ready(text: str) -> tuple[Literal["group", "reading", "log", "tcp"], str]:
         return "log", rest
     if kind == "tcp" and rest.isdecimal() and 0 < int(rest) <= _PORT_MAX:
         return "tcp", rest
+    if kind == "replication" and rest.isdecimal() and 0 < int(rest) <= _SLOTS_MAX:
+        return "replication", rest
     raise ValueError(f"{text!r:.80}: allowed: {_READY}")
 
 

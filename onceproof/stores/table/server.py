@@ -1,6 +1,8 @@
 """PostgreSQL as the kind of a dependency. Tables outside the URL's database are named `DATABASE/TABLE`.
 
-A provided server trusts whoever reaches its port, so none of its users is a superuser.
+A provided server trusts whoever reaches its port, so none of its users is a superuser. Debezium by default needs one
+to publish all tables, so such a publication is created beforehand. That is done only on request, since PostgreSQL then
+refuses to update a table without a primary key.
 """
 
 # ruff: noqa: D102  # the protocols describe the methods
@@ -27,6 +29,9 @@ WHERE datallowconn AND NOT datistemplate AND datname <> current_database() AND p
 """
 _LOG_PREFIX = "%m [%u/%d] "
 _REFUSED = re.compile(r'\[([^/\n]+/[^/\n]+)\] FATAL: +(?:role|database) ".*" does not exist')
+_REFUSED_PUBLICATION = re.compile(
+    r'/([\w-]+)\] STATEMENT: +CREATE PUBLICATION "?(\w+)"? FOR ALL TABLES', re.IGNORECASE | re.ASCII
+)
 
 
 def jdbc_url(address: ServerAddress) -> str:
@@ -69,6 +74,17 @@ class PostgreSql:
 
     def refused_logins(self, log: str) -> list[str]:
         return _REFUSED.findall(log)
+
+    def jdbc_url(self, address: ServerAddress) -> str:
+        return jdbc_url(address)
+
+    def publish(self, publications: Sequence[str], folder: Path) -> None:
+        for publication in dict.fromkeys(publications):
+            database, name = publication.split("/")
+            local_database.execute_as_superuser(folder, database, [f"CREATE PUBLICATION {quoted(name)} FOR ALL TABLES"])
+
+    def refused_publications(self, log: str) -> list[str]:
+        return [f"{database}/{name}" for database, name in _REFUSED_PUBLICATION.findall(log)]
 
 
 def _other_databases(address: ServerAddress) -> list[str]:

@@ -11,6 +11,7 @@ from onceproof.harness.record import memberships
 from onceproof.suite.drafting import stages
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Observation
 from onceproof.suite.drafting.questions import Answers, Question, Setting, waiver
+from onceproof.suite.drafting.replication import SLOTS_APPEARED
 from onceproof.suite.drafting.secret_settings import without_secrets
 from onceproof.suite.drafting.start import Start
 from onceproof.suite.drafting.text import Table, Tables
@@ -52,6 +53,8 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
         app.set("idempotent", True, "you promise that a repeated event has no further effect")
     progress = _progress(app, seen, has_files=bool(kept) or start.names("state"))
     is_system = stages.are_needed(seen)
+    if not is_system and seen.programs and seen.programs[0].ready:
+        app.set("ready", seen.programs[0].ready, SLOTS_APPEARED)
     consumes_nothing = seen.takes_calls and all(samples.requests for samples in seen.inputs.values())
     if is_system:
         app.set("transactional", False, "unless a stage says otherwise")

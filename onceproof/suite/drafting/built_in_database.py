@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from onceproof.harness.context.dependencies.protocols import Providing
+from onceproof.harness.context.dependencies.protocols import Providing, Replicating
 from onceproof.harness.model import registry
 from onceproof.harness.model.applications import server_address
 from onceproof.harness.model.applications.dependencies import DependencySpec
@@ -71,6 +71,31 @@ def check_driver(start: Start, printed: str) -> None:
     if start.has_driver and _NO_DRIVER.search(printed):
         says = "it has no driver for the PostgreSQL that onceproof offers, and keeps its own database"
         raise NeedsDatabase(says, replace(start, has_driver=False))
+
+
+def refused_publications(start: Start, logs: Path) -> list[tuple[str, str]]:
+    """Return each publication that a program could not create in a provided server, after the name of that."""
+    refused = []
+    for name, spec in start.dependencies:
+        log = logs / f"dependencies.{name}.1.log"
+        kind = registry.dependency(spec.kind_name) if spec.provided else None
+        if isinstance(kind, Replicating) and log.exists() and len(spec.publications) < _LOGINS_MAX:
+            found = dict.fromkeys(kind.refused_publications(log.read_text(errors="replace")))
+            refused += [(name, publication) for publication in found if publication not in spec.publications]
+    return refused
+
+
+def check_publications(start: Start, logs: Path) -> None:
+    """Raise NeedsDatabase if there are `refused_publications`."""
+    dependencies = dict(start.dependencies)
+    refused = refused_publications(start, logs)
+    for name, publication in refused:
+        spec = dependencies[name]
+        dependencies[name] = spec.model_copy(update={"publications": (*spec.publications, publication)})
+    if refused:
+        listed = ", ".join(publication for _, publication in refused)
+        says = f"only a superuser may publish all tables, so onceproof now creates {listed} (database/publication)"
+        raise NeedsDatabase(says, replace(start, dependencies=tuple(dependencies.items())))
 
 
 def _new_login(spec: DependencySpec, log: Path) -> str:

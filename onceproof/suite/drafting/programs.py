@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from onceproof.harness.base.errors import BadInput
 from onceproof.harness.context.instances import Instances
-from onceproof.harness.record import apis
+from onceproof.harness.record import apis, memberships
 from onceproof.harness.record.requests import Body, partition_entries
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.traffic import Traffic
@@ -20,7 +20,7 @@ class Program:
     """What one program was seen to do.
 
     `tables` appeared while it started, `serves` are the inputs whose requests it takes, and `committed` has the topics
-    of each of its groups.
+    of each of its groups. `ready` is the value of that key, if replication slots show its readiness.
     """
 
     name: str
@@ -29,11 +29,14 @@ class Program:
     serves: list[str] = field(default_factory=list)
     committed: dict[str, set[str]] = field(default_factory=dict)
     seeks_group: bool = False
+    is_connect_worker: bool = False
+    ready: str = ""
 
     def on_request(self, api: int, body: Body, at: float) -> None:
         """Take one of its requests."""
         self.traffic.on_request(api, body, at)
         self.seeks_group |= api == apis.FIND_COORDINATOR and not body.get("keyType")
+        self.is_connect_worker |= api == apis.JOIN_GROUP and body.get("protocolType") == memberships.CONNECT
         if api in (apis.OFFSET_COMMIT, apis.TXN_OFFSET_COMMIT):
             for (topic, _), _ in partition_entries(body):
                 self.committed.setdefault(body.get("groupId", ""), set()).add(topic)

@@ -67,6 +67,8 @@ def _describe_dependency(table: Table, name: str, dependency: DependencySpec, st
         table.set("provided", True, "each run gets an empty one in place of that address")
     if dependency.logins:
         table.set("logins", dependency.logins)
+    if dependency.publications:
+        table.set("publications", dependency.publications, "it tried to create these, which takes a superuser")
 
 
 def _variable(dependency: str) -> str:

@@ -4,6 +4,7 @@ from collections.abc import Collection
 
 from onceproof.suite.drafting.observation import Observation
 from onceproof.suite.drafting.programs import Program
+from onceproof.suite.drafting.replication import SLOTS_APPEARED
 from onceproof.suite.drafting.secret_settings import without_secrets
 from onceproof.suite.drafting.text import Table, Tables
 
@@ -29,6 +30,8 @@ def describe(seen: Observation, tables: Tables, instances: int) -> None:
                 tables.of(*table.path, "env").set(name, value)
         if instances > 1:
             table.set("instances", instances, "write 1 if two must never run at once")
+        if program.ready:
+            table.set("ready", program.ready, SLOTS_APPEARED)
         _describe_reading(table, program, topics)
         own = {*program.traffic.written, *program.tables}
         listed = [

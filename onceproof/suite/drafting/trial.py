@@ -21,7 +21,7 @@ from onceproof.harness.base.deadlines import until_none
 from onceproof.harness.base.errors import BadInput, DeadlineError, DependencyError, WorkloadError
 from onceproof.harness.cluster.admin_api.admin import AdminError
 from onceproof.harness.cluster.network import topology
-from onceproof.harness.context import databases
+from onceproof.harness.context import databases, replication
 from onceproof.harness.context.dependencies import addresses
 from onceproof.harness.context.dependencies.guard import UndeclaredServer
 from onceproof.harness.context.dependencies.of_run import ClusterDatabase
@@ -48,6 +48,7 @@ from onceproof.suite.drafting.footprint import Footprint
 from onceproof.suite.drafting.observation import PARTITIONS, TEMPORARY_FILES, Calls, Observation
 from onceproof.suite.drafting.offers import Offers, Server
 from onceproof.suite.drafting.programs import SETTLED_S, Program, Readiness
+from onceproof.suite.drafting.replication import SlotWatch
 from onceproof.suite.drafting.samples import Samples
 from onceproof.suite.drafting.start import USUAL_PORTS, Start
 from onceproof.suite.drafting.traffic import Traffic, is_of_framework
@@ -96,6 +97,7 @@ def _explained(trial: "_Trial", log: Path) -> Iterator[None]:
         raise
     except (WorkloadError, DeadlineError) as error:
         trial.check_servers()
+        built_in_database.check_publications(trial.start, trial.logs)
         if not trial.has_started:  # a service around it has failed, whose last words the error has
             raise BadInput(str(error)) from None
         built_in_database.check_driver(trial.start, trial.log.read_text(errors="replace"))
@@ -193,6 +195,11 @@ class _Trial:
         return incarnations.process(next(restarted, self._latest)).log
 
     @property
+    def logs(self) -> Path:
+        """The folder with the logs of the programs and the servers."""
+        return self._run.folder / "processes"
+
+    @property
     def called(self) -> dict[str, Calls]:
         """The APIs that the program has called."""
         stores: Mapping[str, Any] = self._run.context.stores
@@ -285,6 +292,7 @@ class _Trial:
         tables: set[str] = set()
         for worker, program in enumerate(self._programs):
             self._latest = worker
+            slots = SlotWatch(self._read_slots, partial(built_in_database.refused_publications, self._start, self.logs))
             self._instances.incarnations.start_workers(worker)
             self._began = time.monotonic()
             if is_alone and any(given.records for given in samples):
@@ -292,10 +300,25 @@ class _Trial:
             if not is_alone or any(given.requests for given in samples):
                 readiness = Readiness(self._instances, worker, program, must_listen=is_alone)
                 self._wait(f"{program.name or 'the program'} to be ready", readiness.remaining, _START_S)
+            self._await_slots(program, slots)
             if not is_alone:
                 self._say(f"{program.name} is ready")
                 program.tables = {output.name for output in self._new_program(()).look() if output.is_table} - tables
                 tables |= program.tables
+
+    def _postgresql_urls(self) -> list[str]:
+        own = [self._database] if self._database and not is_sqlite(self._database) else []
+        return [*own, *self._instances.dependencies.postgresql_urls()]
+
+    def _read_slots(self) -> replication.Slots:
+        return replication.read_slots(self._postgresql_urls())
+
+    def _await_slots(self, program: Program, slots: SlotWatch) -> None:
+        if self._postgresql_urls():
+            remaining = partial(slots.remaining, expects_slots=program.is_connect_worker)
+            until_none("its replication slots", remaining, deadline_s=_START_S, every_s=_LOOK_S, abort=self._pump)
+            built_in_database.check_publications(self._start, self.logs)
+            program.ready = slots.ready
 
     def _find_ports(self, inputs: Mapping[str, Samples]) -> None:
         web = self._instances.web
@@ -317,7 +340,7 @@ class _Trial:
     def check_servers(self) -> None:
         """Raise BadInput if the program has tried a server that it may not use, or NeedsDatabase if it can get one."""
         error = self._instances.failures.fatal
-        built_in_database.check(self._start, self._instances.unknown_servers.copy(), self._run.folder / "processes")
+        built_in_database.check(self._start, self._instances.unknown_servers.copy(), self.logs)
         if isinstance(error, UndeclaredServer):
             raise BadInput(error.for_init) from None
         if isinstance(error, DependencyError):
