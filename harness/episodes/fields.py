@@ -36,6 +36,8 @@ class Call:
     sample: Any
     only_reads: bool = False
     refers_to: frozenset[int] = frozenset()
+    is_sql: bool = False
+    rolls_back: bool = False
 
 
 @dataclass(frozen=True, kw_only=True)

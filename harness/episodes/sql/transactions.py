@@ -1,0 +1,71 @@
+"""A transaction as a step, whose fields are its literals, and the text of its copies."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from onceproof.harness.base.grouping import grouped
+from onceproof.harness.episodes.fields import Call, Step
+
+
+class Value(NamedTuple):
+    """A literal: the path of its field, its value, and how the sample spells it."""
+
+    path: str
+    value: int | str
+    text: str
+
+
+@dataclass(frozen=True, kw_only=True)
+class Transaction:
+    """`pieces` are the text of its statements, and `begin` is the statement before them, if the sample has one.
+
+    `kind` says what it does, without its values. `tables` are those that it is seen to write.
+    """
+
+    pieces: Sequence[str | Value]
+    kind: str
+    tables: Sequence[str] = ()
+    begin: str = ""
+    rolls_back: bool = False
+
+    def __str__(self) -> str:
+        body = "".join(piece if isinstance(piece, str) else piece.text for piece in self.pieces)
+        return f"{self.begin}; {body}; {'ROLLBACK' if self.rolls_back else 'COMMIT'}" if self.begin else body
+
+
+@dataclass(frozen=True, kw_only=True)
+class Statements:
+    """What is executed as one transaction: `begin`, each of the `bodies`, and its end."""
+
+    begin: str
+    bodies: Sequence[str]
+    rolls_back: bool
+
+
+def as_steps(source: str, transactions: Sequence[Transaction]) -> list[Step]:
+    """Return the transactions of a file as steps."""
+    steps = []
+    for position, sample in enumerate(transactions, 1):
+        values = grouped((piece.path, piece.value) for piece in sample.pieces if isinstance(piece, Value))
+        call = Call(position=position, name=sample.kind, sample=sample, is_sql=True, rolls_back=sample.rolls_back)
+        steps.append(Step(source=source, record={"key": None, **values}, call=call))
+    return steps
+
+
+def of_records(sample: Transaction, records: Sequence[Mapping[str, Any]]) -> Statements:
+    """Return one transaction with the statements of a sample for each of these copies."""
+    bodies = [_body(sample, record) for record in records]
+    return Statements(begin=sample.begin or "BEGIN", bodies=bodies, rolls_back=sample.rolls_back)
+
+
+def _body(sample: Transaction, record: Mapping[str, Any]) -> str:
+    values = {path: iter(of_path) for path, of_path in record.items() if of_path}
+    texts = (piece if isinstance(piece, str) else _spelled(piece, next(values[piece.path])) for piece in sample.pieces)
+    return "".join(texts)
+
+
+def _spelled(sample: Value, value: int | str) -> str:
+    if value == sample.value:
+        return sample.text
+    return str(value) if isinstance(value, int) else "'" + value.replace("'", "''") + "'"
