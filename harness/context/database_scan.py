@@ -28,6 +28,10 @@ SELECT name, in_sql,
         WHERE conrelid = t.oid AND contype = 'f' AND cardinality(conkey) = 1),
   (SELECT json_object_agg(attname, atttypmod - 4) FROM pg_attribute
    WHERE attrelid = t.oid AND atttypid IN ('varchar'::regtype, 'bpchar'::regtype) AND atttypmod > 0),
+  (SELECT json_object_agg(attname, CASE base.typtype WHEN 'e' THEN 'enum' ELSE base.typname END ORDER BY attnum)
+   FROM pg_attribute JOIN pg_type own ON own.oid = atttypid
+   JOIN pg_type base ON base.oid = coalesce(nullif(own.typbasetype, 0), own.oid)
+   WHERE attrelid = t.oid AND attnum > 0),
   pg_relation_size(t.oid) > 0
 FROM named t ORDER BY oid
 """
@@ -101,7 +105,7 @@ def _sqlite_digests(cursor: Any, table: str) -> dict[str, int]:
 def _of_postgresql(cursor: Any) -> Iterator[Written]:
     cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ READ ONLY")
     cursor.execute("SET LOCAL lock_timeout = 2000")
-    for name, in_sql, key, numbered, foreign, widths, has_pages in cursor.execute(_OF_POSTGRESQL).fetchall():
+    for name, in_sql, key, numbered, foreign, widths, types, has_pages in cursor.execute(_OF_POSTGRESQL).fetchall():
         texts = cursor.execute(f"SELECT to_json(whole_row)::text FROM {in_sql} whole_row").fetchall()
         yield Written(
             name=name,
@@ -110,6 +114,7 @@ def _of_postgresql(cursor: Any) -> Iterator[Written]:
             key=tuple(key),
             numbered=tuple(numbered),
             widths=widths or {},
+            types=types or {},
             has_had_rows=bool(has_pages),
             references={column: (table, target) for column, table, target in foreign},
         )

@@ -4,7 +4,7 @@ Each copy must leave the effects of the standard episode, up to that renaming. T
 Spark, so that `init`, the wait at the end of a run and the verdict all use the same rules.
 
     fields, renaming    the values in the samples, and their replacements in each copy
-    requests            an HTTP request as a step
+    requests, sql/      an HTTP request or an SQL transaction as a step
     copies              which copies there are, and how each is sent
     masking, cells      the fields of rows and records, without what the program generates
     reading, links      rows and records as effects, and to which episode each belongs
@@ -15,6 +15,7 @@ Spark, so that `init`, the wait at the end of a run and the verdict all use the 
     orphans             the effects of a request whose response, with their id, has not come
     shared              what is wrong with the effects that belong to no single episode
     outcome             both, for a whole run
+    mirrors/            a topic that, folded, must equal a table
     promises            what the description allows
     blind_spots         what a standard cannot show
     evidence, words     how all this is stored, and how it is told

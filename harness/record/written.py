@@ -12,7 +12,7 @@ class Written:
     Of a table, `key` has the columns of its primary key or else of its first unique index, `numbered` those that a
     sequence fills, and `references` the table and the column to which each foreign key points. Of a topic, `places` has
     the partition and the offset of each record. `widths` has the most characters that a column takes. `has_had_rows` is
-    whether an empty table has had some.
+    whether an empty table has had some. `types` has the type of each column, if the table is PostgreSQL's.
 
     The responses to one kind of request are a table that `answers` writes or reads. `marks` then says to which episode
     each row belongs, if its request did. `is_partial` is whether a read has failed, so that rows may be missing.
@@ -25,6 +25,7 @@ class Written:
     key: tuple[str, ...] = ()
     numbered: tuple[str, ...] = ()
     widths: Mapping[str, int] = field(default_factory=dict)
+    types: Mapping[str, str] = field(default_factory=dict)
     references: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     has_had_rows: bool = field(default=False, compare=False)
     answers: Literal["", "writes", "reads"] = ""
