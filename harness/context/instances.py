@@ -237,6 +237,8 @@ class Instances(WorkerSet):
             endpoint = Endpoint(self._provided[name].address, len(self.incarnations.workers))
             self.dependencies.servers.setdefault(name, endpoint)
         self.dependencies.connect(failing)
+        targets = (load.dependency for load in self._plan.scenario.loads.values() if load.dependency)
+        self.processes.dependency_urls = {name: self.dependencies.login_url(name) for name in targets}
         for sink in (each for each in self._pipeline.sinks if each.traits.provided):
             (outputs_in(self._folder / "state") / sink.name).mkdir(parents=True, exist_ok=True)
         for output in self._provided.values():

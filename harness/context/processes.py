@@ -30,6 +30,7 @@ from onceproof.harness.model.plans.plan import TAIL_S, Plan
 from onceproof.harness.model.stores.databases import OF_THE_RUN
 from onceproof.harness.model.stores.input_store import Loadable
 from onceproof.harness.record.events import (
+    BulkSent,
     CallsDisturbed,
     Event,
     EventsResent,
@@ -47,7 +48,7 @@ from onceproof.harness.record.history import History
 _PRELOAD_DEADLINE_S = 120.0  # without a further part of the ledger
 _HOLD_DEADLINE_S = 160.0  # longer than the generator waits for acknowledgements
 _OBSERVERS_DEADLINE_S = 75.0  # on a slow machine an observer may still wait for its first record
-Answer = TypeVar("Answer", LoadHeld, OddRecordsSent, HeldRowsCommitted, EventsResent, CallsDisturbed)
+Answer = TypeVar("Answer", LoadHeld, OddRecordsSent, HeldRowsCommitted, EventsResent, CallsDisturbed, BulkSent)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -78,6 +79,7 @@ class Processes:
         self.database = databases.url(plan, cluster, folder)
         self._programs, self.pipeline = programs, names.pipeline
         self.schema_registry = ""
+        self.dependency_urls: Mapping[str, str] = {}  # of those in which the inputs are executed
         self.replay: Replay | None = None
         self.began_ms = 0
         self.first_id = plan.scenario.episodes.first_id or new_first_id()
@@ -234,6 +236,7 @@ class Processes:
             source["path"] = str(app.inputs_in(self._folder.resolve() / "state") / source["name"])
             source["state"] = str(self._folder.resolve() / "state")
             source["url"] = database if source["url"] == OF_THE_RUN else source["url"]
+            source["url"] = self.dependency_urls.get(source["params"].get("dependency"), source["url"])
             source["aborted"] = 0 if replay else source["aborted"]
             source["retired"] = replay.retired.get(source["name"], ()) if replay else ()
         return sources

@@ -10,7 +10,7 @@ from onceproof.harness.episodes.standard import Standard
 
 def steps_without_effect(standard: Standard, promises: Promises) -> list[int]:
     """Return the steps that change no compared effect of their own episode, and the reads that get an error."""
-    writing = (step for step in range(standard.steps) if step not in standard.reading_steps)
+    writing = (step for step in range(standard.steps) if step not in (*standard.reading_steps, *standard.rolled_back))
     return sorted([*(step for step in writing if not _changes(standard, promises, step)), *standard.failed_reads])
 
 

@@ -3,6 +3,7 @@
     burst    all keys hash to one partition, and the steps are sent at once, so that they come in one batch
     paced    the same, with a pause before each step, so that a fault can come between two steps
     spread   the keys hash to different partitions, so that several instances work on the episode
+    bulk     each step shares its SQL transaction with that of thousands of other episodes
 
 In any mode, a step waits until the program has committed the earlier steps that went to other partitions, and has
 answered the earlier calls. The calls of a spread episode go to each instance in turn.
@@ -17,7 +18,7 @@ from dataclasses import dataclass, field
 from itertools import count
 from typing import Literal
 
-Mode = Literal["burst", "paced", "spread"]
+Mode = Literal["burst", "paced", "spread", "bulk"]
 Ending = Literal["", "rejected", "unknown"]
 EMPTY = 0  # the episode without a step, whose reads show what an API says of ids that it has never seen
 # The episodes from which tombstones and poison records take their keys, and those that are sent only to be aborted.

@@ -87,8 +87,12 @@ class Renaming:
         return episode, self._parts[rest // VARIANTS].text
 
     def follows(self) -> list[list[int]]:
-        """Return, for each call that writes, the earlier ones with which it has a renamed value or a generated id."""
-        writes = {index: step for index, step in enumerate(self.steps) if step.call and not step.call.only_reads}
+        """Return, for each call that writes, the earlier ones with which it has a renamed value or a generated id.
+
+        A committed transaction is in the database's log, where no later one can overtake it.
+        """
+        calls = ((index, step) for index, step in enumerate(self.steps) if step.call and not step.call.is_sql)
+        writes = {index: step for index, step in calls if step.call and not step.call.only_reads}
         ids = {index: self._ids_of_call(step) for index, step in writes.items()}
         return [
             [earlier for earlier in ids if earlier < index and ids[earlier] & ids.get(index, set())]

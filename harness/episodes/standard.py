@@ -27,6 +27,7 @@ class Standard:
     read. `responses` are the outputs with the responses to writes, and `reads` those with the responses to reads.
     `emptied` are the tables whose rows the program has deleted again. `follows` has, for each call that writes, the
     earlier ones with which it has an id in common. `stored_ids` are the fields of responses whose ids are kept.
+    `rolled_back` are the steps that end in ROLLBACK.
     """
 
     beginnings: list[list[Effect]]
@@ -44,6 +45,7 @@ class Standard:
     emptied: list[str] = field(default_factory=list)
     follows: list[list[int]] = field(default_factory=list)
     stored_ids: list[tuple[str, str]] = field(default_factory=list)
+    rolled_back: list[int] = field(default_factory=list)
 
     @property
     def steps(self) -> int:
@@ -135,6 +137,7 @@ def of_moments(reader: EffectReader, moments: Moments, *, steps: int, episodes: 
         shared_between=[list(shared.items()) for shared in between],
         statuses=list(moments.statuses),
         reading_steps=[index for index, step in enumerate(reader.renaming.steps) if step.call and step.call.only_reads],
+        rolled_back=[index for index, step in enumerate(reader.renaming.steps) if step.call and step.call.rolls_back],
         responses=[output.name for output in moments.whole if output.answers == "writes"],
         reads=reads,
         emptied=[output.name for output in moments.whole if output.has_had_rows and not output.items],

@@ -41,6 +41,7 @@ from onceproof.harness.record.events import (
 from onceproof.run.loss_traces import LossTraces
 
 _PHASE_DEADLINE_S = 90.0
+_FIRST_START_S = 1_800.0
 _COMMIT_DEADLINE_S = 20.0
 _UNDER_FAULT_MAX_S = 60.0
 _RECOVERY_DEADLINE_S = 60.0
@@ -81,7 +82,7 @@ class Nemesis:
     def arm(self) -> None:
         """Start the faults that come before the load, and wait until they are injected. Raises DeadlineError."""
         for planned, thread in zip(self._context.plan.faults, self._threads, strict=True):
-            if planned.traits.before_load:
+            if planned.traits.before_load and thread.ident is None:
                 thread.start()
                 self._context.wait(
                     f"fault {planned.id} to be injected before the load",
@@ -89,6 +90,14 @@ class Nemesis:
                     partial(_is_of, planned.id),
                     deadline_s=_PHASE_DEADLINE_S,
                 )
+
+    def await_first_start(self) -> None:
+        """Wait until the faults that hit the first start are healed, which have deadlines of their own."""
+        context = self._context
+        for planned in (planned for planned in context.plan.faults if planned.traits.before_start):
+            is_over = self._ended[planned.id].is_set
+            abort = context.workers.failures.check_started
+            until(f"fault {planned.id} to end", is_over, deadline_s=_FIRST_START_S, abort=abort)
 
     def start(self) -> None:
         """Start the other faults. The plan's times (`at_s`) count from this call."""

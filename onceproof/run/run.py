@@ -375,6 +375,8 @@ class Run:
         ports = listening.chosen_ports()
         if self._backlog:
             self._start_behind_load()
+        elif self._faults and any(fault.traits.before_start for fault in self.plan.faults):
+            self._start_under_fault()
         else:
             self._start_before_load()
         self.dependencies.count_requests()
@@ -412,6 +414,16 @@ class Run:
         self.context.starting.clear()
         self.context.visible.begin()  # the start is no interval between commits
 
+    def _start_under_fault(self) -> None:
+        assert isinstance(self.workers, Instances)
+        self.workers.prepare()
+        self.before_load()
+        self._nemesis.arm()
+        self.workers.incarnations.start()
+        self._nemesis.await_first_start()
+        self._await_workers()
+        self._begin_load()
+
     def _await_workers(self) -> None:
         self._monitor.start()
         ready.await_workers(self.context)
@@ -422,7 +434,8 @@ class Run:
 
     def _begin_load(self) -> None:
         if self.names.pipeline.expectation.episodes:
-            hits_first_batch = self._faults and any(fault.traits.before_load for fault in self.plan.faults)
+            early = (fault.traits for fault in self.plan.faults if fault.traits.before_load)
+            hits_first_batch = self._faults and not all(traits.before_start for traits in early)
             self._episodes = EpisodeConduct(self.context, self.folder, self._master, self.progress.say)
             self.workers.processes.episodes = self._episodes.begin(measures=not hits_first_batch)
         self.context.visible.begin()

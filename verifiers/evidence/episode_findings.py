@@ -14,6 +14,7 @@ from onceproof.harness.episodes.copies import Copy
 from onceproof.harness.episodes.differences import Class, Difference
 from onceproof.harness.episodes.outcome import Damage, Outcome
 from onceproof.harness.episodes.shared import SharedDifference
+from onceproof.harness.model.stores.store_traits import SQL
 from onceproof.harness.record.events import FaultBegins, FaultHealed
 from onceproof.harness.record.results import SAMPLES_MAX, Finding, Happened, InputRange
 from onceproof.verifiers.evidence import episode_calls
@@ -107,7 +108,8 @@ class _Teller:
         sample["input"] = self._tables.input_place(index, offset)
         if is_told:
             others = [other for other in self._differences[copy.episode] if other != difference]
-            if self._tables.pipeline.source_at(index)[0].traits.called:
+            source, _ = self._tables.pipeline.source_at(index)
+            if source.traits.called and source.kind != SQL:
                 differing = {other.output for other in others}
                 sample["request"] = episode_calls.facts(self._standard, self._stored, copy, difference, differing)
             if program := episode_calls.first_program(self._tables.pipeline, self._differences[copy.episode]):
@@ -135,6 +137,8 @@ class _Teller:
         ]
 
     def _how(self, copy: Copy, index: int) -> str:
+        if copy.mode == "bulk":
+            return "in large transactions, together with those of other episodes"
         return "one after the other" if self._tables.pipeline.source_at(index)[0].traits.called else _MODES[copy.mode]
 
     def _when(self, copy: Copy) -> str:

@@ -13,6 +13,8 @@ from onceproof.harness.episodes.requests import MissingReference, name_of_read
 from onceproof.workloads.episodes.call_log import CallLog, Entry
 from onceproof.workloads.episodes.caller import Callee, Caller, Disturbance, Result
 from onceproof.workloads.episodes.http_callee import TIMEOUT_S, HttpCallee
+from onceproof.workloads.episodes.script import is_sql
+from onceproof.workloads.episodes.sql_callee import SqlCallee
 from onceproof.workloads.load import Record
 from onceproof.workloads.processes.streams import Stream
 
@@ -60,7 +62,7 @@ class CalledInput:
         self._usual = usual
         self._callee = callee_of(self.source, timeout_s)
         self._log = CallLog(Path(self.source["state"]))
-        self.caller = Caller(self._callee, is_idempotent=self.source["idempotent"])
+        self.caller = Caller(self._callee, is_idempotent=self.source["idempotent"] and not is_sql(self.source))
         self.disturbings: deque[Disturbing] = deque()
         self.answered: set[int] = set()
 
@@ -127,4 +129,6 @@ class CalledInput:
 
 def callee_of(source: Mapping[str, Any], timeout_s: float) -> Callee:
     """Return what takes the calls of a source's configuration."""
+    if is_sql(source):
+        return SqlCallee(source["url"])
     return HttpCallee(source["name"], Path(source["state"]), timeout_s=timeout_s)

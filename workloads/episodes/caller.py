@@ -44,11 +44,11 @@ class Reply:
 class Callee(Protocol):
     """What takes the calls of an input. Its methods are called from several threads."""
 
-    def prepare(self, step: Step, record: Mapping[str, Any], responses: Mapping[int, Any]) -> Any:
+    def prepare(self, step: Step, record: Mapping[str, Any], responses: Mapping[int, Any], /) -> Any:
         """Return the call for the renamed record of a step. Raises MissingReference."""
         ...
 
-    def attempt(self, call: Any, turn: int, *, hang_up_s: float | None = None) -> Reply:
+    def attempt(self, call: Any, turn: int, /, *, hang_up_s: float | None = None) -> Reply:
         """Make a call once, at the instance whose turn it is. With `hang_up_s`, do not wait for its response."""
         ...
 
@@ -143,7 +143,8 @@ class Caller:
 
 
 def _ending(reply: Reply, usual: int | None) -> Ending:
-    if reply.outcome == "answered" or (reply.outcome == "rejected" and usual in (None, reply.status)):
+    is_intended = reply.outcome == "rejected" and reply.status and usual in (None, reply.status)
+    if reply.outcome == "answered" or is_intended:
         return ""
     return "unknown" if reply.outcome == "unknown" else "rejected"
 

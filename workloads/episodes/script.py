@@ -12,8 +12,11 @@ from onceproof.harness.episodes import requests
 from onceproof.harness.episodes.copies import BAIT_EPISODES, ODD_EPISODES
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.episodes.renaming import Renaming, can_rename
+from onceproof.harness.episodes.sql import reader as sql_reader
+from onceproof.harness.episodes.sql import transactions
 from onceproof.harness.model.pipelines.numbering import BAIT
 from onceproof.harness.model.stores.databases import address
+from onceproof.harness.model.stores.store_traits import SQL
 from onceproof.workloads import sample_load
 from onceproof.workloads.load import Encoding, Record
 from onceproof.workloads.load_files import reader
@@ -51,11 +54,18 @@ def _read_steps(source: Source) -> list[Step]:
 
 def _steps_of_file(source: Source) -> list[Step]:
     path = Path(source["samples"])
+    if is_sql(source):
+        return transactions.as_steps(source["name"], sql_reader.read(path))
     if source["traits"].get("called"):
         return requests.as_steps(source["name"], read_requests(path).requests)
     with closing(reader.records(path)) as records:
         contents = map(sample_load.content, islice(records, SAMPLES_MAX + 1))
         return [Step(source=source["name"], record=vars(content)) for content in contents]
+
+
+def is_sql(source: Source) -> bool:
+    """Return whether the samples of a source are SQL transactions."""
+    return source.get("kind") == SQL
 
 
 def read_requests(path: Path, *, route: str = "") -> RequestFile:

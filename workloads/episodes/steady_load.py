@@ -12,6 +12,7 @@ from typing import Any
 
 from onceproof.harness.episodes import copies
 from onceproof.harness.record.tables import COPIES
+from onceproof.workloads.episodes.bulk import Bulk
 from onceproof.workloads.episodes.called_input import CalledInput
 from onceproof.workloads.episodes.commits import Commits
 from onceproof.workloads.episodes.script import Script
@@ -30,7 +31,7 @@ class SteadyLoad:
     """Takes the place of the first stream in the generator's loop. `told` is what the command `begin` says.
 
     `sent` counts the inputs of all episodes that have begun, or with calls of those that have ended.
-    `ended` is whether no ids are left.
+    `ended` is whether no ids are left. No other episode begins while there is a `bulk`, whose inputs are not counted.
     """
 
     trickle = 1.0
@@ -63,10 +64,12 @@ class SteadyLoad:
         self.rate = streams[0].rate
         self.sent = 0
         self.ended = False
+        self.bulk: Bulk | None = None
+        self._renaming = script.renaming
 
     def send_until(self, due: int, _began_ms: int) -> None:
         """Begin episodes until they have so many inputs, and send the steps that are due."""
-        if self.called:
+        if self.called and self.bulk is None:
             self._send_calls_until(due)
         while self.sent < due and not (self.ended or self.called):
             copy = next(self._planned, None)
@@ -97,14 +100,30 @@ class SteadyLoad:
                 self._sender.begin(copy)
                 self._sender.advance()
 
-    def _on_finished(self, copy: copies.Copy) -> None:
+    def begin_bulk(self, episodes: int) -> None:
+        """Set the next episodes aside for large transactions."""
+        self.end_bulk()
+        self.bulk = Bulk(self._renaming, self._streams[0], islice(self._planned, episodes), self._enter)
+
+    def end_bulk(self) -> None:
+        """End those episodes, if there are any, and go on with the usual ones."""
+        if self.bulk is not None:
+            self.bulk.close()
+            self.bulk = None
+            self._acknowledged_at = time.monotonic()
+
+    def _enter(self, copy: copies.Copy) -> None:
         self._parts.add(*astuple(copy))
+
+    def _on_finished(self, copy: copies.Copy) -> None:
+        self._enter(copy)
         if self.called and (acknowledged := copy.length - bool(copy.ending)):
             self.sent += acknowledged
             self._acknowledged_at = time.monotonic()
 
     def finish(self) -> None:
         """End the open episodes. Shared totals need whole ones, and the run needs its least number of inputs."""
+        self.end_bulk()
         deadline = time.monotonic() + _LAST_WAIT_S
         needs_more = not self._shortens or bool(self.called)
         while self._sender.open and (needs_more or self._sender.sent < self._streams[0].source["records"]):

@@ -31,6 +31,7 @@ from typing import TYPE_CHECKING, Any
 from confluent_kafka import Producer
 
 from onceproof.harness.base.errors import BadInput, HarnessError
+from onceproof.harness.model.stores.store_traits import SQL
 from onceproof.harness.record.tables import LOAD
 from onceproof.workloads import load
 from onceproof.workloads.episodes.resending import Resending
@@ -66,6 +67,7 @@ class Generator:
         self._sources = [each for each in sources if each["preloaded"] == config["preload"]]
         self._resendings: list[Resending] = []
         self._called: Mapping[str, CalledInput] = {}
+        self._episodes: SteadyLoad | None = None
         self._disturbings: list[Disturbing] = []
         self._answers_reported = 0.0
         self._streams = [
@@ -97,7 +99,7 @@ class Generator:
         elif self._child.episodes:
             from onceproof.workloads.episodes.steady_load import SteadyLoad
 
-            episodes = SteadyLoad(self._script, self._streams, self._child.episodes)
+            self._episodes = episodes = SteadyLoad(self._script, self._streams, self._child.episodes)
             self._resendings = episodes.resendings
             self._called = episodes.called
             self._send(episodes, [])
@@ -154,6 +156,8 @@ class Generator:
                 self._resendings.append(Resending(command["fault"], command["episodes"]))
             elif command["change"] == "disturb-calls":
                 self._disturb_calls(command)
+            elif command["change"].endswith("-bulk"):
+                self._change_bulk(command)
             else:
                 by_name = {stream.source["name"]: stream for stream in self._streams}
                 by_name[command["source"]].change(command)
@@ -164,11 +168,22 @@ class Generator:
             stream.report(self._child)
         self._report_calls()
 
+    def _change_bulk(self, command: Mapping[str, Any]) -> None:
+        assert self._episodes is not None
+        if command["change"] == "begin-bulk":
+            self._episodes.begin_bulk(command["episodes"])
+        elif command["change"] == "end-bulk":
+            self._episodes.end_bulk()
+        else:
+            assert self._episodes.bulk is not None
+            episodes, failure = self._episodes.bulk.send(command["step"])
+            self._child.emit("bulk-sent", fault=command["fault"], episodes=episodes, failure=failure)
+
     def _disturb_calls(self, command: Mapping[str, Any]) -> None:
         from onceproof.workloads.episodes.called_input import Disturbing
 
         self._disturbings.append(Disturbing(fault=command["fault"], how=command["how"], wanted=command["calls"]))
-        for called in self._called.values():
+        for called in (called for called in self._called.values() if called.source["kind"] != SQL):
             called.disturbings.append(self._disturbings[-1])
 
     def _report_calls(self) -> None:

@@ -94,6 +94,12 @@ class Dependencies:
         kinds = {name: self.kind(name) for name in self._scenario.readable_dependencies}
         return [kind.jdbc_url(self.reader(name)) for name, kind in kinds.items() if isinstance(kind, Replicating)]
 
+    def login_url(self, name: str) -> str:
+        """Return the JDBC URL of a declared PostgreSQL with the account of the application, past all faults."""
+        kind = self.kind(name)
+        assert isinstance(kind, Replicating)  # `agreement`
+        return kind.jdbc_url(self._login(name))
+
     def know_samples(self, steps: Iterable[Step]) -> None:
         """Take the samples of the run's episodes, whose values are no part of a table's name."""
         self._sample_values = {str(value).lower() for step in steps for _, value in list_fields(step.record)}

@@ -132,8 +132,7 @@ class Description:
     def _of_episodes(self) -> Iterator[str]:
         if not self.has_episodes:
             for name, output in self.outputs.items():
-                if output.guarantee or output.latest:
-                    key = "guarantee" if output.guarantee else "latest"
+                for key in (key for key in ("guarantee", "latest", "mirrors") if getattr(output, key)):
                     yield f"outputs.{name}.{key}: allowed only if the inputs have `samples`"
             return
         for name, load in self.loads.items():
@@ -152,6 +151,8 @@ class Description:
                 )
             if output.latest and not output.traits.observed:
                 yield f"outputs.{name}.latest: allowed only for a topic, not for a {output.traits.noun}"
+            if output.mirrors and (output.guarantee or self.app.guarantee) == "at-most-once":
+                yield f"outputs.{name}.mirrors: cannot be combined with at-most-once; allowed: another guarantee"
             if output.traits.read_after_stop:
                 yield f"outputs.{name}: it is read only at the end; allowed with `samples`: one that is read at once"
 
@@ -282,7 +283,7 @@ class Description:
         if self.done.by == "sentinel" and not self._shows_its_end:
             says = "if the model is a query, or if every output sets `input` and every input has an output"
             yield f"done.by: sentinel; allowed only {says}"
-        shows_readiness = any(load.traits.log or load.http for load in self.loads.values())
+        shows_readiness = any(load.traits.log or load.traits.called for load in self.loads.values())
         if self.app.ready in ("group", "reading") and not shows_readiness:
             allowed = "log: REGEX, tcp: PORT, replication: SLOTS"
             yield f"app.ready: {self.app.ready}; allowed if no input is a topic: {allowed}"

@@ -16,7 +16,7 @@ from pydantic import Field, field_validator, model_validator
 
 from onceproof.harness.model.applications import selector
 from onceproof.harness.model.applications.endpoints import EndpointSpec, Selects, Text
-from onceproof.harness.model.stores.store_traits import HTTP_API, StoreTraits
+from onceproof.harness.model.stores.store_traits import HTTP_API, SQL, SQL_SESSION, StoreTraits
 
 _FUNCTION = re.compile(r".+\.py:[A-Za-z_]\w*")
 _FILE = re.compile(r".+\.((jsonl|ndjson|json|csv|tsv)(\.gz)?|parquet)", re.IGNORECASE)
@@ -33,11 +33,13 @@ class LoadSpec(EndpointSpec):
       of (name, bytes) headers and a timestamp in milliseconds. Anything else is the path of a JSON lines, CSV or
       Parquet file, and the load ends where that file ends.
     - `samples`: a file of sample records, in place of `value`. The samples of all inputs, in their order, are one
-      episode. The load consists of copies of it, and each copy must have the same effects.
+      episode. The load consists of copies of it, and each copy must have the same effects. With
+      `jdbc = "{database}"` or `dependency`, it is a `.sql` file, and each of its transactions is a sample.
+    - `dependency`: the PostgreSQL among the `[dependencies]` in which the transactions of `samples` are executed.
     - `http`: the port on which the application takes HTTP requests, if this input is its API. `samples` is then a
       `.http` file, a HAR file or JSON lines of requests. They go only to the instances, whatever host the file names.
     - `rename`: with `samples`, the fields that get new values in each copy, such as `key`, `value.customer.id` or
-      `headers.id`. Equal values stay equal, and different ones stay different.
+      `headers.id`, or `TABLE.COLUMN` in SQL. Equal values stay equal, and different ones stay different.
     - `id`: where an input has its id. It takes the same forms as `input` in `[outputs.NAME]`. By default, the id
       is the input's number.
     - `aborted`: how many extra inputs to send in aborted transactions, as a fraction of all inputs. An application that
@@ -69,6 +71,7 @@ class LoadSpec(EndpointSpec):
     value: Text = "json"
     samples: Annotated[str, Field(max_length=4_000)] = ""
     http: Annotated[int, Field(ge=1, le=65_535)] | None = None
+    dependency: Annotated[str, Field(max_length=200)] = ""
     rename: Annotated[tuple[Text, ...], Field(strict=False, max_length=1_000)] = ()
     id: Selects = ""
     aborted: Annotated[float, Field(ge=0, le=0.5)] = 0.0
@@ -82,7 +85,7 @@ class LoadSpec(EndpointSpec):
     layout: Literal["auto", "records", "values"] = "auto"
     key_field: Annotated[str, Field(max_length=400)] = ""
     timestamp_field: Annotated[str, Field(max_length=400)] = ""
-    _later_keys = ("never", "rests", "samples", "rename", "http")
+    _later_keys = ("never", "rests", "samples", "rename", "http", "dependency")
 
     @field_validator("value")
     @classmethod
@@ -97,6 +100,8 @@ class LoadSpec(EndpointSpec):
             raise ValueError("allowed: either file or jdbc")
         if self.http and (self.file or self.jdbc):
             raise ValueError("http: cannot be combined with file or jdbc; allowed: one of them")
+        if self.dependency and (self.http or self.file or self.jdbc):
+            raise ValueError("dependency: cannot be combined with http, file or jdbc; allowed: one of them")
         return self
 
     @model_validator(mode="after")
@@ -111,15 +116,24 @@ class LoadSpec(EndpointSpec):
         return self.value != "json" and not _FUNCTION.fullmatch(self.value)
 
     @property
+    def is_sql(self) -> bool:
+        """Whether its samples are SQL transactions."""
+        return bool(self.samples and (self.jdbc or self.dependency))
+
+    @property
     def stores(self) -> dict[str, dict[str, Any]]:
         """The keys that name a store, each as the table `store` of an output."""
         if self.http:
             return {"http": {"name": "http", "port": self.http}}
+        if self.is_sql:
+            return {"samples": {"name": SQL, "url": self.jdbc, "dependency": self.dependency}}
         return super().stores | ({"file": {"name": "file"}} if self.file else {})
 
     @property
     def traits(self) -> StoreTraits:
-        """What its store declares. An API holds nothing, and so is no registered store."""
+        """What its store declares. Calls hold nothing, and so are in no registered store."""
+        if self.is_sql:
+            return SQL_SESSION
         return HTTP_API if self.http else super().traits
 
     def problem(self) -> str:
@@ -128,12 +142,14 @@ class LoadSpec(EndpointSpec):
             return "rename: allowed only with samples"
         if self.http and not self.samples:
             return "samples: missing; allowed with `http`: a .http file, a HAR file or JSON lines of requests"
-        if self.samples and not (self.http or _FILE.fullmatch(self.samples)):
+        if problem := self._problem_of_sql():
+            return problem
+        if self.samples and not (self.traits.called or _FILE.fullmatch(self.samples)):
             return f"samples: {self.samples:.80}; allowed: a .jsonl, .ndjson, .json, .csv, .tsv or .parquet file"
         if self.samples and (self.value != "json" or self.id or self.preload or self.records_per_s):
             return "samples: cannot be combined with value, id, preload or records_per_s; allowed: samples alone"
         if self.samples and not (self.traits.log or self.traits.called):
-            return f"samples: allowed only for a topic or with `http`, not for a {self.traits.noun}"
+            return f"samples: allowed only for a topic, or with http, jdbc or dependency, not for a {self.traits.noun}"
         if self.aborted and self.from_file:
             return (
                 f"aborted: {self.aborted}; allowed with {self.value}: 0, since onceproof would have to generate "
@@ -166,4 +182,12 @@ class LoadSpec(EndpointSpec):
             self.value_format.name not in ("raw", "text", "json") or self.value_format.registry
         ):
             return f"value_format: {self.value_format.name}; allowed for a {self.traits.noun}: text, json"
+        return ""
+
+    def _problem_of_sql(self) -> str:
+        has_file = self.samples.lower().endswith(".sql")
+        if (self.is_sql or self.dependency) and not has_file:
+            return f"samples: {self.samples or 'missing':.80}; allowed with jdbc or dependency: a .sql file"
+        if has_file and not (self.in_database_of_run or self.dependency):
+            return 'jdbc: allowed with a .sql file: "{database}", or `dependency` with the name of another PostgreSQL'
         return ""

@@ -90,6 +90,9 @@ class OutputSpec(EndpointSpec):
       may be written exactly once, and the topic of its outbox at least once.
     - `latest`: with episodes, whether only the last record of each key is compared, as for a topic of updates in which
       a cache may leave some out.
+    - `mirrors`: with episodes, the PostgreSQL table that this topic must equal if only the last record of each key is
+      kept. That holds for all rows, also for those from before the application started. A record may be a plain row,
+      Debezium's change event, or a tombstone. Write `DEPENDENCY.TABLE` for a table of a dependency.
     """
 
     input: Selects = ""
@@ -108,7 +111,8 @@ class OutputSpec(EndpointSpec):
     table: Annotated[str, Field(max_length=200, pattern=r"^[^\x00-\x1f{}]*$")] = ""
     guarantee: Guarantee | None = None
     latest: bool = False
-    _later_keys = ("service", "file", "store", "table", "guarantee", "latest")
+    mirrors: Annotated[str, Field(max_length=400, pattern=r"^[^\x00-\x1f{}]*$")] = ""
+    _later_keys = ("service", "file", "store", "table", "guarantee", "latest", "mirrors")
 
     @field_validator("store", mode="before")
     @classmethod
@@ -190,6 +194,8 @@ class OutputSpec(EndpointSpec):
         traits = self.traits
         if self.table and not (run and self.in_database_of_run):
             return f'table: allowed only with jdbc = "{OF_THE_RUN}", since that database is empty when a run begins'
+        if self.mirrors and (not traits.log or self.internal or self.order == "none"):
+            return 'mirrors: allowed only for a topic that has neither `internal` nor order = "none"'
         if not traits.log and self.partition == "input":
             return f"partition: cannot be combined with {self.store_key}, since rows have no order and no partition"
         decoded = self.value_format.name != "raw" and (not traits.formatted or self.value_format.registry)

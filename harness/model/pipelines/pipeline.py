@@ -18,7 +18,7 @@ from typing import Any, Literal
 
 from onceproof.harness.codecs.codec import Codec
 from onceproof.harness.model.applications.selector import NO_OTHER_FIELDS, PAYLOAD, Selector
-from onceproof.harness.model.stores.store_traits import KAFKA_LOG, StoreTraits
+from onceproof.harness.model.stores.store_traits import KAFKA_LOG, SQL, StoreTraits
 from onceproof.harness.model.workload import CONTENT, Aggregate, Claim, Wiring
 from onceproof.harness.model.workload import Guarantee as Guarantee
 
@@ -313,6 +313,11 @@ class Pipeline:
     def takes_requests(self) -> bool:
         """Whether some of these are HTTP requests."""
         return any(stage.serves for stage in self.stages)
+
+    @property
+    def takes_only_sql(self) -> bool:
+        """Whether its only input consists of SQL transactions."""
+        return [source.kind for source in self.sources] == [SQL]
 
     @property
     def has_lags(self) -> bool:

@@ -29,6 +29,8 @@ class FaultTraits(Strict):
       first commit. It has `at_s = 0`, and as a plan or a cell it can only begin a run.
     - `backlog`: with `before_load`, it can be injected before an application starts. The load then begins before the
       instances do, so that their first batch has rows.
+    - `before_start`: with `before_load`, it is injected before an application first starts, and is over before the
+      standard of its episodes is measured.
     - `stops_commits`: no transaction can be committed while it lasts.
     - `refuses_writes`: the output that its `FaultTarget` has as `role` refuses writes while it lasts.
     - `kills`: the node that it is aimed at is killed.
@@ -51,6 +53,7 @@ class FaultTraits(Strict):
     needs: tuple[Capability, ...] = ()
     before_load: bool = False
     backlog: bool = False
+    before_start: bool = False
     stops_commits: bool = False
     refuses_writes: bool = False
     kills: bool = False

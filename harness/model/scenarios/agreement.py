@@ -2,7 +2,7 @@
 
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from onceproof.harness.base.errors import BadInput
@@ -208,6 +208,8 @@ def uses_database(app: AppSpec, loads: Mapping[str, LoadSpec], outputs: Mapping[
 def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
     """Return why nobody can use the database of the run as the scenario says; empty if it is used or not asked for."""
     app, database = scenario.app, scenario.workload.database
+    if problem := next(_of_sql_inputs(scenario), ""):
+        return problem
     fixed = [name for name, each in scenario.outputs.items() if each.table]
     if fixed and database not in (SQLITE, POSTGRESQL):
         return (
@@ -234,6 +236,16 @@ def _of_database(scenario: _Scenario, workload: Pipeline) -> str:
         f"allowed only with a workload that keeps its outputs in a database, or an application that uses {OF_THE_RUN}"
     )
     return f"workload.database: {database}; {says}; otherwise use {SQLITE}"
+
+
+def _of_sql_inputs(scenario: _Scenario) -> Iterator[str]:
+    servers = [name for name, spec in scenario.dependencies.items() if spec.kind_name == POSTGRESQL]
+    for name, load in scenario.loads.items():
+        if load.dependency and load.dependency not in servers:
+            allowed = ", ".join(servers) or "a dependency whose address is a postgresql:// URL"
+            yield f"inputs.{name}.dependency: {load.dependency}; allowed: {allowed}"
+        elif load.is_sql and load.jdbc and scenario.workload.database != POSTGRESQL:
+            yield f'inputs.{name}.samples: SQL is allowed only with workload.database = "{POSTGRESQL}"'
 
 
 def _of_application(scenario: _Scenario, pipeline: Pipeline) -> str:

@@ -36,6 +36,8 @@ _LIBPQ_DEFAULTS = {
     "client_encoding": "UTF8",
     "options": "",
 }
+# A server that has crashed may not know the id of a transaction that never reached its log.
+_STATUS = "SELECT CASE WHEN %s::xid8 < pg_current_xact_id() THEN pg_xact_status(%s::xid8) ELSE 'aborted' END"
 _ENVIRONMENT = re.compile(r"\{env:([A-Za-z_][A-Za-z0-9_]*)\}")
 
 
@@ -130,6 +132,12 @@ def transaction(url: str) -> Iterator[Any]:
             connection.commit()
         except driver.Error as error:
             raise HarnessError(f"the database refuses: {' '.join(str(error).split())[:300]}") from None
+
+
+def status_of_transaction(cursor: Any, transaction_id: str) -> str:
+    """Return whether a transaction of PostgreSQL is `committed`, `aborted` or `in progress`."""
+    status: str = cursor.execute(_STATUS, [transaction_id] * 2).fetchone()[0]
+    return status
 
 
 def execute(url: str, script: str) -> None:

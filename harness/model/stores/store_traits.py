@@ -69,6 +69,8 @@ class StoreTraits:
 
 
 HTTP_API = StoreTraits(noun="list of requests", row="a request to", called=True)
+SQL = "sql"  # the kind of an input whose samples are transactions
+SQL_SESSION = StoreTraits(noun="list of transactions", row="a transaction of", called=True)
 KAFKA_LOG = StoreTraits(
     noun="topic",
     row="a record of the topic",

@@ -70,6 +70,7 @@ from onceproof.harness.record.events.of_faults import (
     ZombieLate,
 )
 from onceproof.harness.record.events.of_loads import (
+    BulkSent,
     CallsAnswered,
     CallsDisturbed,
     HeldRowsCommitted,
@@ -143,6 +144,7 @@ __all__ = [
     "AtPhase",
     "Began",
     "Behind",
+    "BulkSent",
     "CallsAnswered",
     "CallsDisturbed",
     "ClientError",

@@ -74,6 +74,15 @@ class CallsAnswered(ProcessEvent):
     workers: list[int]
 
 
+class BulkSent(ProcessEvent):
+    """A step of so many `episodes` was executed as one transaction. `failure` is why it has failed, if it has."""
+
+    kind: ClassVar = "bulk-sent"
+    fault: str
+    episodes: int
+    failure: str
+
+
 class CallsDisturbed(ProcessEvent):
     """The requests of the fault `disturb-requests` have ended. So many of these `calls` have reached the program."""
 

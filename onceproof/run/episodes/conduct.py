@@ -6,7 +6,7 @@ Only if a fault must hit the program's first batch is it measured after the faul
 
 import time
 from collections import Counter
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -30,7 +30,9 @@ from onceproof.harness.record.client_profile import FIRST_COMMIT_S
 from onceproof.harness.record.events import OddRecordsSent
 from onceproof.run import rest
 from onceproof.run.episodes import outputs
+from onceproof.run.episodes.backdrop import Backdrop
 from onceproof.run.episodes.commit_pace import UNTRACKED_S, CommitPace
+from onceproof.run.episodes.mirrors import Mirrors
 from onceproof.run.episodes.outputs import RunOutputs
 from onceproof.run.episodes.responses import Responses
 from onceproof.run.episodes.rig import Look, Rig, common_timestamp_ms
@@ -59,8 +61,10 @@ class EpisodeConduct:
         context.workers.dependencies.know_samples(self._renaming.steps)
         self._steps = len(self._renaming.steps)
         self._outputs = self._new_outputs()
+        self._mirrors = Mirrors(context.plan.scenario, self._promises.waivers)
         self._responses = Responses(folder.resolve() / "state")
         self._timestamp_ms = processes.replay.began_ms if processes.replay else common_timestamp_ms()
+        self._backdrop = Backdrop([])
         self._before: Look = []
         self._reader = self._new_reader()
         self._standard: Standard | None = None
@@ -70,6 +74,9 @@ class EpisodeConduct:
 
     def look(self) -> Look:
         """Return what the outputs hold."""
+        return self._backdrop.remove(self._whole_look())
+
+    def _whole_look(self) -> Look:
         return self._outputs.look() + self._responses.look()
 
     def is_behind(self) -> bool:
@@ -89,8 +96,11 @@ class EpisodeConduct:
     def begin(self, *, measures: bool) -> dict[str, Any]:
         """Measure the standard if that can be done now, and return what the generator must know of it."""
         plan = self._context.plan
-        if any(step.preload or step.when == "after-start" for step in plan.scenario.setup):
+        is_seeded = any(step.preload or step.when == "after-start" for step in plan.scenario.setup)
+        if is_seeded or self._mirrors.tables or self._context.names.pipeline.takes_only_sql:
             self._new_rig().settle(self._quiet_s)  # the program may still work on what it was seeded with
+        if any(fault.traits.before_start for fault in plan.faults):
+            self._backdrop = Backdrop(self.look())
         if self._context.names.pipeline.takes_requests:
             is_ours = plan.scenario.workload.database == POSTGRESQL
             outputs.spread_sequences(self._context, self._context.workers.processes.database if is_ours else "")
@@ -111,9 +121,16 @@ class EpisodeConduct:
             "groups": groups,
             "timestamp_ms": self._timestamp_ms,
             "statuses": self._standard.statuses if self._standard else [],
+            "steps": list(self._steps_in_brief()),
             "shortens": self._standard is None or self._standard.allows_short_episodes,
             "spreads": is_called or (self._pace.is_quick and all(groups.values()) and not repeats_inputs),
         }
+
+    def _steps_in_brief(self) -> Iterator[dict[str, Any]]:
+        """Yield the `kind` of each call, and how many `records` or rows it adds to each output."""
+        for index, step in enumerate(self._renaming.steps):
+            added = self._standard.added_by(index) if self._standard else ()
+            yield {"kind": step.call and step.call.name, "records": Counter(effect.output for effect in added)}
 
     def await_effects(self) -> None:
         """Wait until the effects are those of the standard, or have stopped changing. The lag is 0 by now."""
@@ -121,7 +138,7 @@ class EpisodeConduct:
             sources = self._context.names.pipeline.sources
             self._sent = Counter(sources[number // STRIDE].name for copy in self._copies() for number in copy.numbers)
             self._standard = replace(self._measure(), is_late=True)
-        if rest.follows_from_offsets(self._context.names.pipeline):
+        if rest.follows_from_offsets(self._context.names.pipeline) and not self._mirrors.tables:
             return
         sent = self._copies()
         look: Look | None = None
@@ -131,10 +148,12 @@ class EpisodeConduct:
 
         def remaining() -> str:
             nonlocal look, last, changed_at, has_told
-            if (latest := self.look()) != look:
+            if (latest := self._whole_look()) != look:
                 look = latest
                 if (found := self._outcome(sent, self._effects(latest, sent))) != last:
                     last = found
+                    changed_at = time.monotonic()
+                if self._mirrors.follow(latest):
                     changed_at = time.monotonic()
             assert last is not None
             if self._promises.may_compensate and (last.differences or last.other_endings) and self.is_behind():
@@ -169,17 +188,17 @@ class EpisodeConduct:
             unread=sorted(effects.unread),
         )
         evidence.write(self._folder / evidence.OF_RUN, summary, sent, effects)
+        redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
         if self._context.plan.scenario.episodes.invariants:
-            redaction = Redaction(secrets=requests.secrets(self._renaming.steps))
             evidence.write_outputs(self._folder / evidence.OF_RUN, look, redaction.text)
+        self._mirrors.store(look, self._folder / evidence.OF_RUN, redaction.text)
         self.needs_control = self._outcome(sent, effects).needs_control and not self._promises.independent
 
     @property
     def load(self) -> tuple[int, int]:
         """The number of inputs that the generator has sent, and their timestamp."""
-        return sum(
-            copy.length - bool(copy.ending) for copy in self._copies()[len(self._own_copies) :]
-        ), self._timestamp_ms
+        steady = (copy for copy in self._copies()[len(self._own_copies) :] if copy.mode != "bulk")
+        return sum(copy.length - bool(copy.ending) for copy in steady), self._timestamp_ms
 
     @property
     def _quiet_s(self) -> float:
@@ -188,14 +207,15 @@ class EpisodeConduct:
         return self._context.plan.scenario.episodes.settle_s + (0 if is_tracked or is_answered else UNTRACKED_S)
 
     def _patience_s(self, found: Outcome) -> float:
-        if not found.other_endings and all(difference.doubt == "question" for difference in found.differences):
+        may_go_on = found.other_endings or self._mirrors.differ
+        if not may_go_on and all(difference.doubt == "question" for difference in found.differences):
             return self._quiet_s
         if found.may_change or found.other_endings:  # nothing says when another ending is complete
             least_s = _KEPT_S
         else:
             is_surplus = all(difference.went_too_far for difference in found.shared)
             is_surplus &= all(outcome.is_repeat(difference) for _, difference in found.damages)
-            least_s = _WRONG_S if is_surplus else _MISSING_S
+            least_s = _WRONG_S if is_surplus and not self._mirrors.differ else _MISSING_S
         return max(least_s + self._quiet_s, self._context.plan.scenario.done.quiet_s or 0)
 
     @coded("no-standard")
@@ -257,7 +277,7 @@ class EpisodeConduct:
         return max([copies.first_of_load(self._steps), *(copy.episode + 1 for copy in sent)])
 
     def _effects(self, look: Look, sent: Collection[Copy]) -> Effects:
-        return self._reader.read(look, self._episodes(sent))
+        return self._reader.read(self._backdrop.remove(look), self._episodes(sent))
 
     def _outcome(self, sent: list[Copy], effects: Effects) -> Outcome:
         assert self._standard is not None

@@ -5,15 +5,12 @@ from typing import Any
 
 from onceproof.harness.base.deadlines import until
 from onceproof.harness.base.errors import BadInput
-from onceproof.harness.model.stores.databases import is_sqlite, transaction
+from onceproof.harness.model.stores.databases import is_sqlite, status_of_transaction, transaction
 from onceproof.harness.model.stores.input_store import Stored
 from onceproof.stores.table.late_rows import LateRows
 
 COLUMNS = "number bigint PRIMARY KEY, key text, value text"
 _DATABASE_DEADLINE_S = 60.0
-# A server that has crashed may not know the id of a transaction that never reached its log.
-_COMMITTED = """SELECT CASE WHEN %s::xid8 < pg_snapshot_xmax(pg_current_snapshot())
-    THEN pg_xact_status(%s::xid8) = 'committed' END"""
 
 
 class InputTable:
@@ -63,7 +60,7 @@ class InputTable:
     def _commit(self) -> bool:
         """A fault may kill PostgreSQL in a commit. The rows, which a relay may delete, do not show its effect."""
         with transaction(self._source["url"]) as cursor:
-            if not (self._in_doubt and cursor.execute(_COMMITTED, [self._in_doubt] * 2).fetchone()[0]):
+            if not (self._in_doubt and status_of_transaction(cursor, self._in_doubt) == "committed"):
                 self._in_doubt = ""
                 cursor.executemany(self._insert, self._rows)
                 if not self._sqlite:
