@@ -41,8 +41,8 @@ def add(init: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="[TOPIC=]FILE",
-        help="a file of sample records (JSON, CSV, Parquet, or a consumer's output) or of HTTP requests (.http, HAR or "
-        "JSON lines); give one for each input",
+        help="a file of sample records (JSON, CSV, Parquet, or a consumer's output), of HTTP requests (.http, HAR or "
+        "JSON lines) or of SQL transactions (.sql); give one for each input",
     )
     for name, (metavar, help_text) in OF_A_FILE.items():
         init.add_argument(_flag(name), action="append", default=[], metavar=f"[TOPIC=]{metavar}", help=help_text)
@@ -144,9 +144,11 @@ def _check(settings: Mapping[str, str]) -> None:
 
 
 def _of_file(path: Path, topic: str, settings: Mapping[str, str], *, registry: bool) -> "Samples":
-    from onceproof.suite.drafting.samples import of_file, of_request_file, with_schema
+    from onceproof.suite.drafting.samples import of_file, of_request_file, of_sql_file, with_schema
     from onceproof.workloads.request_files.reader import is_request_file
 
+    if path.suffix.lower() == ".sql" and not settings["sample_format"]:
+        return of_sql_file(path, name=topic)
     route = settings["sample_format"] if _ROUTE.match(settings["sample_format"]) else ""
     if route or (not settings["sample_format"] and is_request_file(path)):
         return of_request_file(path, name=topic, route=route)

@@ -3,6 +3,7 @@
     start, offers                 how the program is started, and the addresses that it is offered
     samples, sampling, feeding    the user's records, and the input and the order that they belong to
     trial, trial_program          start the program, create the topics that it asks for, and watch it
+    replication, change_events    when a CDC program streams, and what its topics hold
     programs                      what each of several programs does, and when it is ready
     traffic, footprint            what the trial sees beside the outputs: requests, ports and files
     experiment                    finds the fields that a copy of the samples must rename

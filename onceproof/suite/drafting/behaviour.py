@@ -55,7 +55,7 @@ def describe(seen: Observation, tables: Tables, folder: Path, answers: Answers) 
     is_system = stages.are_needed(seen)
     if not is_system and seen.programs and seen.programs[0].ready:
         app.set("ready", seen.programs[0].ready, SLOTS_APPEARED)
-    consumes_nothing = seen.takes_calls and all(samples.requests for samples in seen.inputs.values())
+    consumes_nothing = seen.takes_calls and not any(samples.records for samples in seen.inputs.values())
     if is_system:
         app.set("transactional", False, "unless a stage says otherwise")
     elif consumes_nothing:
@@ -93,7 +93,8 @@ def _progress(app: Table, seen: Observation, *, has_files: bool) -> Iterator[Que
         app.set("group", seen.groups[0])
     if not in_group:
         app.set("assignment", "fixed", "it joined no group, and chose its partitions itself")
-        app.set("ready", "reading")
+        if "ready" not in app.keys:
+            app.set("ready", "reading")
     topics = list(seen.topics)
     transactional = bool(traffic.in_transactions.intersection(topics))
     if not transactional:
@@ -179,6 +180,7 @@ def _why_alone(seen: Observation, shared_id: str, kept: list[Path]) -> str:
         "no consumer group would divide the partitions between two instances": not seen.protocols & _ASSIGNING
         and bool(seen.traffic.fetched or not seen.takes_calls),
         of_shared_id: shared_id,
+        "each of two might relay every change": all(samples.transactions for samples in seen.inputs.values()),
         "two would be the same static member of its group": seen.traffic.static_members
         and not seen.start.names("instance"),
         "two would share its files": kept,

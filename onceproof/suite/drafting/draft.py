@@ -20,6 +20,7 @@ from onceproof.harness.model.scenarios.scenario import Scenario
 from onceproof.suite.drafting import (
     behaviour,
     built_in_database,
+    change_events,
     effect_questions,
     endpoints,
     http_apis,
@@ -84,17 +85,21 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     waivers = dict.fromkeys(endpoints.own_topics(seen), "The program created this topic for its own use.")
     waivers |= dict.fromkeys(seen.start.waivers, "You left it out with --waive.")
     given = Promises(default=seen.start.guarantee, guarantees=seen.start.guarantees, waivers=list(waivers))
+    questions = list(change_events.questions(seen.experiment, waivers))
+    positions = change_events.positions(seen.experiment)  # while they are in question, nothing else asks about them
+    given = replace(given, waivers=[*waivers, *positions])
     if lines := list(learned.lines(seen.experiment, given)):
         say("\n".join(["What each sample caused. Please check it, since every run takes this for right:", *lines, ""]))
     tables = _beginning(seen)
     servers.describe(seen.start, tables, folder)
     named_files = endpoints.describe_inputs(seen, tables, folder, answers)
     disposable = Tables()
-    for question in (*servers.questions(seen), *effect_questions.of_emptied_tables(seen, given)):
+    for question in (*questions, *servers.questions(seen), *effect_questions.of_emptied_tables(seen, given)):
         answers.decide(question, disposable)
     waivers |= disposable.of("effects", "waive").keys
-    given = replace(given, waivers=list(waivers))
+    given = replace(given, waivers=[*waivers, *positions])
     endpoints.describe_outputs(seen, tables, answers, given.waivers)
+    change_events.describe_mirrors(seen.experiment, tables, answers, given.waivers)
     if seen.experiment.settle_s != EpisodesSpec().settle_s:
         tables.of("episodes").set("settle_s", seen.experiment.settle_s, "some effects came seconds after their input")
     tables.of("effects").set("complete", True, "all that the program writes must be compared or waived")
@@ -103,7 +108,7 @@ def write(seen: Observation, folder: Path, answers: Answers, say: Callable[[str]
     behaviour.describe(seen, tables, folder, answers)
     for question in effect_questions.of_experiment(seen.experiment, given):
         answers.decide(question, tables)
-    answered = replace(given, waivers=list(tables.of("effects", "waive").keys))
+    answered = replace(given, waivers=[*tables.of("effects", "waive").keys, *positions])
     for question in effect_questions.of_samples(seen.experiment, answered):
         answers.decide(question, tables)
     if answers.open:
@@ -126,7 +131,7 @@ def _beginning(seen: Observation) -> Tables:
     )
     name = re.sub(r"[^a-z0-9]+", "-", seen.start.folder.resolve().name.lower()).strip("-")[:40]
     top.set("name", name or "application")
-    writes = ", ".join(seen.written) or "elsewhere"
+    writes = ", ".join(name for name in seen.written if name not in seen.source_tables) or "elsewhere"
     reads = (f"the requests of {name}" if name in seen.ports else name for name in seen.inputs)
     top.set("about", words.shortened(f"It reads {', '.join(reads)}, and writes {writes}.", _SENTENCE_MAX))
     for path in (("app",), ("app", "compose"), ("app", "env"), ("workload",)):

@@ -22,8 +22,9 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
     files = {}
     for topic, samples in seen.inputs.items():
         table = tables.of("inputs", topic)
-        path = f"{SAMPLES}/{topic}.jsonl"
-        files[path] = samples.jsonl().encode()
+        suffix, text = samples.file()
+        path = f"{SAMPLES}/{topic}.{suffix}"
+        files[path] = text.encode()
         if topic in seen.preloaded:
             table.set("value", path)
             is_seed = topic in seen.start.preloaded
@@ -35,14 +36,16 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
                 table.note(f"Secrets are not written here. Before a run, export {', '.join(samples.secrets)}.")
             if topic in seen.ports:
                 table.set("http", seen.ports[topic], "the port on which it takes these requests")
-            table.set(
-                "samples", path, f"the load consists of copies of these {'requests' if samples.requests else 'records'}"
-            )
+            if samples.transactions:
+                dependency = seen.start.dependency_for_sql(samples.stem)
+                table.set("dependency" if dependency else "jdbc", dependency or "{database}", "where they are executed")
+            noun = "records" if samples.records else "requests" if samples.requests else "transactions"
+            table.set("samples", path, f"the load consists of copies of these {noun}")
             renamed = sorted(field for source, field in seen.experiment.fields if source == topic)
             table.set(
                 "rename", renamed, "new in each copy" if seen.experiment.load else "a guess, which no trial confirmed"
             )
-            if samples.requests:
+            if not samples.records:
                 continue
             if seen.has_changelog or len(seen.inputs) > 1 or seen.traffic.fetched.keys() & set(seen.traffic.written):
                 table.set("never", ["new-partition"], "the other topics that it reads may need the same partitions")
@@ -56,13 +59,14 @@ def describe_inputs(seen: Observation, tables: Tables, folder: Path, answers: An
 
 def describe_outputs(seen: Observation, tables: Tables, answers: Answers, waivers: Collection[str]) -> None:
     """Fill `[outputs]`. A run also compares what is not listed there, but aims faults only at what is."""
-    unwritten = [topic for topic in seen.given_topics if topic not in (*seen.inputs, *seen.topics)]
+    unwritten = [
+        topic for topic in seen.given_topics if topic not in (*seen.inputs, *seen.topics, *seen.traffic.of_connect)
+    ]
     stores = {name: store for name, store in servers.stores(seen).items() if not is_waived(waivers, name)}
     apis = {api.name: api for api in sorted(seen.start.apis, key=lambda api: api.name not in seen.written)}
     # A plan that names no output aims at the first, so that must be one which the program writes.
-    names = [name for name in (*seen.topics, *seen.tables, *stores, *apis, *unwritten) if _NAME.fullmatch(name)][
-        :OUTPUTS_MAX
-    ]
+    candidates = (*seen.topics, *seen.tables, *stores, *apis, *unwritten)
+    names = [name for name in candidates if _NAME.fullmatch(name) and name not in seen.source_tables][:OUTPUTS_MAX]
     for name in names:
         table = tables.of("outputs", name)
         if name in seen.tables:

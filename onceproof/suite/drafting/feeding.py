@@ -13,7 +13,7 @@ from onceproof.harness.base.grouping import grouped
 from onceproof.harness.context.processes import Processes
 from onceproof.harness.episodes.fields import Step, list_fields
 from onceproof.harness.model.pipelines.numbering import STRIDE
-from onceproof.harness.model.stores.store_traits import HTTP_API
+from onceproof.harness.model.stores.store_traits import HTTP_API, SQL, SQL_SESSION
 from onceproof.suite.drafting.samples import Samples
 from onceproof.workloads.processes.odd_records import POISON
 
@@ -65,8 +65,13 @@ def steps(given: Mapping[str, Samples]) -> list[Step]:
     return [step for topic, samples in given.items() for step in samples.steps(topic)]
 
 
-def sources(given: Mapping[str, Samples], partitions: Mapping[str, int], processes: Processes) -> list[dict[str, Any]]:
-    """Return the configuration of each input for a rig, from that of the trial's made-up input."""
+def sources(
+    given: Mapping[str, Samples], partitions: Mapping[str, int], processes: Processes, urls: Mapping[str, str]
+) -> list[dict[str, Any]]:
+    """Return the configuration of each input for a rig, from that of the trial's made-up input.
+
+    `urls` has the database of each input of SQL.
+    """
     common = {**processes.client_settings(), **processes.sources()[0], "schema_registry": processes.schema_registry}
     return [
         {
@@ -79,6 +84,7 @@ def sources(given: Mapping[str, Samples], partitions: Mapping[str, int], process
             "key": asdict(samples.key),
             "value": asdict(samples.value),
             **({"traits": asdict(HTTP_API)} if samples.requests else {}),
+            **({"traits": asdict(SQL_SESSION), "kind": SQL, "url": urls[topic]} if samples.transactions else {}),
         }
         for index, (topic, samples) in enumerate(given.items())
     ]

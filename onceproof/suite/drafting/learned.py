@@ -54,6 +54,7 @@ def of_samples(experiment: Experiment, promises: Promises) -> list[Caused]:
         is_nothing = all(effect.output in standard.responses for effect in (*added, *removed))
         if step in standard.reading_steps:
             is_nothing = step in standard.failed_reads
+        is_nothing &= step not in standard.rolled_back
         caused.append(Caused(added=added, removed=removed, is_nothing=is_nothing))
     return caused
 

@@ -68,6 +68,12 @@ class Observation:
         return any(step.call for step in self.experiment.steps)
 
     @property
+    def source_tables(self) -> set[str]:
+        """The outputs that are tables which the samples change themselves."""
+        changed = {table for given in self.inputs.values() for sample in given.transactions for table in sample.tables}
+        return {name for name in (*self.tables, *self.in_dependencies) if name.rpartition(".")[2] in changed}
+
+    @property
     def written(self) -> list[str]:
         """The names of the outputs that the samples have changed."""
         apis = [name for name, _ in self.called if name in self.experiment.outputs]

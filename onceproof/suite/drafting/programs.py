@@ -32,6 +32,11 @@ class Program:
     is_connect_worker: bool = False
     ready: str = ""
 
+    @property
+    def storage_topics(self) -> set[str]:
+        """The topics that a Connect worker has created and reads, as those of its configuration and its offsets."""
+        return self.traffic.created & self.traffic.fetched.keys() if self.is_connect_worker else set()
+
     def on_request(self, api: int, body: Body, at: float) -> None:
         """Take one of its requests."""
         self.traffic.on_request(api, body, at)

@@ -17,6 +17,9 @@ def text(samples: Samples) -> str:
         listed = (words.shortened(str(request)) for request in samples.requests[:_REQUESTS_SHOWN_MAX])
         heading = f"{samples.topic}: {counted(len(samples.requests), 'request')}, for your program alone:"
         return "\n  ".join([heading, *listed, *samples.notes])
+    if samples.transactions:
+        listed = (words.shortened(str(sample)) for sample in samples.transactions[:_REQUESTS_SHOWN_MAX])
+        return "\n  ".join([f"{samples.topic}: {counted(len(samples.transactions), 'transaction')}:", *listed])
     first = samples.records[0]
     how = f", read as --sample-format {samples.read_as}" if samples.read_as else ""
     lines = [

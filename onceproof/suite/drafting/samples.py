@@ -1,5 +1,6 @@
 """The user's sample records of one input."""
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -10,6 +11,9 @@ from onceproof.harness.codecs import encoders
 from onceproof.harness.codecs.codec import Codec, Format
 from onceproof.harness.episodes.fields import Step
 from onceproof.harness.episodes.requests import Request, as_steps
+from onceproof.harness.episodes.sql import reader as sql_reader
+from onceproof.harness.episodes.sql import transactions as sql
+from onceproof.harness.episodes.sql.transactions import Transaction
 from onceproof.suite.drafting.sampling import containers, schemas, selection
 from onceproof.suite.drafting.sampling.export import Reading
 from onceproof.workloads.episodes.script import read_requests
@@ -24,6 +28,7 @@ class Samples:
     `stem` is the name of their file or topic. `schemas` has the file of the schema of `key` and of `value`.
     `read_as` is the `--sample-format` of their file, and `notes` say what was left out or moved. If the file has
     `requests` in place of records, `port` is the one that it names, and `secrets` are the variables that they need.
+    A file of SQL has `transactions`.
     """
 
     records: Sequence[Content]
@@ -37,10 +42,19 @@ class Samples:
     requests: Sequence[Request] = ()
     port: int | None = None
     secrets: Sequence[str] = ()
+    transactions: Sequence[Transaction] = ()
 
     def steps(self, source: str) -> list[Step]:
         """Return them as the steps of an input."""
+        if self.transactions:
+            return sql.as_steps(source, self.transactions)
         return as_steps(source, self.requests) or [Step(source=source, record=vars(record)) for record in self.records]
+
+    def file(self) -> tuple[str, str]:
+        """Return the suffix and the text of the file that a draft has for them."""
+        if self.transactions:
+            return "sql", "".join(f"{transaction};\n" for transaction in self.transactions)
+        return "jsonl", self.jsonl()
 
     def jsonl(self) -> str:
         """Return the records as a load file."""
@@ -77,6 +91,12 @@ def of_request_file(path: Path, *, name: str, route: str) -> Samples:
         port=found.port,
         secrets=sorted(found.secrets),
     )
+
+
+def of_sql_file(path: Path, *, name: str) -> Samples:
+    """Return the transactions of a file, for the input or the dependency `name`. Raises BadInput."""
+    stem = re.sub(r"[^A-Za-z0-9]+", "-", path.stem).strip("-") or "changes"
+    return Samples(records=(), stem=name, topic=name or stem, transactions=sql_reader.read(path))
 
 
 def with_schema(

@@ -93,6 +93,21 @@ class Start:
         aimed = {"dependency": databases[0]}
         return [step.model_copy(update=aimed) if step.sql and not step.dependency else step for step in self.setup]
 
+    def dependency_for_sql(self, named: str) -> str:
+        """Return the dependency in which SQL samples are executed; empty for the run's database. Raises BadInput.
+
+        That is the one which the user has `named`, or else the only PostgreSQL, as for the SQL of `setup`.
+        """
+        servers = {name: spec for name, spec in self.dependencies if spec.kind_name == "postgresql"}
+        if named in servers:
+            return named
+        if not servers or self.names("database", "database_port") or (self.project and self.project.postgresql):
+            return ""
+        [(name, spec), *others] = servers.items()
+        if others or not (self.compose or spec.is_started):
+            raise BadInput(f"--sample: name the server for its SQL; allowed: NAME=FILE, with {', '.join(servers)}")
+        return name
+
     @property
     def databases(self) -> list[DependencySpec]:
         """The dependencies that a setting such as DB_HOST or DATABASE_URL may mean."""

@@ -25,7 +25,8 @@ class Traffic:
 
     `produced` counts the records of each partition, and `in_transactions` has the topics that got some in a
     transaction. `commits` has the ways in which offsets were committed: `transaction`, `member` or `outsider`.
-    `news_at` is the time of the last request that named a new topic or joined a group.
+    `news_at` is the time of the last request that named a new topic or joined a group. `of_connect` has the topics in
+    which a Connect worker keeps its own state.
     """
 
     asked: dict[str, None] = field(default_factory=dict)
@@ -36,6 +37,7 @@ class Traffic:
     transactional_ids: set[str] = field(default_factory=set)
     commits: set[str] = field(default_factory=set)
     static_members: set[str] = field(default_factory=set)
+    of_connect: set[str] = field(default_factory=set)
     news_at: float = 0.0
 
     @property
@@ -44,8 +46,8 @@ class Traffic:
         return list(dict.fromkeys(topic for topic, _ in self.produced))
 
     def is_internal(self, topic: str) -> bool:
-        """Return whether the program has created a topic itself, under a name that stream processors give theirs."""
-        return is_of_framework(topic) and topic in self.created
+        """Return whether the program has created a topic for itself, as stream processors and Connect do."""
+        return (is_of_framework(topic) and topic in self.created) or topic in self.of_connect
 
     def reads_only_first_partition(self, topic: str) -> bool:
         """Return whether the program has fetched only partition 0 of a topic that it has not created."""

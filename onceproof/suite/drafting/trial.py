@@ -40,7 +40,7 @@ from onceproof.run import ready, setup
 from onceproof.run.episodes import outputs
 from onceproof.run.episodes.rig import Rig, common_timestamp_ms
 from onceproof.run.run import Run
-from onceproof.suite.drafting import built_in_database, feeding, http_apis, programs
+from onceproof.suite.drafting import built_in_database, change_events, feeding, http_apis, programs
 from onceproof.suite.drafting.built_in_database import NeedsDatabase
 from onceproof.suite.drafting.experiment.conduct import EffectsCameLate, Experiment, Experimenter, StartAfresh
 from onceproof.suite.drafting.experiment.search import Search
@@ -238,6 +238,7 @@ class _Trial:
             self._database = databases.url(run.plan, run.cluster, run.folder)
         self._admit([each.topic for each in samples if each.topic and each.records])
         self._instances.prepare()
+        urls = {given.topic: self._url_for_sql(given) for given in samples if given.transactions}
         self._start_programs(samples)
         inputs = feeding.in_order(feeding.inputs(samples, self._read_topics()))
         topics = [name for name, given in inputs.items() if given.records]
@@ -254,7 +255,7 @@ class _Trial:
         program = self._new_program(topics)
         partitions = {topic: len(self._admin.partitions(topic)) if topic in topics else 1 for topic in inputs}
         partitions |= dict.fromkeys(filter(self._traffic.reads_only_first_partition, inputs), 1)
-        sources = feeding.sources(inputs, partitions, self._instances.processes)
+        sources = feeding.sources(inputs, partitions, self._instances.processes, urls)
         rig = Rig(program, sources, run.folder / "ledger", common_timestamp_ms())
         experimenter = Experimenter(
             rig,
@@ -262,7 +263,7 @@ class _Trial:
             search,
             settle_s=settle_s,
             may_wait_longer=not is_patient,
-            waivers=self._start.waivers,
+            waivers=(*self._start.waivers, *change_events.LIKELY_POSITIONS),
             preloaded=feeding.steps(preloaded),
             say=self._say,
         )
@@ -297,14 +298,23 @@ class _Trial:
             self._began = time.monotonic()
             if is_alone and any(given.records for given in samples):
                 self._wait("the program to read a topic", self._not_reading, _START_S)
-            if not is_alone or any(given.requests for given in samples):
-                readiness = Readiness(self._instances, worker, program, must_listen=is_alone)
+            if not is_alone or not all(given.records for given in samples):
+                must_listen = is_alone and any(given.requests for given in samples)
+                readiness = Readiness(self._instances, worker, program, must_listen=must_listen)
                 self._wait(f"{program.name or 'the program'} to be ready", readiness.remaining, _START_S)
             self._await_slots(program, slots)
             if not is_alone:
                 self._say(f"{program.name} is ready")
                 program.tables = {output.name for output in self._new_program(()).look() if output.is_table} - tables
                 tables |= program.tables
+
+    def _url_for_sql(self, samples: Samples) -> str:
+        if dependency := self._start.dependency_for_sql(samples.stem):
+            return self._instances.dependencies.login_url(dependency)
+        if self._start.names("database_file"):
+            raise BadInput("--sample: SQL cannot be combined with {database_file}; allowed: a PostgreSQL")
+        self.address("database")
+        return self._database
 
     def _postgresql_urls(self) -> list[str]:
         own = [self._database] if self._database and not is_sqlite(self._database) else []
@@ -384,6 +394,7 @@ class _Trial:
                 self._traffic.on_request(event["api"], body, event["at"])
                 if program is not None:
                     program.on_request(event["api"], body, event["at"])
+                    self._traffic.of_connect |= program.storage_topics - self._assigned()
         if time.monotonic() - self._looked_at > _LOOK_S:
             for worker in range(self._latest + 1):
                 self._footprint.look(self._instances.process_group(worker))
