@@ -88,6 +88,7 @@ nav:
       - A Spark job: how-to/spark.md
       - A sink into Iceberg or Delta: how-to/lake.md
       - A database sink: how-to/database.md
+      - Change data capture: how-to/cdc.md
       - Calls of an HTTP API: how-to/http.md
       - On your own cluster: how-to/existing-cluster.md
       - Every error of every request: how-to/explore.md

@@ -48,6 +48,7 @@ OTHER_FAULTS = {
     ),
     "fail-output": "causes:a_mistake_is_explained_on_a_cluster[retry-after-lost-answer]",
     "first-commit": _ICEBERG,
+    **dict.fromkeys(("first-snapshot", "large-transactions"), "cdc:a_hasty_relay_loses_rows_and_its_fix_passes"),
     "hold-outputs": _FILES,
     "interrupt": WHEEL,
     "late-commits": "loads:only_a_cursor_loses_rows_that_commit_late[cursor-postgresql]",
