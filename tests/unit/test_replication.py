@@ -53,7 +53,7 @@ def test_a_provided_server_has_its_publications_and_names_those_that_it_refuses(
         publications = connection.execute("SELECT pubname, puballtables FROM pg_publication").fetchall()
         assert publications == [("dbz_publication", True)]
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
-            connection.execute("CREATE PUBLICATION other FOR ALL TABLES;")
+            connection.execute("SET statement_timeout = 90000; CREATE PUBLICATION other FOR ALL TABLES;")
     log = tmp_path / "processes" / "dependencies.db.1.log"
     refused = until("the log", lambda: dependencies.kind("db").refused_publications(log.read_text()), deadline_s=10)
     assert refused == ["books/other"]
@@ -76,3 +76,4 @@ def test_init_waits_for_the_slots_of_a_program_and_counts_the_earlier_ones_too(m
     assert watch.remaining(expects_slots=False) == "it may create more replication slots"
     monkeypatch.setattr(drafting, "_SETTLED_S", 0)
     assert (watch.remaining(expects_slots=True), watch.ready) == ("", "replication: 2")
+    assert watch.remaining(expects_slots=False, at_least=3) == "2 of 3 replication slots stream"

@@ -30,7 +30,7 @@ WHERE datallowconn AND NOT datistemplate AND datname <> current_database() AND p
 _LOG_PREFIX = "%m [%u/%d] "
 _REFUSED = re.compile(r'\[([^/\n]+/[^/\n]+)\] FATAL: +(?:role|database) ".*" does not exist')
 _REFUSED_PUBLICATION = re.compile(
-    r'/([\w-]+)\] STATEMENT: +CREATE PUBLICATION "?(\w+)"? FOR ALL TABLES', re.IGNORECASE | re.ASCII
+    r'/([\w-]+)\] STATEMENT: [^\n]*\bCREATE PUBLICATION "?(\w+)"? FOR ALL TABLES', re.IGNORECASE | re.ASCII
 )
 
 

@@ -27,8 +27,11 @@ class SlotWatch:
         streaming = sum(self._slots.values())
         return f"replication: {streaming}" if streaming > sum(self._before.values()) else ""
 
-    def remaining(self, *, expects_slots: bool) -> str:
-        """Return what has yet to happen; empty if nothing. A program that `expects_slots` gets time to create one."""
+    def remaining(self, *, expects_slots: bool, at_least: int = 0) -> str:
+        """Return what has yet to happen; empty if nothing. A program that `expects_slots` gets time to create one.
+
+        `at_least` so many slots are known to stream in the end.
+        """
         now = time.monotonic()
         slots = self._read_slots()
         refused = len(self._refusals())
@@ -38,6 +41,8 @@ class SlotWatch:
         self._refused = refused
         unchanged_s = now - self._changed_at
         new = [streams for name, streams in slots.items() if name not in self._before]
+        if sum(slots.values()) < at_least and not refused:
+            return f"{sum(slots.values())} of {at_least} replication slots stream"
         if not new and not refused:
             return "it has no replication slot" if expects_slots and unchanged_s < _ABSENT_S else ""
         if not all(new) and not refused and unchanged_s < _ABSENT_S:

@@ -53,6 +53,7 @@ class Start:
     dependencies. `can_redirect` is whether this machine can lead its connections and its own ports elsewhere.
     Several programs are `stages`, of which only the command and the variables count. It then has no command itself.
     Unless it `has_driver` for PostgreSQL, none is offered to it.
+    `slots` is how many replication slots an earlier trial had in the end.
     """
 
     command: tuple[str, ...] = ()
@@ -74,6 +75,7 @@ class Start:
     idempotent: bool = False
     can_redirect: bool = False
     has_driver: bool = True
+    slots: int = 0
     stages: tuple[tuple[str, "Start"], ...] = ()
 
     @property

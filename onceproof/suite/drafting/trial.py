@@ -74,7 +74,7 @@ def observe(runner: Runner, start: Start, samples: Sequence[Samples], log: Path)
     """
     search = Search()
     waits_s = list(_SETTLE_S)
-    while True:  # each turn uses up a wait, a refusal, a login, or the one change of the database
+    while True:  # each turn uses up a wait, a refusal, a login, a slot, or the one change of the database
         with _trial(runner, start) as trial:
             try:
                 with _explained(trial, log):
@@ -174,6 +174,7 @@ class _Trial:
         self._traffic, self._footprint = Traffic(), Footprint()
         self._programs = [Program(name=name) for name, _ in start.stages] or [Program(name="")]
         self._ports: dict[str, int] = {}
+        self._streaming = 0  # replication slots, when the programs were ready
         self._latest = 0  # the program that was started last
         self._topics: list[str] = []  # those that were created for the program
         self._database, self._starting = "", threading.Lock()
@@ -268,7 +269,9 @@ class _Trial:
             say=self._say,
         )
         self._say("sending the samples as they are, one at a time")
-        if not experimenter.send_samples():
+        has_effects = experimenter.send_samples()
+        self._refuse_late_slots()
+        if not has_effects:
             self._use_database_in_state()
         elif len(search.refused) < _REFUSALS_MAX:
             program.expect_no_exit(expects=True)
@@ -325,10 +328,24 @@ class _Trial:
 
     def _await_slots(self, program: Program, slots: SlotWatch) -> None:
         if self._postgresql_urls():
-            remaining = partial(slots.remaining, expects_slots=program.is_connect_worker)
+            at_least = self._start.slots if program is self._programs[-1] else 0
+
+            def remaining() -> str:
+                return slots.remaining(expects_slots=program.is_connect_worker, at_least=at_least)
+
             until_none("its replication slots", remaining, deadline_s=_START_S, every_s=_LOOK_S, abort=self._pump)
             built_in_database.check_publications(self._start, self.logs)
             program.ready = slots.ready
+            self._streaming = sum(self._read_slots().values())
+
+    def _refuse_late_slots(self) -> None:
+        """Raise StartAfresh if the samples were sent before a connector streamed, unless the setup has created it."""
+        built_in_database.check_publications(self._start, self.logs)
+        streaming = sum(self._read_slots().values())
+        is_of_setup = any(step.command and step.when == "after-start" for step in self._start.setup)
+        if streaming > max(self._streaming, self._start.slots) and not is_of_setup:
+            self._start = replace(self._start, slots=streaming)
+            raise StartAfresh("a replication slot began to stream only after the first sample")
 
     def _find_ports(self, inputs: Mapping[str, Samples]) -> None:
         web = self._instances.web
