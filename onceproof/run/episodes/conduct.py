@@ -42,6 +42,7 @@ _UNEQUAL_S = 5.0  # for a whole standard episode that differs from the one that 
 _WRONG_S = 3.0
 _MISSING_S = 12.0
 _KEPT_S = 65.0
+_SNAPSHOT_S = 20.0  # for the records of the rows that were there before the start
 
 
 class EpisodeConduct:
@@ -98,7 +99,8 @@ class EpisodeConduct:
         plan = self._context.plan
         is_seeded = any(step.preload or step.when == "after-start" for step in plan.scenario.setup)
         if is_seeded or self._mirrors.tables or self._context.names.pipeline.takes_only_sql:
-            self._new_rig().settle(self._quiet_s)  # the program may still work on what it was seeded with
+            # The program may still work on what it was seeded with.
+            self._new_rig().settle(self._quiet_s, is_complete=self._mirrors.are_equal, patience_s=_SNAPSHOT_S)
         if any(fault.traits.before_start for fault in plan.faults):
             self._backdrop = Backdrop(self.look())
         if self._context.names.pipeline.takes_requests:

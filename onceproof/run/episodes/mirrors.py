@@ -24,6 +24,10 @@ class Mirrors:
         """Whether a row differed from its records at the last look."""
         return any(self._awaited.values())
 
+    def are_equal(self, look: Look) -> bool:
+        """Return whether each topic, folded, equals its table."""
+        return not any(any(comparison.of_mirror(found)) for found in self._read(look))
+
     def follow(self, look: Look) -> bool:
         """Take a look of the run's last wait, and return whether other rows differ than before."""
         earlier = self._awaited
