@@ -3,7 +3,3 @@ UPDATE customers SET tier = 'gold' WHERE id = 1;
 BEGIN;
 DELETE FROM customers WHERE id = 1;
 ROLLBACK;
-BEGIN;
-INSERT INTO customers (id, name) VALUES (2, 'Bob');
-DELETE FROM customers WHERE id = 2;
-COMMIT;

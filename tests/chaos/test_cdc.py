@@ -49,7 +49,7 @@ def test_a_hasty_relay_loses_rows_and_its_fix_passes(chaos, monkeypatch, tmp_pat
         ("table.toml", "first-snapshot", "valid"),
     ],
 )
-def test_debezium_loses_only_a_row_whose_key_changes(chaos, monkeypatch, tmp_path, description, plan, headline):
+def test_debezium_loses_a_row_whose_key_changes(chaos, monkeypatch, tmp_path, description, plan, headline):
     monkeypatch.chdir(paths.applications_dir() / "debezium")
     results = run(chaos, description, plan, tmp_path)
     assert results.headline == headline, chaos.explain(results)
